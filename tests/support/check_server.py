@@ -56,6 +56,8 @@ class Running:
     changed: float = START - 86400
     judged: float = START - 86000
     is_listed: bool = True
+    task_state: str = "running"
+    shutdown_delay: int = 0
     events: list = field(default_factory=lambda: [("Started", START - 86400)])
 
     def fail(self, status="critical", name="alive"):
@@ -63,6 +65,10 @@ class Running:
 
     def recover(self):
         self.statuses.clear()
+
+    def add_event(self, kind, now):
+        self.changed = now.wall
+        self.events.append((kind, now.wall))
 
 
 class CheckServer:
@@ -164,6 +170,7 @@ class CheckServer:
         return {
             "Check": defined["Name"],
             "Service": allocation.service,
+            "Task": defined.get("TaskName", ""),
             "Mode": "readiness" if defined["OnUpdate"] == "ignore" else "healthiness",
             "Status": _NOMAD_STATUSES.get(status, status),
             "Timestamp": int(self.now.wall) // interval * interval,
@@ -229,6 +236,8 @@ def _stub(allocation):
 def _details(allocation):
     service = {"Name": allocation.service, "Provider": allocation.provider, "Checks": allocation.checks}
     group = {"Name": "app", "Tasks": [{"Services": [service]}, *allocation.other_tasks], "Update": allocation.update}
+    group["ShutdownDelay"] = allocation.shutdown_delay * SECOND
     events = [{"Type": kind, "Time": int(time) * SECOND} for kind, time in allocation.events]
     status = {"Healthy": allocation.healthy, "Timestamp": datetime.fromtimestamp(allocation.judged, UTC).isoformat()}
-    return {"Job": {"TaskGroups": [group]}, "TaskStates": {"app": {"Events": events}}, "DeploymentStatus": status}
+    states = {"app": {"State": allocation.task_state, "Events": events}}
+    return {"Job": {"TaskGroups": [group]}, "TaskStates": states, "DeploymentStatus": status}

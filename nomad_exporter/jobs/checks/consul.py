@@ -1,7 +1,7 @@
 """Consul's ``/v1/health/state/any``: the checks that Nomad has registered in Consul, and the health of Consul's agents.
 
 Consul answers a token without permission with an empty list, and the checks of a dead agent stay passing. So a check
-passes only if Consul has listed it, and if its agent is listed as alive.
+passes only if Consul has listed it, and if its agent is listed as alive and has no critical check of its own.
 
 In a large region, the list of all checks is long, and is read only once a minute. In between, a short list has the
 checks that do not pass, the agents, and the checks of a few allocations. One of these allocations is a *witness*, which
@@ -59,16 +59,22 @@ _UNDEFINED = ConsulCheck(service="*", name="*", on_update=OnUpdate.REQUIRE_HEALT
 
 _NOTHING_VISIBLE = Failure(
     FailureReason.UNAUTHORIZED,
-    "Consul lists no check of any allocation",
+    "Consul lists no check at all",
     remedy=f"Consul hides what a token may not read. Set --consul.token-file to a token with {CONSUL_POLICY}. "
     "Also check that --consul.address leads to the Consul of this cluster.",
 )
 
-_NOT_LISTED = Failure(
+_HIDDEN = Failure(
     FailureReason.UNAUTHORIZED,
+    "Consul hides checks from the token",
+    remedy=f"Set --consul.token-file to a token with {CONSUL_POLICY}.",
+)
+
+_NOT_LISTED = Failure(
+    FailureReason.DECODE,
     "Consul does not list the checks of some allocations",
-    remedy=f"Check that the Consul token has {CONSUL_POLICY}, and that the Consul agents of the clients run and can "
-    "register services. Only the datacenter of the agent at --consul.address is read.",
+    remedy="Check that the Consul agents of the clients run and can register services. Only the datacenter of the "
+    f"agent at --consul.address is read. If Consul has ACLs, check that the token has {CONSUL_POLICY}.",
 )
 
 
@@ -115,7 +121,7 @@ def ask_consul(
         observation = _observe(target, agent, checks, listed, now)
         is_passing = isinstance(observation, Sighting) and observation.passed_at is not None
         if is_passing and not known_agent and _lacks_a_service(target, checks):
-            observation = Absence(_NOT_LISTED)
+            observation = listed.absence
         elif is_passing and agent:
             passing[id_] = agent
         observations[id_] = observation
@@ -156,19 +162,22 @@ def _observe(
     target: Target, agent: str | None, checks: Sequence[_ConsulResult], listed: _Listed, now: Instant
 ) -> Observation:
     """Return what the list says about an allocation whose services are registered with this Consul ``agent``."""
-    if not listed.by_allocation:
+    # Every Consul has a check for each of its agents, so an empty list proves that something is hidden.
+    if not listed.by_allocation and not listed.live_agents:
         return _NOTHING_VISIBLE
     if agent is None:
-        return Absence(_NOT_LISTED)
+        return listed.absence
     if agent in listed.agents_in_maintenance:
-        return Sighting()
+        return Sighting(is_in_maintenance=True)
     if agent not in listed.live_agents:
         return _dead_agent(agent)
     in_maintenance = {check.service_id for check in checks if check.is_maintenance}
     runs = (_failed_run(check, target, now) for check in checks if check.service_id not in in_maintenance)
     failed = tuple(run for run in runs if run)
     if failed or in_maintenance:
-        return Sighting(failed)
+        return Sighting(failed, is_in_maintenance=bool(in_maintenance))
+    if agent in listed.critical_agents:
+        return _critical_node(agent)
     # Consul does not say when a check has run.
     longest_period = max((check.period for check in target.definition.consul_checks), default=0.0)
     return Sighting(passed_at=now.wall - longest_period)
@@ -180,6 +189,15 @@ def _dead_agent(agent: str) -> Failure:
         f"the Consul agent {shown(agent)} is not alive",
         remedy="Start the Consul agent, or restore its network (consul members). Until then, Consul's DNS returns "
         "none of the services on that machine.",
+    )
+
+
+def _critical_node(agent: str) -> Failure:
+    return Failure(
+        FailureReason.UNREACHABLE,
+        f"the Consul node {shown(agent)} has a critical check, so Consul offers none of its services",
+        remedy="Read the output of the node's check (consul watch -type=checks -state=critical), and repair what it "
+        "reports.",
     )
 
 
@@ -229,6 +247,9 @@ class _Listed:
     by_allocation: Mapping[str, Sequence[_ConsulResult]]
     live_agents: frozenset[str]
     agents_in_maintenance: frozenset[str]
+    critical_agents: frozenset[str]
+    absence: Absence
+    """What it means if the list lacks checks."""
 
 
 _BODY = Decoder(list[_ConsulResult])
@@ -250,8 +271,11 @@ def _decode(reply: Reply) -> _Listed:
         elif not check.service_id:
             of_agents.append(check)
     live_agents = (check.node for check in of_agents if check.check_id == _AGENT_CHECK and check.status == "passing")
+    is_filtered = reply.headers.get(b"x-consul-results-filtered-by-acls") == b"true"  # Since Consul 1.11.
     return _Listed(
         by_allocation=dict(by_allocation),
         live_agents=frozenset(live_agents),
         agents_in_maintenance=frozenset(check.node for check in of_agents if check.is_maintenance),
+        critical_agents=frozenset(check.node for check in of_agents if check.status == "critical"),
+        absence=Absence(_HIDDEN if is_filtered else _NOT_LISTED, may_precede_restart=True),
     )

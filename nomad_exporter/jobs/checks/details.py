@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import glob
+import math
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -57,6 +58,10 @@ class GroupDefinition(Struct, frozen=True, kw_only=True, gc=False):
     """How long an allocation may take to pass its checks after a start."""
     is_health_by_checks: bool = True
     """False if Nomad can call an allocation healthy before it answers, as with ``health_check = "task_states"``."""
+    shutdown_delay: float = 0.0
+    """For how many seconds the group's services are out of Consul before any task shows a restart."""
+    ending_tasks: frozenset[str] = frozenset()
+    """The tasks that are meant to end, such as prestart tasks. Their checks do not count."""
 
 
 class AllocationDetails(Struct, frozen=True, kw_only=True, gc=False):
@@ -69,6 +74,10 @@ class AllocationDetails(Struct, frozen=True, kw_only=True, gc=False):
     """The Unix time at which a task last started, or began to restart."""
     is_start_judged: bool
     """Whether Nomad has declared that start to be over, because the checks passed or took too long."""
+    is_restarting: bool
+    """Whether a main task or a sidecar stops for a restart, or waits for its start."""
+    healthy_at: float
+    """The Unix time at which Nomad judged the allocation as healthy by its checks. Infinity if it has not."""
 
 
 Version = tuple[JobKey, int]
@@ -150,8 +159,13 @@ class _Lifecycle(Struct, gc=False, rename="pascal"):
 
 
 class _TaskWithServices(Struct, gc=False, rename="pascal"):
+    name: Name = ""
     services: list[_Service] | None = None
     lifecycle: _Lifecycle | None = None
+
+    @property
+    def is_lasting(self) -> bool:
+        return self.lifecycle is None or self.lifecycle.sidecar
 
 
 class _Strategy(Struct, gc=False, rename="pascal"):
@@ -165,6 +179,7 @@ class _GroupWithServices(Struct, gc=False, rename="pascal"):
     tasks: list[_TaskWithServices] | None = None
     update: _Strategy | None = None
     migrate: _Strategy | None = None
+    shutdown_delay: Nanoseconds | None = None
 
     @property
     def strategies(self) -> list[_Strategy]:
@@ -182,7 +197,13 @@ class _Event(Struct, gc=False, rename="pascal"):
 
 
 class _TaskEvents(Struct, gc=False, rename="pascal"):
+    state: Name = ""
     events: list[_Event] | None = None
+
+    @property
+    def is_restarting(self) -> bool:
+        steps = [event.type for event in self.events or () if event.type in _STARTS]
+        return self.state == "pending" or steps[-1:] == ["Restart Signaled"]
 
 
 class _DeploymentHealth(Struct, gc=False, rename="pascal"):
@@ -204,17 +225,25 @@ def _decode(allocation: CheckedAllocation, reply: Reply) -> AllocationDetails | 
         return None
     body = _BODY.decode(reply.body)
     groups = {shown(group.name): _definition(group) for group in body.job.task_groups or ()}
-    events = [event for state in (body.task_states or {}).values() for event in state.events or ()]
+    group = groups.get(allocation.group, _NO_DEFINITION)
+    states = body.task_states or {}
+    events = [event for state in states.values() for event in state.events or ()]
     starts = [to_seconds(event.time) for event in events if event.type in _STARTS]
     last_start = max(starts, default=allocation.origin.created)
     return AllocationDetails(
         changed=allocation.changed,
         groups=groups,
         last_start=last_start,
-        is_start_judged=_is_judged_since(
-            last_start, body.deployment_status, groups.get(allocation.group, _NO_DEFINITION)
-        ),
+        is_start_judged=_is_judged_since(last_start, body.deployment_status, group),
+        is_restarting=any(state.is_restarting for name, state in states.items() if name not in group.ending_tasks),
+        healthy_at=_healthy_at(body.deployment_status, group),
     )
+
+
+def _healthy_at(status: _DeploymentHealth | None, group: GroupDefinition) -> float:
+    if status and status.healthy and status.timestamp and group.is_health_by_checks:
+        return status.timestamp.timestamp()
+    return math.inf
 
 
 def _is_judged_since(start: float, status: _DeploymentHealth | None, group: GroupDefinition) -> bool:
@@ -224,8 +253,7 @@ def _is_judged_since(start: float, status: _DeploymentHealth | None, group: Grou
 
 
 def _definition(group: _GroupWithServices) -> GroupDefinition:
-    # A task that is meant to end, such as a prestart task, takes its services with it. So its checks do not count.
-    lasting_tasks = [task for task in group.tasks or () if task.lifecycle is None or task.lifecycle.sidecar]
+    lasting_tasks = [task for task in group.tasks or () if task.is_lasting]
     services = [*(group.services or ()), *(service for task in lasting_tasks for service in task.services or ())]
     providers = set()
     consul_checks = []
@@ -242,6 +270,8 @@ def _definition(group: _GroupWithServices) -> GroupDefinition:
         consul_checks=tuple(consul_checks),
         start_seconds=to_seconds(deadline) or DEFAULT_HEALTHY_DEADLINE,
         is_health_by_checks=all(strategy.health_check == "checks" for strategy in group.strategies),
+        shutdown_delay=to_seconds(group.shutdown_delay or 0),
+        ending_tasks=frozenset(task.name for task in group.tasks or () if not task.is_lasting),
     )
 
 

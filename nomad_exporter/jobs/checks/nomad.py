@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Sequence
 from dataclasses import replace
+from functools import partial
 
 from msgspec import Struct
 from msgspec.json import Decoder
@@ -150,12 +151,13 @@ def _blame_client(failure: Failure, client: str) -> Failure:
 def _request(target: Target) -> Request[Sighting | Failure | None]:
     allocation = target.allocation
     path = f"/v1/client/allocation/{escape(allocation.id)}/checks?namespace={escape(allocation.namespace)}"
-    return Request(path, _decode, statuses=(200, 404))
+    return Request(path, partial(_decode, target.definition.ending_tasks), statuses=(200, 404))
 
 
 class _NomadResult(Struct, gc=False, kw_only=True, rename="pascal"):
     service: Name = ""
     check: Name = ""
+    task: Name | None = None
     mode: Name = ""
     status: Name
     timestamp: Count = 0
@@ -164,12 +166,13 @@ class _NomadResult(Struct, gc=False, kw_only=True, rename="pascal"):
 _BODY = Decoder(dict[Name, _NomadResult] | None)
 
 
-def _decode(reply: Reply) -> Sighting | Failure | None:
+def _decode(ending_tasks: frozenset[str], reply: Reply) -> Sighting | Failure | None:
     """Return the sighting, or None if the client has no results."""
     if reply.status == 404:
         return _NOT_CONNECTED if b"No path to node" in reply.body else classify_status(reply)
-    # Nomad gives the mode "readiness" to a check with on_update = "ignore".
-    checks = {id_: check for id_, check in (_BODY.decode(reply.body) or {}).items() if check.mode != "readiness"}
+    # Nomad gives the mode "readiness" to a check with on_update = "ignore", and goes on checking tasks that have ended.
+    results = _BODY.decode(reply.body) or {}
+    checks = {id_: each for id_, each in results.items() if each.mode != "readiness" and each.task not in ending_tasks}
     if not checks:
         return None
     if all(check.status == "success" for check in checks.values()):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping
 from enum import Enum, auto
 from typing import NamedTuple
@@ -11,8 +12,17 @@ from msgspec.structs import replace
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.checks.allocations import CheckedAllocation
-from nomad_exporter.jobs.checks.details import GroupDefinition, KnownDetails
+from nomad_exporter.jobs.checks.details import AllocationDetails, GroupDefinition
 from nomad_exporter.nomad.failures import Failure
+
+MIN_RESTART_SECONDS = 90.0
+"""How long an allocation may at least take to pass its checks again after a restart, within its deadline."""
+
+RESTART_FACTOR = 2
+"""A restart may take so many times as long as the allocation's first start."""
+
+REGISTRATION_SECONDS = 25.0
+"""By how many seconds the provider's list of checks may be ahead of the task's events, or behind them."""
 
 
 class Target(NamedTuple):
@@ -52,12 +62,15 @@ class Sighting(Struct, frozen=True, gc=False):
     failed: tuple[FailedRun, ...] = ()
     passed_at: float | None = None
     """The earliest Unix time at which the passing checks can have last run. None unless all checks pass."""
+    is_in_maintenance: bool = False
 
 
 class Absence(Struct, frozen=True, gc=False):
-    """The provider answers, but lacks checks of the allocation. That is normal only right after a start."""
+    """The provider answers, but lacks checks of the allocation. That is normal only during a start or a restart."""
 
     failure: Failure
+    may_precede_restart: bool = False
+    """Whether the provider can lose checks before any task shows a restart, as Consul does."""
 
 
 Observation = Sighting | Absence | Failure
@@ -81,8 +94,10 @@ class Standing(Enum):
     """What the checks of an allocation meant when they were last seen."""
 
     PASSING = auto()
+    STARTING = auto()
+    """The allocation starts or restarts. That is no fault, but it does not serve."""
     EXCUSED = auto()
-    """The allocation is starting, or its checks are pending or in maintenance."""
+    """The checks are in maintenance, or are pending although the allocation is not starting."""
     FAILED_ONCE = auto()
     FAILING = auto()
     UNDECIDED = auto()
@@ -98,6 +113,14 @@ class Result(Struct, frozen=True, kw_only=True, gc=False):
     streaks: tuple[CheckStreak, ...] = ()
     passed_at: float = 0.0
     """The Unix time at which all checks were last known to pass. 0 if they were never seen passing."""
+    first_passed_at: float = math.inf
+    """The Unix time at which all checks were first seen passing."""
+    has_recovered: bool = False
+    """Whether all checks were seen passing after Nomad had marked the allocation as unhealthy."""
+    start_deadline: float = math.inf
+    """The Unix time by which the present start must be over. Only passing checks can move it to a later time."""
+    absent_since: Instant | None = None
+    """Since when the provider has lacked checks of the allocation."""
     failure: Failure | None = None
     """Why the newest attempt has given no sighting. The other fields are then those of an earlier sighting."""
 
@@ -113,20 +136,52 @@ class _Start(Enum):
 
 
 def next_result(
-    target: Target, observation: Observation, previous: Result | None, details: KnownDetails, now: Instant
+    target: Target, observation: Observation, previous: Result | None, details: AllocationDetails | None, now: Instant
 ) -> Result:
-    """Return the result of an allocation after an attempt to see its checks."""
-    before = previous or Result(asked=now)
-    if isinstance(observation, Absence):
-        is_normal = target.awaits_health(now) and before.standing is not Standing.FAILING
-        observation = Sighting() if is_normal else observation.failure
+    """Return the result of an allocation after an attempt to see its checks. ``details`` must be current."""
+    before = replace(previous, asked=now) if previous else Result(asked=now)
     if isinstance(observation, Failure):
-        return replace(before, asked=now, failure=observation)
+        return replace(before, failure=observation)
+    if isinstance(observation, Absence):
+        return _after_absence(target, observation, before, details, now)
     if observation.passed_at is not None:
-        return Result(asked=now, answered=now, standing=Standing.PASSING, passed_at=observation.passed_at)
-    streaks = _next_streaks(before, observation.failed, now)
-    standing = _standing(streaks, before, _find_start(target, before, details, now))
-    return Result(asked=now, answered=now, standing=standing, streaks=streaks, passed_at=before.passed_at)
+        return Result(
+            asked=now,
+            answered=now,
+            standing=Standing.PASSING,
+            passed_at=observation.passed_at,
+            first_passed_at=min(before.first_passed_at, now.wall),
+            has_recovered=target.allocation.is_healthy is False,
+        )
+    seen = replace(before, answered=now, failure=None, absent_since=None)
+    if observation.failed:
+        streaks = _next_streaks(before, observation.failed, now)
+        start, deadline = _find_start(target, before, details, now)
+        return replace(seen, standing=_standing(streaks, before, start), streaks=streaks, start_deadline=deadline)
+    has_not_served = before.standing in (Standing.STARTING, Standing.FAILING) or target.awaits_health(now)
+    if has_not_served and target.has_changed_lately(now) and not observation.is_in_maintenance:
+        return as_starting(seen)
+    return replace(seen, standing=Standing.EXCUSED, streaks=())
+
+
+def as_starting(result: Result) -> Result:
+    """Return the result of an allocation that starts or restarts. That does not end a fault."""
+    return result if result.standing is Standing.FAILING else replace(result, standing=Standing.STARTING)
+
+
+def _after_absence(
+    target: Target, absence: Absence, before: Result, details: AllocationDetails | None, now: Instant
+) -> Result:
+    """Return the result of an allocation that lacks checks. Nomad takes a task's services away while it restarts."""
+    absent_since = before.absent_since or now
+    result = replace(before, absent_since=absent_since)
+    is_recent = now.since(absent_since) < target.definition.shutdown_delay + REGISTRATION_SECONDS
+    was_known = before.answered is not None and before.failure is None
+    may_be_stopping = absence.may_precede_restart and was_known and is_recent
+    is_restarting = details and (details.is_restarting or now.wall - details.last_start < REGISTRATION_SECONDS)
+    if may_be_stopping or is_restarting or target.awaits_health(now):
+        return as_starting(replace(result, answered=now, failure=None))
+    return replace(result, failure=absence.failure)
 
 
 def _next_streaks(before: Result, failed: Iterable[FailedRun], now: Instant) -> tuple[CheckStreak, ...]:
@@ -142,29 +197,44 @@ def _next_streaks(before: Result, failed: Iterable[FailedRun], now: Instant) -> 
 
 
 def _standing(streaks: tuple[CheckStreak, ...], before: Result, start: _Start) -> Standing:
-    """Return the standing of an allocation whose checks do not all pass."""
+    """Return the standing of an allocation in which a check has failed."""
     is_repeated = any(streak.is_repeated for streak in streaks)
     # A restart does not end a fault, until the checks pass.
     if is_repeated and (start is _Start.OVER or before.standing is Standing.FAILING):
         return Standing.FAILING
-    if not streaks or start is _Start.UNDER_WAY:
-        return Standing.EXCUSED
+    if start is _Start.UNDER_WAY or before.standing is Standing.STARTING:
+        return Standing.STARTING
     return Standing.FAILED_ONCE if before.passed_at else Standing.UNDECIDED
 
 
 def needs_details(target: Target, result: Result, now: Instant) -> bool:
-    """Return whether only the details of an allocation can show if its failing checks are part of a start."""
+    """Return whether only the details of an allocation can show if its failing or absent checks are part of a start."""
     is_open = bool(result.streaks) and result.standing is not Standing.FAILING
-    return is_open and target.has_changed_lately(now)
+    return result.absent_since is not None or (is_open and target.has_changed_lately(now))
 
 
-def _find_start(target: Target, before: Result, known: KnownDetails, now: Instant) -> _Start:
-    """Return whether an allocation is still starting. A start ends when the checks pass, or at its deadline."""
-    if not target.has_changed_lately(now):
-        return _Start.OVER
-    details = known.current(target.allocation)
+def _find_start(
+    target: Target, before: Result, details: AllocationDetails | None, now: Instant
+) -> tuple[_Start, float]:
+    """Return whether an allocation is still starting, and the deadline of that start."""
+    deadline = before.start_deadline
+    if now.wall >= deadline or not target.has_changed_lately(now):
+        return _Start.OVER, deadline
     if details is None:
-        return _Start.UNDER_WAY if target.awaits_health(now) else _Start.UNKNOWN
-    has_passed = before.passed_at > details.last_start
-    is_overdue = now.wall - details.last_start >= target.definition.start_seconds
-    return _Start.OVER if has_passed or is_overdue or details.is_start_judged else _Start.UNDER_WAY
+        return (_Start.UNDER_WAY if target.awaits_health(now) else _Start.UNKNOWN), deadline
+    has_passed = before.passed_at > details.last_start and not details.is_restarting
+    if has_passed or details.is_start_judged:
+        return _Start.OVER, deadline
+    own_deadline = details.last_start + _seconds_to_start(target, before, details)
+    if now.wall >= own_deadline:
+        return _Start.OVER, deadline
+    return _Start.UNDER_WAY, min(deadline, own_deadline)
+
+
+def _seconds_to_start(target: Target, before: Result, details: AllocationDetails) -> float:
+    """Return how long a start may take. An allocation that has passed before has shown how long it needs."""
+    longest = target.definition.start_seconds
+    if details.is_restarting:
+        return longest  # It has not shown how long it needs to stop.
+    first_start = min(before.first_passed_at, details.healthy_at) - target.allocation.origin.created
+    return min(longest, max(MIN_RESTART_SECONDS, RESTART_FACTOR * first_start))

@@ -18,10 +18,9 @@ from nomad_exporter.jobs.checks.nomad import ask_clients
 from nomad_exporter.jobs.checks.options import CheckOptions
 from nomad_exporter.jobs.checks.results import (
     Observation,
-    Result,
     Results,
-    Standing,
     Target,
+    as_starting,
     needs_details,
     next_result,
 )
@@ -35,7 +34,7 @@ USAGE_SECONDS = 60.0
 """How often the servers are asked whether any job has checks of a provider that is not monitored."""
 
 RETURN_SECONDS = 300.0
-"""For how long the fault of an allocation is kept while the allocation does not run, as during a restart."""
+"""For how long the result of an allocation is kept while the allocation does not run, as during a restart."""
 
 _CONSUL_SHARE = 0.4
 """The largest share of a read's timeout that Consul may take, so that a frozen Consul leaves time for the clients."""
@@ -124,11 +123,11 @@ def _read_usage(servers: JobSession, provider: Provider, before: Usage | None) -
 
 
 def _find_open_starts(allocations: AllocationList, before: Checks, now: Instant) -> list[CheckedAllocation]:
-    """Return the allocations whose checks have failed in an earlier read, perhaps only because they are starting."""
+    """Return the allocations whose checks were failing or absent, perhaps only because they are starting."""
     found = []
     for results in before.results.values():
         for id_, result in results.items():
-            allocation = allocations.by_id.get(id_) if result.streaks else None
+            allocation = allocations.by_id.get(id_) if result.streaks or result.absent_since else None
             definition = before.details.definition_of(allocation) if allocation else None
             if allocation and definition and needs_details(Target(allocation, definition), result, now):
                 found.append(allocation)
@@ -153,13 +152,14 @@ def _with_observations(
     """Return ``checks`` with the results of a provider. An allocation that was not looked at keeps its result."""
     earlier = before.results.get(provider, {})
     running = checks.allocations.by_id
-    results = {id_: each for id_, each in earlier.items() if id_ in running or _may_return(each, checks.began)}
+    results = {
+        id_: result if id_ in running else as_starting(result)
+        for id_, result in earlier.items()
+        if id_ in running or checks.began.since(result.asked) < RETURN_SECONDS
+    }
     for target in targets:
         id_ = target.allocation.id
         if id_ in observations:
-            results[id_] = next_result(target, observations[id_], earlier.get(id_), checks.details, checks.began)
+            details = checks.details.current(target.allocation)
+            results[id_] = next_result(target, observations[id_], earlier.get(id_), details, checks.began)
     return replace(checks, results={**checks.results, provider: results})
-
-
-def _may_return(result: Result, now: Instant) -> bool:
-    return result.standing is Standing.FAILING and now.since(result.asked) < RETURN_SECONDS

@@ -71,6 +71,7 @@ class _CheckFault(NamedTuple):
 class _Member(NamedTuple):
     """An allocation of a task group, with what each of its monitored providers has shown."""
 
+    allocation: CheckedAllocation
     seen: Sequence[_Seen]
     faults: Sequence[_CheckFault]
 
@@ -82,7 +83,8 @@ def sum_checks(checks: Checks) -> SummedChecks:
     known = []
     for allocation in checks.allocations.by_id.values():
         seen = _look_up(allocation, checks)
-        members[allocation.job][allocation.group].append(_Member(seen, list(_find_faults(allocation, seen))))
+        member = _Member(allocation, seen, list(_find_faults(allocation, seen)))
+        members[allocation.job][allocation.group].append(member)
         providers.update(each.provider for each in seen if each.provider)
         known += [each.result.answered for each in seen if each.result and not each.is_unknown]
     by_job = {key: _sum_job(groups) for key, groups in members.items()}
@@ -99,7 +101,8 @@ def as_outdated(checks: RegionChecks, failure: Failure | None) -> RegionChecks:
     """Return what is left of results that are no longer read. All are unknown, but a fault stays a fault."""
     by_job = {
         key: JobChecks(
-            tuple(structs.replace(group, passing=0, unknown=group.allocations) for group in job.groups), failure
+            tuple(structs.replace(group, passing=0, starting=0, unknown=group.allocations) for group in job.groups),
+            failure,
         )
         for key, job in checks.by_job.items()
     }
@@ -146,9 +149,14 @@ def _sum_job(groups: dict[str, list[_Member]]) -> JobChecks:
 
 
 def _sum_group(name: str, members: Sequence[_Member]) -> GroupChecks:
-    unknown = sum(any(each.is_unknown for each in member.seen) for member in members)
-    passing = sum(map(_is_passing, members))
-    group = GroupChecks(name=name, allocations=len(members), passing=passing, unknown=unknown)
+    group = GroupChecks(
+        name=name,
+        allocations=len(members),
+        passing=sum(map(_is_passing, members)),
+        starting=sum(map(_is_starting, members)),
+        unknown=sum(any(each.is_unknown for each in member.seen) for member in members),
+        recovered=sum(map(_has_recovered, members)),
+    )
     failing = [member.faults for member in members if member.faults]
     if not failing:
         return group
@@ -166,7 +174,7 @@ def _sum_group(name: str, members: Sequence[_Member]) -> GroupChecks:
             origin=oldest.allocation.origin,
             began=oldest.streak.began.wall,
         ),
-        was_healthy=any(fault.allocation.is_healthy for fault in faults),
+        was_healthy=any(member.allocation.is_healthy or _has_recovered(member) for member in members if member.faults),
         is_confirmed=is_lasting and not _may_soon_be_down(members),
     )
 
@@ -175,6 +183,18 @@ def _is_passing(member: _Member) -> bool:
     return bool(member.seen) and all(
         each.has_standing(Standing.PASSING) and not each.is_unknown for each in member.seen
     )
+
+
+def _is_starting(member: _Member) -> bool:
+    return not member.faults and any(
+        each.has_standing(Standing.STARTING) and not each.is_unknown for each in member.seen
+    )
+
+
+def _has_recovered(member: _Member) -> bool:
+    if member.allocation.is_healthy is not False or not member.seen:
+        return False
+    return all(each.result and each.result.has_recovered for each in member.seen)
 
 
 def _may_soon_be_down(members: Sequence[_Member]) -> bool:

@@ -10,6 +10,7 @@ from fnmatch import fnmatchcase
 from functools import lru_cache
 from typing import NamedTuple
 
+from nomad_exporter.jobs.judge.awaited_checks import await_checks
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.patience import has_stayed_down
 from nomad_exporter.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
@@ -58,7 +59,8 @@ def judge_jobs(
         elif can_reuse and old.job is job and old.checks == _checks_of(jobs, key) and now < old.verdict.valid_until:
             by_key[key] = old
         else:
-            by_key[key] = _follow(old, _judge_new(patterns, jobs, key, now, is_first_read=False))
+            new = _judge_new(patterns, jobs, key, now, is_first_read=False)
+            by_key[key] = _follow(old, await_checks(old, new, now))
     return _summarize(patterns, jobs, by_key, now)
 
 

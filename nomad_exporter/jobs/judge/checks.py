@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count, printable, truncate
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
-from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.jobs.judge.states import JOB_STATES, RUNS_NOWHERE, Condition, JobState
 from nomad_exporter.jobs.judge.texts import join_fragments, name_groups
 from nomad_exporter.jobs.judge.verdict import IDLE_STATES, JobVerdict
 from nomad_exporter.jobs.read.check_results import FailingCheck, GroupChecks, JobChecks, Provider
@@ -23,6 +23,8 @@ _CAUSES: Mapping[Provider, Cause] = {Provider.NOMAD: Cause.NOMAD_CHECK, Provider
 _STATES_THAT_EXPLAIN = frozenset({JobState.DEPLOYMENT_FAILED, JobState.DEPLOYMENT_STUCK, JobState.UNHEALTHY})
 """The states that say why checks fail, and so say more than ``CHECKS_FAILING``."""
 
+_START_ADVICE = "If this lasts, read the output of the checks, and then the log of the task."
+
 _DEFAULT_NAME = 'service: "'
 """If a check has no name, Nomad gives it a name that begins with this text."""
 
@@ -36,23 +38,28 @@ class _GroupFault(NamedTuple):
 
     @property
     def running(self) -> int:
-        """The number of running allocations, including those of an older version of the job that has no checks."""
-        return max(self.checks.allocations, self.group.running or 0)
+        return _count_running(self.group, self.checks)
 
     @property
     def condition(self) -> Condition:
         """How much of the group is affected."""
-        is_down = self.checks.failing - self.checks.warning >= self.running
+        is_down = self.checks.failing - self.checks.warning + self.checks.starting >= self.running
         return Condition.DOWN if is_down else Condition.DEGRADED
+
+    @property
+    def is_proven(self) -> bool:
+        """Whether the condition has lasted long enough. An allocation that starts may end an outage at any moment."""
+        return self.checks.is_confirmed and not (self.condition is Condition.DOWN and self.checks.starting)
 
 
 def with_checks(verdict: JobVerdict, job: Job, checks: JobChecks) -> JobVerdict:
     """Return the verdict about a job, given the verdict that follows from its allocations alone.
 
-    Failing checks decide the state only if they make the condition worse. Unknown results change only the message.
+    Checks decide the state only if they make the condition worse. Unknown results change only the message.
     """
     if not checks.groups or verdict.state in IDLE_STATES:
         return verdict
+    verdict = _with_starts(verdict, job, checks)
     unknown = _mention_unknown(checks)
     fault = min(_find_faults(job, checks), key=_how_bad, default=None)
     if fault is None:
@@ -61,15 +68,36 @@ def with_checks(verdict: JobVerdict, job: Job, checks: JobChecks) -> JobVerdict:
 
     explanation = join_fragments(verdict.explanation, unknown, _describe_fault(job, fault))
     # If the failing allocations never became healthy, their deployment will fail, and that has an alert of its own.
-    is_of_deployment = job.deployment and not fault.checks.was_healthy and fault.condition is Condition.DEGRADED
+    is_deploying = job.deployment is not None and not job.deployment.has_caught_up
+    is_of_deployment = is_deploying and not fault.checks.was_healthy and fault.condition is Condition.DEGRADED
     if fault.condition.rank < verdict.condition.rank and not is_of_deployment:
         verdict = _worsened(verdict, job, fault)
     return replace(
         verdict,
         explanation=explanation,
         failing_check=_name_check(fault.oldest),
-        is_proven_by_checks=fault.checks.is_confirmed and fault.condition is verdict.condition and not is_of_deployment,
+        is_proven_by_checks=fault.is_proven and fault.condition is verdict.condition and not is_of_deployment,
     )
+
+
+def _with_starts(verdict: JobVerdict, job: Job, checks: JobChecks) -> JobVerdict:
+    """Return a verdict that is at best ``starting`` if no allocation of some group passes its checks yet."""
+    silent = [group for group, each in _pair_groups(job, checks) if each.starting >= _count_running(group, each)]
+    if not silent or verdict.condition in RUNS_NOWHERE:
+        return verdict
+    symptom = f"no allocation{name_groups(job, silent)} passes its checks yet"
+    explanation = join_fragments(symptom, verdict.explanation)
+    if Condition.STARTING in JOB_STATES[verdict.state].conditions:
+        return replace(verdict, condition=Condition.STARTING, explanation=explanation)
+    diagnosis = Diagnosis(
+        JobState.STARTING, explanation, Trouble(cause=Cause.UNKNOWN, group=silent[0].name), _START_ADVICE
+    )
+    return build_verdict(job.key, diagnosis, verdict.finding, valid_until=verdict.valid_until)
+
+
+def _count_running(group: Group, checks: GroupChecks) -> int:
+    """Return the number of running allocations, including those of an older version of the job that has no checks."""
+    return max(checks.allocations, group.running or 0)
 
 
 def _how_bad(fault: _GroupFault) -> tuple[int, bool, bool]:
@@ -78,13 +106,14 @@ def _how_bad(fault: _GroupFault) -> tuple[int, bool, bool]:
 
 
 def _find_faults(job: Job, checks: JobChecks) -> list[_GroupFault]:
+    pairs = _pair_groups(job, checks)
+    return [_GroupFault(group, each, each.oldest_failure) for group, each in pairs if each.oldest_failure]
+
+
+def _pair_groups(job: Job, checks: JobChecks) -> list[tuple[Group, GroupChecks]]:
     # The checks can be a few seconds older than the counts, and so be about a group that has stopped since.
     groups = {group.name: group for group in job.groups if group.wanted != 0 and group.running != 0}
-    return [
-        _GroupFault(groups[each.name], each, each.oldest_failure)
-        for each in checks.groups
-        if each.oldest_failure and each.name in groups
-    ]
+    return [(groups[each.name], each) for each in checks.groups if each.name in groups]
 
 
 def _worsened(verdict: JobVerdict, job: Job, fault: _GroupFault) -> JobVerdict:

@@ -74,7 +74,7 @@ def has_stayed_down(old: JudgedJob, condition: Condition, now: float) -> bool:
     """Return whether a job that gets this ``condition`` is still in an outage that was confirmed before."""
     if condition not in RUNS_NOWHERE:
         return False
-    if old.has_stayed_down:
+    if old.has_stayed_down or (old.verdict.condition is Condition.DOWN and old.verdict.is_proven_by_checks):
         return True
     # The previous read was the last to show the old condition, and took place up to an interval ago.
     read_at = now - SECOND_READ

@@ -97,6 +97,10 @@ class JudgedJob:
     """Whether the job was down just before it got its present condition."""
     has_stayed_down: bool = False
     """Whether the job runs nowhere, and has been down for long enough that a start does not end the outage."""
+    checked_groups: frozenset[str] = frozenset()
+    """The task groups that have had monitored checks before. A group that runs nowhere has no results."""
+    awaits_checks_until: float = math.inf
+    """If an outage lasts only because results of checks are missing, the Unix timestamp at which that wait ends."""
 
     @property
     def is_stopped_by_mistake(self) -> bool:

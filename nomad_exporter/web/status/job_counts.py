@@ -28,10 +28,11 @@ def list_numbers(numbers: Mapping[str, int]) -> str:
 
 
 def count_check_results(groups: Sequence[GroupChecks]) -> str:
-    """Return how many allocations of these task groups fail, pass or have no known result of their checks."""
+    """Return how many allocations of these task groups fail, start, pass or have no known result of their checks."""
     numbers = {
         "failing": sum(group.failing for group in groups),
         "unknown": sum(group.unknown for group in groups),
+        "starting": sum(group.starting for group in groups),
         "passing": sum(group.passing for group in groups),
     }
     return list_numbers(numbers) or "no result yet"

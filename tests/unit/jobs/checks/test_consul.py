@@ -1,5 +1,7 @@
 """Consul's checks. Counts are the passing, failing and unknown allocations."""
 
+import json
+
 import pytest
 
 from nomad_exporter.jobs.checks.consul import MAX_NAMED
@@ -60,12 +62,49 @@ def test_consul_that_shows_nothing_makes_its_checks_unknown_at_once_and_ends_no_
 
 def test_token_that_loses_only_the_services_does_not_see_health(server, web):
     server.consul_hides = ["_nomad-task-"]
-    assert server.counts() == (0, 0, len(web))
+    group = server.read_group()
+    assert (group.passing, group.starting) == (0, len(web))
+    assert server.counts(2) == (0, 0, len(web))
 
 
-def test_passing_checks_that_vanish_are_unknown_within_a_minute(server, web):
+def test_passing_checks_that_vanish_stop_passing_within_a_minute_and_then_are_unknown(server, web):
     server.consul_hides = [web[1].id]
-    assert server.counts(4) == (1, 0, 1)
+    assert server.read_group(4).passing == 1
+    assert server.counts(2) == (1, 0, 1)
+
+
+@pytest.mark.parametrize(
+    ("headers", "reason"), [({}, "decode"), ({b"x-consul-results-filtered-by-acls": b"true"}, "unauthorized")]
+)
+def test_absent_checks_are_blamed_on_the_token_only_if_consul_says_so(server, headers, reason):
+    [only] = server.run(count=1, provider="consul")
+    agent = consul_check(only, "serfHealth", "passing", is_of_agent=True)
+    server.faults["consul"] = Reply(200, json.dumps([agent]).encode(), headers)
+    assert server.read_job().failure.reason == reason
+
+
+def test_services_may_be_absent_for_the_shutdown_delay_of_their_group(server):
+    [only] = server.run(count=1, provider="consul", shutdown_delay=60)
+    server.read()
+    server.consul_hides = [only.id]
+    assert {server.read_group().starting for _ in range(6)} == {1}
+    assert server.counts() == (0, 0, 1)
+
+
+@pytest.mark.parametrize(("event", "state"), [("Restart Signaled", "running"), ("Restarting", "pending")])
+def test_services_may_be_absent_for_as_long_as_their_task_restarts(server, event, state):
+    [only] = server.run(count=1, provider="consul")
+    server.read()
+    only.task_state = state
+    only.add_event(event, server.now)
+    server.consul_hides = [only.id]
+    assert {server.read_group().starting for _ in range(30)} == {1}
+
+
+@pytest.mark.parametrize(("status", "counts"), [("critical", (1, 0, 1)), ("warning", (2, 0, 0))])
+def test_no_service_passes_on_a_node_with_a_critical_check(server, web, status, counts):
+    server.consul_checks.append(consul_check(web[1], "disk", status, is_of_agent=True))
+    assert server.counts() == counts
 
 
 @pytest.mark.parametrize(("lifecycle", "unknown"), [(None, 1), ({"Sidecar": True}, 1), ({"Hook": "prestart"}, 0)])
@@ -81,6 +120,7 @@ def test_failing_check_that_vanishes_has_not_recovered(server, web):
     web[1].healthy = None
     web[1].changed = server.now.wall
     server.consul_hides = [web[1].id]
+    assert {server.counts() for _ in range(19)} == {(1, 1, 0)}
     assert server.counts() == (1, 1, 1)
 
 
@@ -88,10 +128,10 @@ def test_failing_check_that_vanishes_has_not_recovered(server, web):
 def test_checks_of_a_dead_agent_are_unknown(server, web, has_left):
     server.consul_checks.append(consul_check(web[1], "serfHealth", is_of_agent=True))
     server.consul_hides = [f"consul-{web[1].node}"] if has_left else []
-    job = server.read_job()
-    assert (job.groups[0].passing, job.unknown) == (1, 1)
     # Without any entry of the agent, only the short list leaves the exporter knowing which agent is meant.
     is_agent_known = not has_left or len(server.allocations) > MAX_NAMED
+    job = server.read_job(1 if is_agent_known else 3)
+    assert (job.groups[0].passing, job.unknown) == (1, 1)
     is_dead = f"the Consul agent consul-{web[1].node} is not alive"
     assert job.failure.detail == (is_dead if is_agent_known else "Consul does not list the checks of some allocations")
 

@@ -116,6 +116,66 @@ def test_restart_is_a_new_start_although_the_last_result_still_passes(server, pr
     assert server.counts(2) == (0, 1, 0)
 
 
+@pytest.mark.parametrize(("first_start", "reads"), [(10, 6), (75, 10), (1000, 20)])
+@pytest.mark.parametrize("restarts_again", [False, True])
+def test_restart_may_take_twice_as_long_as_the_first_start(server, provider, first_start, reads, restarts_again):
+    [only] = server.run(count=1, provider=provider)
+    only.judged = only.changed + first_start
+    server.read()
+    only.add_event("Started", server.now + 1)
+    only.fail()
+    server.read(2)
+    for _ in range(reads - 2):
+        if restarts_again:
+            only.add_event("Started", server.now)
+        assert server.read_group().starting == 1
+    assert server.counts() == (0, 1, 0)
+
+
+def test_first_start_is_measured_even_if_nomad_does_not_judge_it(server, provider):
+    new = server.start(provider)
+    new.recover()
+    server.read(2)
+    new.add_event("Started", server.now + 1)
+    new.fail()
+    assert server.read_group(6).starting == 1
+    assert server.counts() == (0, 1, 0)
+
+
+def test_pause_between_two_starts_does_not_renew_the_deadline(server, provider):
+    new = server.start(provider)
+    server.read(17)
+    new.is_listed = False
+    server.read(2)
+    new.is_listed = True
+    new.add_event("Started", server.now)
+    assert server.counts() == (0, 1, 0)
+
+
+def test_pending_check_is_a_start_only_in_a_new_allocation(server):
+    for each in [*server.run(count=1), server.start()]:
+        each.fail("pending")
+    assert server.read_group().starting == 1
+
+
+def test_check_of_a_prestart_task_does_not_count(server):
+    prestart = {"Name": "init", "Lifecycle": {"Hook": "prestart"}}
+    [only] = server.run(count=1, checks=[check(), {**check("warm"), "TaskName": "init"}], other_tasks=[prestart])
+    only.fail(name="warm")
+    assert server.counts(3) == (1, 0, 0)
+
+
+def test_unhealthy_allocation_has_recovered_for_good_once_it_passes(server, provider):
+    [only] = server.run(count=1, provider=provider, healthy=False)
+    only.fail()
+    assert server.read_group(2).recovered == 0
+    only.recover()
+    assert server.read_group().recovered == 1
+    only.fail()
+    group = server.read_group(3)
+    assert (group.recovered, group.failing, group.was_healthy) == (1, 1, True)
+
+
 def test_start_after_a_reboot_is_not_covered_by_the_health_from_before(server, provider):
     [only] = server.run(count=1, provider=provider)
     only.changed = server.now.wall

@@ -3,6 +3,7 @@
 import dataclasses
 
 import pytest
+from msgspec import structs
 
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.jobs.differences import compare_jobs
@@ -37,7 +38,7 @@ def checks(failing=0, allocations=2, *, provider="nomad", check="alive", failure
     """Return the checks of the group ``app``, whose other allocations pass."""
     origin = trouble("exited").origin
     oldest = FailingCheck(provider=Provider(provider), service="till", name=check, origin=origin, began=NOON)
-    passing = max(0, allocations - failing - counts.get("unknown", 0))
+    passing = max(0, allocations - failing - counts.get("unknown", 0) - counts.get("starting", 0))
     fields = {"allocations": allocations, "passing": passing, "failing": failing, **counts}
     return JobChecks((GroupChecks(name="app", oldest_failure=oldest if failing else None, **fields),), failure)
 
@@ -48,7 +49,30 @@ def region_with(job_checks, *others, after=None, **fields):
 
 NO_ROOM = {"queued": 1, "placement_reason": PlacementReason.MEMORY}
 
+LATE = group(2, 2, unhealthy=1)
+ROLLED_OUT = structs.replace(deployment("failed"), is_rolled_out=True)
+
 VERDICTS = {
+    "all are starting": (RUNS, checks(starting=2), "starting", "starting"),
+    "all are starting in a deployment": (DEPLOYING, checks(starting=2), "starting", "starting"),
+    "one is starting in a rolling update": (DEPLOYING, checks(starting=1), "deploying", "ok"),
+    "one is starting and one fails": (RUNS, checks(1, starting=1), "checks_failing", "down"),
+    "one is starting and one warns": (RUNS, checks(1, warning=1, starting=1), "checks_failing", "degraded"),
+    "one is starting and one has no room": (
+        service(group(1, 2, **NO_ROOM)),
+        checks(0, 1, starting=1),
+        "unplaceable",
+        "starting",
+    ),
+    "one was late and passes": (service(LATE), checks(recovered=1), "running", "ok"),
+    "one was late and is unknown": (service(LATE), checks(unknown=1), "unhealthy", "faulty"),
+    "one was late for its deployment": (service(LATE, deployment=ROLLED_OUT), checks(recovered=1), "running", "ok"),
+    "one was late, and the deployment has stopped halfway": (
+        service(LATE, deployment=deployment("failed")),
+        checks(recovered=1),
+        "deployment_failed",
+        "faulty",
+    ),
     "all pass": (RUNS, checks(), "running", "ok"),
     "all fail": (RUNS, checks(2), "checks_failing", "down"),
     "one fails": (RUNS, checks(1), "checks_failing", "degraded"),
@@ -128,6 +152,19 @@ def test_job_that_recovers_one_allocation_at_a_time_is_not_yet_confirmed_as_degr
     recovering = read(RUNS, ago=seconds, after=down, checks=half)
     [finding] = findings_of(jobs=[read(RUNS, after=recovering, checks=half)])
     assert (finding.problem.kind, finding.problem.is_confirmed) == (Kind.JOB_DEGRADED, is_confirmed)
+
+
+def test_restart_of_the_last_good_allocation_is_not_at_once_a_confirmed_outage():
+    [finding] = findings_of(jobs=[region_with(checks(1, starting=1, is_confirmed=True))])
+    assert (finding.problem.kind, finding.problem.is_confirmed) == (Kind.JOB_DOWN, False)
+
+
+@pytest.mark.parametrize(("seconds", "kinds"), [(30, [Kind.JOB_DOWN]), (60, [])])
+def test_outage_lasts_for_a_while_if_running_allocations_have_no_results(seconds, kinds):
+    down = read(RUNS, ago=120, checks=RegionChecks(by_job={KEY: checks(2, is_confirmed=True)}))
+    waits = read(service(group(0, 2, starting=2)), ago=90, after=down)
+    runs = read(RUNS, ago=seconds, after=waits)
+    assert [finding.problem.kind for finding in findings_of(jobs=[read(RUNS, after=runs)])] == kinds
 
 
 def test_new_results_change_the_verdict_of_an_unchanged_job_and_no_other():
