@@ -42,6 +42,21 @@ jobs:
           persist-credentials: false
       - run: make test PROFILE=ci ARGS="tests/contract tests/unit"
 
+  # New random histories against the simulator, about agents and about jobs.
+  simulate:
+    runs-on: ubuntu-latest
+    timeout-minutes: 40
+    container:
+      image: python:3.11-bookworm
+      options: --privileged
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: make simulate
+      - if: ${{ !cancelled() }}
+        run: make simulate ARGS=--jobs
+
   # Incidents on real Nomad: the oldest release line whose jobs the exporter reads, and the newest.
   nomad:
     runs-on: ubuntu-latest
@@ -50,8 +65,10 @@ jobs:
       fail-fast: false
       matrix:
         nomad: ["1.4.14", "2.0.5"]
-        part: [faults, normal-work]
+        part: [faults, histories, normal-work]
         include:
+          - part: histories
+            arguments: --scenarios histories
           - part: normal-work
             # These minutes are enough to reboot every agent.
             arguments: --scenarios normal-work checks-without-acls --work-minutes 35

@@ -12,6 +12,7 @@ import os
 import shutil
 import signal
 import sys
+import time
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -19,18 +20,19 @@ from tools.drill_nomad import results
 from tools.drill_nomad.agents import Layout, Version
 from tools.drill_nomad.alerts import run
 from tools.drill_nomad.alerts.checks import CHECK_SCENARIOS, WITHOUT_ACLS
-from tools.drill_nomad.alerts.monitoring import find_programs
+from tools.drill_nomad.alerts.monitoring import find_exporter, find_programs
 from tools.drill_nomad.alerts.normal_work import NORMAL_WORK, normal_work
 from tools.drill_nomad.alerts.scenarios import FAULT_SCENARIOS
 from tools.drill_nomad.cluster import DrillError, running_cluster, version_of
 from tools.drill_nomad.drill import run_drill
+from tools.drill_nomad.histories.run import HISTORIES, Search, play_histories
 from tools.drill_nomad.incident import Incident
 from tools.drill_nomad.incidents import INCIDENTS
 from tools.drill_nomad.leftovers import STOP_SIGNALS
 from tools.drill_nomad.play import Play
 
 REPORTS = "reports"
-"""The scenario that checks the exporter's own outputs. All others check notifications."""
+"""The scenario that checks the exporter's own outputs in fixed incidents."""
 
 
 def find_nomad() -> Path:
@@ -87,16 +89,31 @@ def drill_reports(program: Path, incidents: Sequence[Incident], evidence: Path |
     return passed == len(plays) and not other_misses
 
 
+def drill_histories(nomad: Path, arguments: argparse.Namespace) -> bool:
+    """Play the random histories that the arguments select, and return whether the assertions have held."""
+    search = Search(
+        nomad=nomad,
+        exporter=find_exporter(arguments.exporter),
+        numbers=sorted(set(arguments.replay)) or range(arguments.seed, arguments.seed + arguments.histories),
+        at_once=arguments.at_once,
+        evidence=arguments.save / HISTORIES if arguments.save else None,
+        is_replay=bool(arguments.replay),
+    )
+    return play_histories(search)
+
+
 def drill(arguments: argparse.Namespace) -> bool:
     """Play the selected scenarios, and return whether every expectation was met."""
     if sys.platform != "linux":
         raise DrillError(f"the system must be Linux, where the drill can find all its processes (got {sys.platform})")
     nomad = find_nomad()
+    if arguments.replay:
+        return drill_histories(nomad, arguments)
     selected = [REPORTS] if arguments.only else arguments.scenarios
     # The scenarios about checks run many tasks, so they have the machine for themselves.
     groups = ((*FAULT_SCENARIOS, normal_work(arguments.work_minutes)), (*CHECK_SCENARIOS, WITHOUT_ACLS))
     rounds = [run.playable([each for each in group if each.name in selected], nomad) for group in groups]
-    if REPORTS not in selected and not any(rounds):
+    if REPORTS not in selected and HISTORIES not in selected and not any(rounds):
         raise DrillError("no scenario is left to play")
     # A missing program is named before the first scenario has taken its time.
     programs = find_programs(arguments.exporter) if any(rounds) else None
@@ -105,6 +122,8 @@ def drill(arguments: argparse.Namespace) -> bool:
         # This scenario keeps the machine busy, which would delay the notifications of the others.
         incidents = [each for each in INCIDENTS if not arguments.only or each.name in arguments.only]
         is_passed &= drill_reports(nomad, incidents, arguments.save)
+    if HISTORIES in selected:
+        is_passed &= drill_histories(nomad, arguments)
     if programs:
         options = run.Options(nomad, programs, 60 * arguments.watch_minutes, arguments.save)
         if arguments.save:
@@ -112,6 +131,13 @@ def drill(arguments: argparse.Namespace) -> bool:
         for scenarios in filter(None, rounds):
             is_passed &= run.play_side_by_side(scenarios, options)
     return is_passed
+
+
+def positive(text: str) -> int:
+    """Return the number in an argument, which must be at least 1."""
+    if int(text) < 1:
+        raise argparse.ArgumentTypeError(f"must be at least 1 (got {text})")
+    return int(text)
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -122,10 +148,10 @@ def parse_arguments() -> argparse.Namespace:
     selection.add_argument(
         "--scenarios",
         nargs="+",
-        choices=[*usual, NORMAL_WORK, WITHOUT_ACLS.name],
+        choices=[*usual, HISTORIES, NORMAL_WORK, WITHOUT_ACLS.name],
         default=usual,
         metavar="SCENARIO",
-        help=f"scenarios to play: %(choices)s (default: all but {NORMAL_WORK} and {WITHOUT_ACLS.name})",
+        help=f"scenarios to play: %(choices)s (default: all but {HISTORIES}, {NORMAL_WORK} and {WITHOUT_ACLS.name})",
     )
     selection.add_argument(
         "--only",
@@ -134,15 +160,25 @@ def parse_arguments() -> argparse.Namespace:
         metavar="INCIDENT",
         help=f"incidents of the scenario {REPORTS} to play, without any other scenario",
     )
+    selection.add_argument(
+        "--replay", nargs="+", type=int, default=[], metavar="NUMBER", help="histories to play alone, and to print"
+    )
+    parser.add_argument(
+        "--seed", type=int, default=int(time.time()), metavar="NUMBER", help="first history (default: by the clock)"
+    )
+    parser.add_argument(
+        "--histories", type=positive, default=200, metavar="N", help="number of histories (default: %(default)s)"
+    )
+    parser.add_argument(
+        "--at-once", type=positive, default=50, metavar="N", help="histories side by side (default: %(default)s)"
+    )
     parser.add_argument(
         "--work-minutes", type=float, default=60, metavar="N", help=f"length of {NORMAL_WORK} (default: %(default)s)"
     )
     parser.add_argument(
         "--watch-minutes", type=float, default=0, metavar="N", help="least time that faults last before the repair"
     )
-    parser.add_argument(
-        "--exporter", metavar="PROGRAM", help="another nomad-exporter whose notifications to check, such as a release"
-    )
+    parser.add_argument("--exporter", metavar="PROGRAM", help=f"another nomad-exporter to check, except in {REPORTS}")
     parser.add_argument("--save", type=Path, metavar="FOLDER", help="folder for tables, reports, alerts and logs")
     return parser.parse_args()
 

@@ -73,6 +73,8 @@ class Layout(NamedTuple):
     """Without ACLs, every user of this machine can run commands through ``raw_exec``."""
     consul: Path | None = None
     """The program for a Consul server, and for a Consul agent beside each client."""
+    ports_per_client: int = 50
+    """The number of dynamic ports of each client. All clients together may have 650."""
 
     def host(self, agent: str) -> str:
         """Return the loopback address that an agent has for itself."""
@@ -104,13 +106,14 @@ def client_config(name: str, layout: Layout, ports: Ports, version: Version, con
         drivers += ",docker"
     denied = [each for each in FOREIGN_FINGERPRINTS if each != "consul" or not layout.consul]
     # The tasks of all clients of all clusters listen at the same address, so each client has ports of its own.
-    first_port = FIRST_DYNAMIC_PORT + 50 * (ports.closed - FIRST_PORT + layout.clients.index(name))
+    first_port = FIRST_DYNAMIC_PORT + 50 * (ports.closed - FIRST_PORT)
+    first_port += layout.ports_per_client * layout.clients.index(name)
     client = {
         "enabled": True,
         "servers": [f"{layout.host(server)}:{ports.rpc}" for server in layout.servers],
         "network_interface": "lo",
         "min_dynamic_port": first_port,
-        "max_dynamic_port": first_port + 49,
+        "max_dynamic_port": first_port + layout.ports_per_client - 1,
         "cpu_total_compute": 4000,
         "memory_total_mb": CLIENT_MEMORY_MB,
         # The logs of failed allocations must stay, also on a machine whose disk is nearly full.

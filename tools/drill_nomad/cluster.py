@@ -116,6 +116,10 @@ class Cluster:
         """Send a change to the server, and return its decoded answer."""
         return _request("PUT", self.url + path, body, {"X-Nomad-Token": self._token})
 
+    def delete(self, path: str) -> None:
+        """Ask the server to stop or to remove something."""
+        _request("DELETE", self.url + path, None, {"X-Nomad-Token": self._token})
+
     def ask_consul(self, machine: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to the Consul agent of a machine, and return its decoded answer."""
         return _request(method, self._consul_url(machine) + path, body, {"X-Consul-Token": self._consul_token})

@@ -92,7 +92,8 @@ def restart_for_ever(attempts: int, delay: int, interval: int) -> Spec:
 
 def reschedule_after(seconds: int) -> Spec:
     """Return the field of a group whose failed allocations are always replaced after so long."""
-    return {"ReschedulePolicy": {"Unlimited": True, "DelayFunction": "constant", "Delay": seconds * SECOND}}
+    policy = {"Unlimited": True, "Attempts": 0, "DelayFunction": "constant", "Delay": seconds * SECOND}
+    return {"ReschedulePolicy": policy}
 
 
 def update(deadline: int = 300, **fields: object) -> Spec:

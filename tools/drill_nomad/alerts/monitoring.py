@@ -45,16 +45,21 @@ class Programs(NamedTuple):
 def find_programs(other_exporter: str | None) -> Programs:
     """Return the programs on the PATH, and the exporter of this checkout unless another is named."""
     return Programs(
-        [_find(other_exporter)] if other_exporter else exporter.command(),
+        find_exporter(other_exporter),
         _find("prometheus"),
         _find("alertmanager", "prometheus-alertmanager"),  # The second name is Debian's.
     )
 
 
+def find_exporter(other_exporter: str | None) -> list[str]:
+    """Return the command of the exporter of this checkout, unless another exporter is named."""
+    return [_find(other_exporter)] if other_exporter else exporter.command()
+
+
 def _find(*names: str) -> str:
     for program in filter(None, map(shutil.which, names)):
         return str(Path(program).absolute())
-    raise DrillError(f"the scenarios with notifications need the program {' or '.join(names)}")
+    raise DrillError(f"the selected scenarios need the program {' or '.join(names)}")
 
 
 def prometheus_config(written: str, exporters: Sequence[str], alertmanagers: Sequence[str]) -> dict[str, Any]:

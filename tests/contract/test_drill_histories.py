@@ -1,0 +1,87 @@
+"""The assertions of the random histories find wrong answers, and apply only where the truth is clear."""
+
+from __future__ import annotations
+
+from tools.drill_nomad.histories.actions import ACTIONS
+from tools.drill_nomad.histories.assertions import (
+    Answer,
+    Look,
+    Record,
+    exporters_agree,
+    find_excuse,
+    healthy_job_has_no_problem,
+    outage_is_not_ok,
+)
+from tools.drill_nomad.histories.faults import FAULTS
+from tools.drill_nomad.histories.generate import generate
+from tools.drill_nomad.histories.truth import Order, Server, Truth
+from tools.drill_nomad.reports import Report
+
+YES = Answer(True, Report("running", "ok"))
+NO = Answer(False, Report("checks_failing", "down"))
+
+ORDER = Order(version=2, release=1, counts={"web": 1, "db": 1})
+WEB = Server("web", 1, "a")
+DB = Server("db", 1, "b")
+
+
+def truth(at: float, *servers: Server, order: Order = ORDER) -> Truth:
+    return Truth(at, order, frozenset(servers))
+
+
+def seen(answer: Answer, at: float, *truths: Truth) -> Record:
+    return Record(truths, [Look(at, answer)])
+
+
+def test_yes_is_wrong_after_one_group_has_served_nobody_for_a_minute() -> None:
+    truths = truth(0, WEB, DB), truth(10, DB), truth(30, DB, order=ORDER._replace(version=3))
+
+    assert outage_is_not_ok(seen(YES, 69, *truths)) is None
+    assert outage_is_not_ok(seen(YES, 70, *truths)) is False
+    assert outage_is_not_ok(seen(NO, 70, *truths)) is True
+
+
+def test_outage_excludes_other_groups_and_the_time_of_a_stop() -> None:
+    assert outage_is_not_ok(seen(YES, 70, truth(0, WEB), truth(40, DB))) is None
+    assert outage_is_not_ok(seen(YES, 70, truth(0, order=ORDER._replace(counts={})), truth(40))) is None
+
+
+def test_no_or_a_problem_is_wrong_after_five_healthy_minutes() -> None:
+    healthy = truth(0, WEB, DB)
+
+    assert healthy_job_has_no_problem(seen(NO, 329, healthy)) is None
+    assert healthy_job_has_no_problem(seen(NO, 330, healthy)) is False
+    assert healthy_job_has_no_problem(seen(YES._replace(problems=("job_down",)), 330, healthy)) is False
+    assert healthy_job_has_no_problem(seen(YES, 330, healthy)) is True
+
+
+def test_job_is_not_healthy_with_an_old_release_or_a_missing_allocation() -> None:
+    assert healthy_job_has_no_problem(seen(NO, 400, truth(0, WEB._replace(release=0), DB))) is None
+    assert healthy_job_has_no_problem(seen(NO, 400, truth(0, DB))) is None
+
+
+def test_rollback_excuses_no_other_problem() -> None:
+    def excuse_for(*problems: str):
+        return find_excuse(healthy_job_has_no_problem, seen(YES._replace(problems=problems), 400, truth(0, WEB, DB)))
+
+    assert excuse_for("job_rolled_back")
+    assert not excuse_for("job_rolled_back", "job_down")
+
+
+def test_exporters_may_differ_only_for_a_while() -> None:
+    def agree(first: Look):
+        return exporters_agree(Record([truth(0)], [first, Look(25, NO, YES), Look(50, NO, YES)]))
+
+    assert agree(Look(0, NO, YES)) is False
+    assert agree(Look(0, NO, NO)) is True
+    assert agree(Look(1, NO, YES)) is None
+    assert agree(Look(0, YES, YES)) is None
+    assert agree(Look(0, NO, None)) is None
+
+
+def test_histories_are_repeatable_and_use_every_action_and_fault() -> None:
+    histories = [generate(number, (1, 11)) for number in range(300)]
+    words = {word for history in histories for step in history.steps for word in step.command.split()}
+
+    assert generate(7, (1, 11)) == histories[7]
+    assert {word for word in words if not word.isdigit()} == {*ACTIONS, *FAULTS}

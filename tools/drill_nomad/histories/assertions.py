@@ -1,0 +1,147 @@
+"""The three assertions about every history, and their exceptions. Nothing here reads a clock."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from itertools import pairwise
+from typing import NamedTuple
+
+from tools.drill_nomad.histories.truth import Truth, seconds_in_full, seconds_of_outage
+from tools.drill_nomad.reports import Report
+
+READ_SECONDS = 15
+"""The exporters' ``--poll.jobs-interval``."""
+
+OUTAGE_SECONDS = 60
+
+HEALTHY_SECONDS = 300 + 2 * READ_SECONDS
+"""Five minutes, and the time that the exporter needs to notice their end."""
+
+AGREEMENT_SECONDS = 50
+"""For how long two exporters may differ. They read at different moments, and must see a check fail twice."""
+
+
+class Answer(NamedTuple):
+    """What an exporter says about a job."""
+
+    is_yes: bool
+    """Whether ``/health/jobs`` answers with the status 200."""
+    report: Report
+    problems: tuple[str, ...] = ()
+    """The kind and the summary of each present problem of the job."""
+    is_behind: bool = False
+    """Whether the exporter says that its reads are late or time out, because the machine is too busy."""
+
+    @property
+    def gist(self) -> tuple[bool, Report]:
+        """What two exporters must agree on. The record of problems is a documented memory."""
+        return self.is_yes, self.report
+
+    def __str__(self) -> str:
+        return " | ".join([f"{'yes' if self.is_yes else 'no'} [{self.report}] {self.report.message}", *self.problems])
+
+
+class Look(NamedTuple):
+    """The answers of both exporters at a time of the monotonic clock."""
+
+    at: float
+    running: Answer
+    fresh: Answer | None = None
+    """None while the fresh exporter starts."""
+
+
+class Record(NamedTuple):
+    """All that is known about a history so far, the oldest first."""
+
+    truths: Sequence[Truth]
+    looks: Sequence[Look]
+    is_deployment_collected: bool = False
+    """Whether Nomad's garbage collection has removed a failed deployment of the job."""
+
+
+Assertion = Callable[[Record], bool | None]
+"""Returns whether the last look is right, or None if the assertion does not apply to that look."""
+
+
+def outage_is_not_ok(record: Record) -> bool | None:
+    """Demand that a job is not ok if a group that should serve has served nobody for a minute."""
+    look = record.looks[-1]
+    if seconds_of_outage(record.truths, look.at) < OUTAGE_SECONDS:
+        return None
+    return not look.running.is_yes and look.running.report.condition != "ok"
+
+
+def healthy_job_has_no_problem(record: Record) -> bool | None:
+    """Demand that a job has no problem if it has served in full for five minutes, in its newest version."""
+    look = record.looks[-1]
+    if seconds_in_full(record.truths, look.at) < HEALTHY_SECONDS:
+        return None
+    return look.running.is_yes and not look.running.problems
+
+
+def exporters_agree(record: Record) -> bool | None:
+    """Demand that a fresh exporter arrives at an answer that the running exporter keeps giving."""
+    last = record.looks[-1]
+    has_agreed = False
+    for look in reversed(record.looks):
+        if look.fresh is None or look.running.gist != last.running.gist:
+            return None
+        has_agreed |= look.fresh.gist == look.running.gist
+        if last.at - look.at >= AGREEMENT_SECONDS:
+            return has_agreed
+    return None
+
+
+ASSERTIONS: tuple[Assertion, ...] = (outage_is_not_ok, healthy_job_has_no_problem, exporters_agree)
+
+
+class Excuse(NamedTuple):
+    """An exception to an assertion."""
+
+    assertion: Assertion
+    applies: Callable[[Record], bool]
+    reason: str
+
+
+def _has_only_problems_with(words: str, record: Record) -> bool:
+    answer = record.looks[-1].running
+    return answer.is_yes and all(words in problem for problem in answer.problems)
+
+
+def _is_rollback(record: Record) -> bool:
+    return record.truths[-1].order.version > 1 and _has_only_problems_with("job_rolled_back", record)
+
+
+def _is_recurring(record: Record) -> bool:
+    has_lost_server = any(before.servers - after.servers for before, after in pairwise(record.truths))
+    return has_lost_server and _has_only_problems_with("again and again", record)
+
+
+def _remembers_deployment(record: Record) -> bool:
+    state = record.looks[-1].running.report.state
+    return record.is_deployment_collected and state in ("deployment_failed", "rolled_back")
+
+
+def _is_behind(record: Record) -> bool:
+    return record.looks[-1].running.is_behind
+
+
+def _was_either_behind(record: Record) -> bool:
+    recent = [look for look in record.looks if record.looks[-1].at - look.at <= AGREEMENT_SECONDS]
+    return any(answer and answer.is_behind for look in recent for answer in (look.running, look.fresh))
+
+
+_BUSY = "The machine is too busy, and an exporter says that its reads are late or time out."
+
+EXCUSES = (
+    Excuse(healthy_job_has_no_problem, _is_rollback, "After a rollback, the submitted version does not run."),
+    Excuse(healthy_job_has_no_problem, _is_recurring, "A recurring problem stays for up to ten minutes."),
+    Excuse(healthy_job_has_no_problem, _is_behind, _BUSY),
+    Excuse(exporters_agree, _remembers_deployment, "The exporter remembers a failed deployment that Nomad removed."),
+    Excuse(exporters_agree, _was_either_behind, _BUSY),
+)
+
+
+def find_excuse(assertion: Assertion, record: Record) -> Excuse | None:
+    """Return the exception that allows the last look to violate the assertion, if there is one."""
+    return next((each for each in EXCUSES if each.assertion is assertion and each.applies(record)), None)

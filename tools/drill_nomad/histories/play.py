@@ -1,0 +1,147 @@
+"""Play one history, judge each look at it, and tell what has happened."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import time
+from collections.abc import Iterator
+from math import inf
+from typing import Any
+
+import requests
+
+from tools.drill_nomad.cluster import DrillError
+from tools.drill_nomad.histories.actions import ACTIONS, Subject
+from tools.drill_nomad.histories.assertions import (
+    ASSERTIONS,
+    HEALTHY_SECONDS,
+    Answer,
+    Assertion,
+    Excuse,
+    Look,
+    Record,
+    find_excuse,
+)
+from tools.drill_nomad.histories.generate import History
+from tools.drill_nomad.histories.shapes import job_spec
+from tools.drill_nomad.histories.truth import Order, seconds_in_full
+from tools.drill_nomad.histories.world import World
+from tools.drill_nomad.steps import Stage
+
+SETTLE_SECONDS = 150
+"""For how long a job is watched after its last step. A job that then serves in full is watched for longer."""
+
+
+class Play:
+    """A history on its way. One thread performs the steps, and another thread adds the looks."""
+
+    def __init__(self, history: History, stage: Stage) -> None:
+        self.history = history
+        self.stage = stage
+        self.world = World(history.shape)
+        self.applied: set[Assertion] = set()
+        self.violated: set[Assertion] = set()
+        self.excuses: set[Excuse] = set()
+        self._looks: list[Look] = []
+        self._notes: list[tuple[float, str]] = []
+        self._last_step = inf
+        self._spec_index = 0
+        self._failed_deployments: set[str] = set()
+        self._is_deployment_collected = False
+
+    def perform(self, desk_port: int) -> None:
+        """Take the steps. Skip those that are not possible, such as the promotion of an unhealthy canary."""
+        spec = job_spec(self.history.shape, self.history.job, desk_port)
+        subject = Subject(self.stage, self.world, spec, itertools.count(1))
+        for pause, command in self.history.steps:
+            self.stage.pause(pause)
+            self.note(f"step     {command}")
+            action, *arguments = command.split()
+            try:
+                ACTIONS[action](subject, *arguments)
+            except (DrillError, requests.Timeout) as error:  # Nomad answers a restart only after the shutdown delay.
+                if action == "submit":
+                    raise
+                self.note(f"         {error}")
+        self._last_step = time.monotonic()
+
+    def note(self, text: str) -> None:
+        """Add a line to the story."""
+        self._notes.append((time.monotonic(), text))
+
+    def read_order(self, spec_index: int) -> None:
+        """Read the job's specification if it has changed. The steps do not tell, because Nomad can revert a job."""
+        if spec_index == self._spec_index:
+            return
+        self._spec_index = spec_index
+        job = self.stage.cluster.get(self.stage.path())
+        shape = self.history.shape
+        counts = {}
+        if shape.is_lasting and not job["Stop"]:
+            factor = len(shape.clients) if shape.kind == "system" else 1
+            counts = {group["Name"]: factor * group["Count"] for group in job["TaskGroups"] if group["Count"]}
+        self.world.set_order(Order(job["Version"], int(job["Meta"]["release"]), counts))
+
+    def track_deployments(self, failed: set[str]) -> None:
+        """Take note of the IDs of the job's failed deployments that Nomad lists now."""
+        if self._failed_deployments - failed:
+            self._is_deployment_collected = True
+            self.note("cluster  a failed deployment is collected")
+        self._failed_deployments = failed
+
+    def judge(self, look: Look) -> list[Assertion]:
+        """Add a look, and return the assertions that the history violates for the first time."""
+        self._looks.append(look)
+        record = Record(self.world.truths, self._looks, self._is_deployment_collected)
+        found = []
+        for assertion in ASSERTIONS:
+            is_met = assertion(record)
+            if is_met is None:
+                continue
+            self.applied.add(assertion)
+            if is_met or assertion in self.violated:
+                continue
+            excuse = find_excuse(assertion, record)
+            if excuse:
+                self.excuses.add(excuse)
+            else:
+                self.violated.add(assertion)
+                self.note(f"VIOLATES {assertion.__name__}")
+                found.append(assertion)
+        return found
+
+    def is_over(self, now: float) -> bool:
+        """Return whether the job has settled, and is not on its way to five healthy minutes."""
+        settled = self._last_step + SETTLE_SECONDS
+        in_full = seconds_in_full(self.world.truths, now)
+        return now - in_full > settled or (now > settled and in_full > HEALTHY_SECONDS)
+
+    def story(self) -> str:
+        """Return the shape, and in their order the steps, the truths and the changes of the answers."""
+        first, *truths = self.world.truths
+        events = [*self._notes, *((truth.at, f"truth    {truth}") for truth in truths), *self._answers()]
+        lines = [f"{at - first.at:5.0f}s  {text}" for at, text in sorted(events, key=lambda event: event[0])]
+        return "\n".join([f"History {self.history.number}: {self.history.shape}", *lines, ""])
+
+    def evidence(self) -> dict[str, Any]:
+        """Return Nomad's present answers about the job, by their path."""
+        rests = ("", "/summary", "/scale", "/versions", "/deployments", "/evaluations", "/allocations")
+        paths = [*map(self.stage.path, rests), f"/v1/jobs?prefix={self.history.job}/"]
+        paths += [f"/v1/client/allocation/{each['ID']}/checks" for each in self.stage.allocations()]
+        answers = {}
+        for path in paths:
+            with contextlib.suppress(DrillError):  # A client can have forgotten an allocation.
+                answers[path] = self.stage.cluster.get(path)
+        return answers
+
+    def _answers(self) -> Iterator[tuple[float, str]]:
+        running: Answer | None = None
+        fresh: Answer | None = None
+        for look in self._looks:
+            if look.running != running:
+                yield look.at, f"running  {look.running}"
+            if look.fresh and (fresh is None or look.fresh.gist != fresh.gist):
+                yield look.at, f"fresh    {'the same' if look.fresh.gist == look.running.gist else look.fresh}"
+            running = look.running
+            fresh = look.fresh

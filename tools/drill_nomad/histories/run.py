@@ -1,0 +1,176 @@
+"""Play many histories side by side on one cluster, and begin a new history whenever one has ended."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import threading
+import time
+from collections import deque
+from collections.abc import Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from pathlib import Path
+from typing import NamedTuple
+
+from tools.drill_nomad.agents import Layout
+from tools.drill_nomad.cluster import Cluster, running_cluster, version_of
+from tools.drill_nomad.drill import threads
+from tools.drill_nomad.histories.assertions import ASSERTIONS, EXCUSES, Look
+from tools.drill_nomad.histories.exporters import Exporter
+from tools.drill_nomad.histories.generate import History, generate
+from tools.drill_nomad.histories.play import Play
+from tools.drill_nomad.histories.shapes import DRAINED_CLIENT, STEADY_CLIENTS
+from tools.drill_nomad.histories.tasks import Desk, open_desk
+from tools.drill_nomad.specs import SECOND
+from tools.drill_nomad.steps import Stage
+
+HISTORIES = "histories"
+
+LAYOUT = Layout((*STEADY_CLIENTS, DRAINED_CLIENT), heartbeat_grace="5m", ports_per_client=160)
+
+LOOK_SECONDS = 4.0
+"""The pause between two looks. At most one history begins in each pause, which spreads the load."""
+
+FRESH_SECONDS = 90.0
+"""The age at which the fresh exporter is replaced."""
+
+SPARE_MEMORY_KIB = 2 * 1024**2
+"""While the machine has less memory available, no further history begins."""
+
+
+class Search(NamedTuple):
+    """Which histories to play, and with which programs."""
+
+    nomad: Path
+    exporter: Sequence[str]
+    numbers: Sequence[int]
+    at_once: int
+    evidence: Path | None
+    is_replay: bool
+    """Whether to print every story, and to accept that an assertion never applies."""
+
+
+def play_histories(search: Search) -> bool:
+    """Play the histories, print each violation and a summary, and return whether the assertions have held."""
+    version = version_of(search.nomad)
+    histories = [generate(number, version) for number in search.numbers]
+    print(f"Playing {len(histories)} histories from number {search.numbers[0]} on {search.nomad}.\n", flush=True)
+    if search.evidence:
+        search.evidence.mkdir(exist_ok=True)
+    with open_desk() as desk, running_cluster(search.nomad, LAYOUT) as cluster:
+        run = _Run(search, cluster, desk)
+        try:
+            with threads(search.at_once + 1) as (pool, stop):
+                run.play(deque(histories), pool, stop)
+        finally:
+            print(_summary(run.ended), flush=True)
+            if search.evidence:
+                for log in cluster.folder.glob("*.log"):
+                    shutil.copy(log, search.evidence)
+    applied = {assertion for play in run.ended for assertion in play.applied}
+    if len(applied) < len(ASSERTIONS) and not search.is_replay:
+        print("MISS    Each assertion must apply at least once. Play more histories.")
+        return False
+    return not any(play.violated for play in run.ended)
+
+
+def _summary(plays: Sequence[Play]) -> str:
+    lines = [f"{len(plays)} histories were played to their end."]
+    for assertion in ASSERTIONS:
+        applied = sum(assertion in play.applied for play in plays)
+        violated = sum(assertion in play.violated for play in plays)
+        lines.append(f"{assertion.__name__}: applied in {applied}, violated in {violated}")
+        for excuse in EXCUSES:
+            if excuse.assertion is assertion:
+                lines.append(f"    excused in {sum(excuse in play.excuses for play in plays)}: {excuse.reason}")
+    failed = " ".join(str(play.history.number) for play in plays if play.violated)
+    if failed:
+        lines.append(f'To play the failed histories again: make drill-nomad ARGS="--replay {failed}"')
+    return "\n".join(lines)
+
+
+class _Run:
+    def __init__(self, search: Search, cluster: Cluster, desk: Desk) -> None:
+        self.ended: list[Play] = []
+        self._playing: dict[Play, Future[None]] = {}
+        self._search = search
+        self._cluster = cluster
+        self._desk = desk
+        self._running = Exporter("running-exporter", "127.0.0.1", search.exporter, cluster)
+        self._fresh = Exporter("fresh-exporter", "127.0.0.2", search.exporter, cluster)
+
+    def play(self, waiting: deque[History], pool: ThreadPoolExecutor, stop: threading.Event) -> None:
+        def stage(name: str, clients: Sequence[str]) -> Stage:
+            return Stage(name, clients, self._cluster, lambda _: "", stop)  # No step waits for the exporter.
+
+        drains = pool.submit(self._drain_again_and_again, stage("drains", [DRAINED_CLIENT]))
+        while waiting or self._playing:
+            if waiting and self._has_room():
+                history = waiting.popleft()
+                play = Play(history, stage(history.job, history.shape.clients))
+                self._desk.worlds[history.job] = play.world
+                self._playing[play] = pool.submit(play.perform, self._desk.port)
+            time.sleep(LOOK_SECONDS)
+            self._cluster.check_programs()
+            for future in (drains, *self._playing.values()):
+                if future.done():
+                    future.result()
+            self._look()
+
+    def _has_room(self) -> bool:
+        [available] = re.findall(r"MemAvailable: +(\d+)", Path("/proc/meminfo").read_text())
+        if int(available) < SPARE_MEMORY_KIB:
+            return not self._playing
+        return len(self._playing) < self._search.at_once
+
+    def _look(self) -> None:
+        plays = {play.history.job: play for play in self._playing}
+        fresh = {}
+        if time.monotonic() - self._fresh.started > FRESH_SECONDS:
+            self._fresh.restart()
+        else:
+            fresh = self._fresh.ask(plays)
+        now = time.monotonic()
+        running = self._running.ask(plays)
+        # The truth is read last, so that it has every change which an exporter can have seen.
+        for job in self._cluster.get("/v1/jobs"):
+            if job["ID"] in plays:
+                plays[job["ID"]].read_order(job["JobModifyIndex"])
+        failed = self._cluster.get('/v1/deployments?filter=Status=="failed"')
+        for job, play in plays.items():
+            play.track_deployments({each["ID"] for each in failed if each["JobID"] == job})
+            for assertion in play.judge(Look(now, running[job], fresh.get(job))):
+                print(play.story(), flush=True)
+                self._save(f"{job}-{assertion.__name__}.json", json.dumps(play.evidence(), indent=1))
+            if play.is_over(now):
+                self._end(play)
+
+    def _end(self, play: Play) -> None:
+        self._save(f"{play.history.job}.txt", play.story())
+        if self._search.is_replay:
+            print(play.story(), flush=True)
+        runs = self._cluster.get(f"/v1/jobs?prefix={play.history.job}/")
+        for job in (play.history.job, *(run["ID"] for run in runs)):
+            self._cluster.delete(f"/v1/job/{job}?purge=true&no_shutdown_delay=true")
+        del self._desk.worlds[play.history.job]
+        del self._playing[play]
+        self.ended.append(play)
+
+    def _save(self, name: str, text: str) -> None:
+        if self._search.evidence:
+            (self._search.evidence / name).write_text(text)
+
+    def _drain_again_and_again(self, stage: Stage) -> None:
+        changes = (
+            (120, "begins", {"DrainSpec": {"Deadline": 30 * SECOND}}),
+            (60, "ends", {"DrainSpec": None, "MarkEligible": True}),
+        )
+        while True:
+            for pause, verb, body in changes:
+                stage.pause(pause)
+                self._cluster.put(stage.node_path("/drain"), body)
+                for play in list(self._playing):
+                    if DRAINED_CLIENT in play.history.shape.clients:
+                        play.note(f"cluster  the drain {verb}")
+            stage.pause(240)  # The jobs get their five healthy minutes between two drains.

@@ -1,0 +1,69 @@
+"""What a job should do, and what its tasks really do. Nothing here reads a clock."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from itertools import takewhile
+from typing import NamedTuple
+
+
+class Order(NamedTuple):
+    """What the newest version of a job's specification asks for."""
+
+    version: int
+    release: int
+    """The number of the job's software. A revert creates a new version with an old release."""
+    counts: Mapping[str, int]
+    """The number of allocations for each task group that should serve."""
+
+
+class Server(NamedTuple):
+    """An allocation that serves, because its main task and its sidecar work."""
+
+    group: str
+    release: int
+    allocation: str
+
+
+class Truth(NamedTuple):
+    """The state of a job, from a time of the monotonic clock until the next change."""
+
+    at: float
+    order: Order
+    servers: frozenset[Server]
+
+    def lacks(self, group: str) -> bool:
+        """Return whether the group should serve, and serves nobody."""
+        return group in self.order.counts and all(server.group != group for server in self.servers)
+
+    def fulfils(self, order: Order) -> bool:
+        """Return whether this is the order, and exactly the allocations serve that it asks for."""
+        wanted = [(group, order.release) for group, count in order.counts.items() for _ in range(count)]
+        serving = [(server.group, server.release) for server in self.servers]
+        return self.order == order and bool(wanted) and sorted(serving) == sorted(wanted)
+
+    def __str__(self) -> str:
+        servers = ", ".join(
+            f"{each.allocation} ({each.group}, release {each.release})" for each in sorted(self.servers)
+        )
+        version, release, counts = self.order
+        return f"version {version} wants {counts} of release {release}; serving: {servers or 'nobody'}"
+
+
+def seconds_of_outage(truths: Sequence[Truth], now: float) -> float:
+    """Return the longest time for which a group that should serve has now served nobody."""
+
+    def of_group(group: str) -> float:
+        return _seconds_of(lambda truth: truth.lacks(group), truths, now)
+
+    return max(map(of_group, truths[-1].order.counts), default=0.0)
+
+
+def seconds_in_full(truths: Sequence[Truth], now: float) -> float:
+    """Return for how long the job has now served in full, in its newest version."""
+    return _seconds_of(lambda truth: truth.fulfils(truths[-1].order), truths, now)
+
+
+def _seconds_of(condition: Callable[[Truth], bool], truths: Sequence[Truth], now: float) -> float:
+    unbroken = list(takewhile(condition, reversed(truths)))
+    return now - unbroken[-1].at if unbroken else 0.0
