@@ -97,7 +97,7 @@ class Standing(Enum):
     STARTING = auto()
     """The allocation starts or restarts. That is no fault, but it does not serve."""
     EXCUSED = auto()
-    """The checks are in maintenance, or are pending although the allocation is not starting."""
+    """The checks are in maintenance, only warn during a start, or are pending outside a start."""
     FAILED_ONCE = auto()
     FAILING = auto()
     UNDECIDED = auto()
@@ -203,7 +203,8 @@ def _standing(streaks: tuple[CheckStreak, ...], before: Result, start: _Start) -
     if is_repeated and (start is _Start.OVER or before.standing is Standing.FAILING):
         return Standing.FAILING
     if start is _Start.UNDER_WAY or before.standing is Standing.STARTING:
-        return Standing.STARTING
+        gets_requests = all(streak.newest.is_warning for streak in streaks)
+        return Standing.EXCUSED if gets_requests else Standing.STARTING
     return Standing.FAILED_ONCE if before.passed_at else Standing.UNDECIDED
 
 

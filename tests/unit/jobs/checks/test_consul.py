@@ -160,6 +160,13 @@ def test_on_update_decides_which_status_counts(server, on_update, status, failin
     assert (group.failing, group.warning) == (failing, warning)
 
 
+@pytest.mark.parametrize(("status", "starting"), [("critical", 1), ("warning", 0)])
+def test_new_allocation_that_only_warns_already_serves(server, status, starting):
+    server.start("consul").fail(status)
+    group = server.read_group(3)
+    assert (group.starting, group.failing) == (starting, 0)
+
+
 def test_check_that_the_job_does_not_define_counts(server, web):
     server.consul_checks.append(consul_check(web[0], "Connect Sidecar Listening"))
     assert server.read_group(3).oldest_failure.name == "Connect Sidecar Listening"
