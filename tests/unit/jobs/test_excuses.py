@@ -102,6 +102,14 @@ def test_late_allocation_that_runs_is_ok_unless_it_has_checks_that_nobody_reads(
     assert verdict_of(server).ok == is_ok
 
 
+def test_task_that_has_exited_does_not_run_whatever_its_state_says(server):
+    server.put("web")
+    app = task("running", event("Started", 0), event("Terminated", 9, ExitCode=1))
+    server.stir("web", allocation("running", TaskStates={"app": app}))
+
+    assert verdict_of(server).finding == "0 of 1 running"
+
+
 def test_restart_does_not_bring_back_a_failed_deployment_that_has_caught_up(server):
     server.put("web", summary={"Starting": 1})
     server.deploy("web", "failed", group={"DesiredTotal": 1})

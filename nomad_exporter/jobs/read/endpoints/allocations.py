@@ -25,6 +25,7 @@ from nomad_exporter.jobs.read.endpoints.task_events import (
     FailureStreak,
     Past,
     TaskEvent,
+    has_exited,
     missing_dependency,
     postponed_restart,
     read_history,
@@ -250,8 +251,8 @@ def _has_finished(entry: _EntryWithTasks) -> bool:
     events_by_task = [state.events or () for state in (entry.task_states or {}).values()]
     if any(map(was_killed, events_by_task)):
         return False
-    has_exited = any(event.type == "Terminated" for events in events_by_task for event in events)
-    return has_exited or entry.desired_status == "run"
+    has_terminated = any(event.type == "Terminated" for events in events_by_task for event in events)
+    return has_terminated or entry.desired_status == "run"
 
 
 def _task(name: str, state: _TaskState, past: Past, entry: _EntryWithTasks) -> Task:
@@ -264,9 +265,11 @@ def _task(name: str, state: _TaskState, past: Past, entry: _EntryWithTasks) -> T
     if has_ended_well and not is_stopped_canary:
         streak = None
     waits_for = missing_dependency(events) if state.state == "pending" or is_stopped_canary else ""
+    # Nomad can call a task running for a whole shutdown_delay after its exit.
+    is_gone = state.state == "running" and has_exited(events)
     return Task(
         name=name,
-        state=state.state,
+        state="pending" if is_gone else state.state,
         streak=streak,
         last_step=last_step,
         waits_for=waits_for,

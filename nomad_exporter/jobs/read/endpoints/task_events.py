@@ -264,5 +264,10 @@ def was_killed(events: Sequence[TaskEvent]) -> bool:
     if "Killing" not in types or not set(types).isdisjoint(_ORDERLY_ENDS):
         return False
     # Nomad also kills a task that has already ended, when it cleans up the allocation.
-    steps = [kind for kind in types[: types.index("Killing")] if kind in ("Started", "Terminated", "Restarting")]
-    return steps[-1:] != ["Terminated"]
+    return not has_exited(events[: types.index("Killing")])
+
+
+def has_exited(events: Sequence[TaskEvent]) -> bool:
+    """Return whether a task has ended, and Nomad has not begun to restart it."""
+    steps = [event.type for event in events if event.type in ("Started", "Terminated", "Restarting")]
+    return steps[-1:] == ["Terminated"]
