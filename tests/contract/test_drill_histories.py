@@ -39,6 +39,7 @@ def test_yes_is_wrong_after_one_group_has_served_nobody_for_a_minute() -> None:
     assert outage_is_not_ok(seen(YES, 69, *truths)) is None
     assert outage_is_not_ok(seen(YES, 70, *truths)) is False
     assert outage_is_not_ok(seen(NO, 70, *truths)) is True
+    assert outage_is_not_ok(Record(truths, [Look(70, NO, fresh=YES)])) is False
 
 
 def test_outage_excludes_other_groups_and_the_time_of_a_stop() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from itertools import pairwise
+from math import inf
 from typing import NamedTuple
 
 from tools.drill_nomad.histories.truth import Truth, seconds_in_full, seconds_of_outage
@@ -19,6 +20,9 @@ HEALTHY_SECONDS = 300 + 2 * READ_SECONDS
 
 AGREEMENT_SECONDS = 50
 """For how long two exporters may differ. They read at different moments, and must see a check fail twice."""
+
+LONGEST_START_SECONDS = 300
+"""The longest ``healthy_deadline`` of any shape."""
 
 
 class Answer(NamedTuple):
@@ -57,6 +61,8 @@ class Record(NamedTuple):
     looks: Sequence[Look]
     is_deployment_collected: bool = False
     """Whether Nomad's garbage collection has removed a failed deployment of the job."""
+    last_restart: float = -inf
+    """When a task has last started again in the same allocation."""
 
 
 Assertion = Callable[[Record], bool | None]
@@ -68,6 +74,8 @@ def outage_is_not_ok(record: Record) -> bool | None:
     look = record.looks[-1]
     if seconds_of_outage(record.truths, look.at) < OUTAGE_SECONDS:
         return None
+    if look.fresh and look.fresh.is_yes:
+        return False
     return not look.running.is_yes and look.running.report.condition != "ok"
 
 
@@ -122,6 +130,12 @@ def _remembers_deployment(record: Record) -> bool:
     return record.is_deployment_collected and state in ("deployment_failed", "rolled_back")
 
 
+def _remembers_failing_check(record: Record) -> bool:
+    look = record.looks[-1]
+    is_after_restart = look.at - record.last_restart < LONGEST_START_SECONDS + 2 * READ_SECONDS
+    return is_after_restart and "a service check fails" in look.running.report.message
+
+
 def _is_behind(record: Record) -> bool:
     return record.looks[-1].running.is_behind
 
@@ -138,6 +152,7 @@ EXCUSES = (
     Excuse(healthy_job_has_no_problem, _is_recurring, "A recurring problem stays for up to ten minutes."),
     Excuse(healthy_job_has_no_problem, _is_behind, _BUSY),
     Excuse(exporters_agree, _remembers_deployment, "The exporter remembers a failed deployment that Nomad removed."),
+    Excuse(exporters_agree, _remembers_failing_check, "A fresh exporter counts a start from the newest restart."),
     Excuse(exporters_agree, _was_either_behind, _BUSY),
 )
 

@@ -57,7 +57,7 @@ class _Task(StreamRequestHandler):
         world = self.server.worlds.get(job)
         if world is None:
             return
-        process = Process(Role(role), Server(group, int(release), allocation), time.monotonic())
+        process = world.start(Role(role), Server(group, int(release), allocation))
         with contextlib.ExitStack() as stack, contextlib.suppress(ConnectionError):
             stack.callback(world.set_working, process, is_working=False)
             selector = stack.enter_context(selectors.PollSelector())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
+from math import inf
 from typing import NamedTuple
 
 from tools.drill_nomad.histories.faults import Behaviour, behaviour_of
@@ -38,9 +39,20 @@ class World:
     def __init__(self, shape: Shape) -> None:
         self.harms: tuple[Harm, ...] = ()
         self.truths: tuple[Truth, ...] = (Truth(time.monotonic(), Order(0, 0, {}), frozenset()),)
+        self.last_restart = -inf
         self._shape = shape
+        self._started: set[tuple[Role, Server]] = set()
         self._working: set[Process] = set()
         self._lock = threading.Lock()
+
+    def start(self, role: Role, server: Server) -> Process:
+        """Record that a task has started, and return its process."""
+        process = Process(role, server, time.monotonic())
+        with self._lock:
+            if (role, server) in self._started:
+                self.last_restart = process.started
+            self._started.add((role, server))
+        return process
 
     def behaviour_of(self, process: Process) -> Behaviour:
         """Return how a process behaves now. Its newest fault decides."""
