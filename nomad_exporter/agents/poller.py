@@ -92,6 +92,7 @@ def take_reading(
         certificates=wire.certificates,
         size=session.transferred_size,
         was_closed=wire.closures != closures_before,
+        date=session.date,
     )
 
 

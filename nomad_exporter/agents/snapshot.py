@@ -75,6 +75,8 @@ class Reading(Struct, Generic[A], frozen=True):
     """How many bytes the agent sent for the response bodies, before any decompression."""
     was_closed: bool = False
     """Whether the agent had closed the idle connection that this poll would have reused."""
+    date: float | None = None
+    """The Unix time that the agent's clock showed at some moment of the poll, rounded down to a second."""
 
     rest: float = 0.0
     """By how many seconds the next poll may be later than usual. Only a client of a large fleet has a rest."""

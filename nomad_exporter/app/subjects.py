@@ -15,7 +15,7 @@ from nomad_exporter.discovery.node_names import node_names
 from nomad_exporter.jobs.checks.options import CheckOptions, may_have_acls
 from nomad_exporter.jobs.checks.source import Checks, read_checks
 from nomad_exporter.jobs.checks.summary import sum_checks
-from nomad_exporter.jobs.judge.all_jobs import is_selected, judge_jobs
+from nomad_exporter.jobs.judge.all_jobs import is_selected, judge_jobs, shift_jobs
 from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.jobs.read.model import Jobs
 from nomad_exporter.jobs.read.source import JobOptions, read_jobs
@@ -24,7 +24,7 @@ from nomad_exporter.metrics.families.checks import CHECK_METRICS
 from nomad_exporter.metrics.families.jobs import job_metrics
 from nomad_exporter.metrics.families.nodes import MINIMAL_NODE_METRICS, NODE_METRICS
 from nomad_exporter.metrics.subject_metrics import SubjectMetrics
-from nomad_exporter.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.nodes.judge.all_nodes import judge_nodes, shift_nodes
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.history_source import read_nodes
 from nomad_exporter.nodes.read.model import Nodes, with_names
@@ -67,6 +67,7 @@ def subjects(
         metrics=MINIMAL_NODE_METRICS if config.settings.minimal_client_metrics else NODE_METRICS,
         annotate=partial(with_names, node_names(discoveries)),
         judge=judge_nodes,
+        shift=shift_nodes,
     )
     jobs = Subject(
         source=JOBS,
@@ -81,6 +82,7 @@ def subjects(
         annotate=lambda region, answer: replace(answer, checks=find_checks(region)),
         annotates_from=CHECKS,
         judge=partial(judge_jobs, config.jobs.critical, muted=config.jobs.muted),
+        shift=shift_jobs,
     )
     checks = Subject(
         source=CHECKS,

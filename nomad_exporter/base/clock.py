@@ -24,6 +24,10 @@ class Instant:
     def __add__(self, seconds: float) -> Instant:
         return Instant(self.wall + seconds, self.monotonic + seconds)
 
+    def skewed(self, seconds: float) -> Instant:
+        """Return the same moment on a wall clock that is ahead by so many ``seconds``."""
+        return Instant(self.wall + seconds, self.monotonic)
+
     def since(self, earlier: Instant) -> float:
         """Return the seconds from ``earlier`` to this instant. The result is negative if ``earlier`` is later."""
         return self.monotonic - earlier.monotonic
@@ -36,6 +40,11 @@ Clock = Callable[[], Instant]
 def now() -> Instant:
     """Return the current time of the system."""
     return Instant(time.time(), time.monotonic())
+
+
+def skewed(clock: Clock, seconds: float) -> Clock:
+    """Return a clock whose wall time is ahead of ``clock`` by so many ``seconds``."""
+    return lambda: clock().skewed(seconds)
 
 
 def phase(name: str) -> float:

@@ -8,6 +8,7 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Generic, TypeVar
 
 from nomad_exporter.base.clock import Clock
+from nomad_exporter.nomad.dates import decode_date
 from nomad_exporter.nomad.decoding import ERRORS
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply, Send
@@ -75,6 +76,8 @@ class Session:
         self.began = clock()
         self.transferred_size = 0
         """How many bytes the agent has sent for the bodies of all replies."""
+        self.date: float | None = None
+        """The Unix time of the newest reply by the agent's clock, if that reply has a date."""
 
     @property
     def seconds_left(self) -> float:
@@ -102,6 +105,7 @@ class Session:
         if isinstance(reply, Failure):
             return reply
         self.transferred_size += reply.transferred_size
+        self.date = decode_date(reply)
         return request.read(reply)
 
 

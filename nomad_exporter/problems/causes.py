@@ -149,10 +149,11 @@ def _node_of_lost_allocation(problem: Problem, suspects: _Suspects) -> Problem |
     trouble = problem.about.job.verdict.trouble if problem.about.job else None
     if trouble is None or trouble.cause not in (Cause.NODE_LOST, Cause.NODE_DISCONNECTED):
         return None
+    began = trouble.began - suspects.situation.node_skews.get(problem.region, 0)
     for kind in (Kind.NODE_LOST, Kind.NODE_DISCONNECTED):
         node = suspects.by_node.get((kind, trouble.origin.node_id))
         # A batch job stays failed after its node is back. It says nothing about a later absence of that node.
-        if node and node.since and (not node.since.is_exact or node.since.time <= trouble.began + NOTICE_SECONDS):
+        if node and node.since and (not node.since.is_exact or node.since.time <= began + NOTICE_SECONDS):
             return node
     return None
 

@@ -47,12 +47,14 @@ def problems_of_critical_jobs(situation: Situation) -> Iterator[Problem]:
         for entry, judged in found:
             if judged.is_stopped_by_mistake:
                 details = _DETAILS[judged.verdict.state]
-                stopped = _problem(entry.region, about._replace(job=judged), key, details, _stopped_since(judged))
+                since = _stopped_since(judged, entry.skew)
+                stopped = _problem(entry.region, about._replace(job=judged), key, details, since)
                 yield from as_read(stopped, [entry], situation.now)
 
 
-def _stopped_since(judged: JudgedJob) -> Since:
-    return Since(judged.state_since, is_exact=judged.state_since > judged.since or not judged.is_since_first_read)
+def _stopped_since(judged: JudgedJob, skew: int) -> Since:
+    is_exact = judged.state_since > judged.since or not judged.is_since_first_read
+    return Since(judged.state_since - skew, is_exact)
 
 
 def _problem(region: RegionKey, about: About, key: JobKey, details: str, since: Since | None) -> Problem:

@@ -94,7 +94,10 @@ class _Read(NamedTuple):
 
     region: RegionKey
     time: float
-    """When the read took place, as a Unix time."""
+    """When the read took place, as a Unix time by Nomad's clock."""
+
+    skew: int
+    """By how many seconds Nomad's clock is ahead of the exporter's clock."""
 
     autoscaled_pools: frozenset[str]
     """The node pools in which a new client has replaced another client."""
@@ -113,8 +116,9 @@ def problems_of_jobs(situation: Situation) -> Iterator[Problem]:
         else:
             yield _gap_problem(entry, known)
         if entry.outdated:
-            yield from as_last_seen((_fault(read, judged) for judged in entry.outdated.not_ok), read.time)
-            yield from as_last_seen(_deployments(read, entry.outdated), read.time)
+            read_at = entry.read_at(situation.now)
+            yield from as_last_seen((_fault(read, judged) for judged in entry.outdated.not_ok), read_at)
+            yield from as_last_seen(_deployments(read, entry.outdated), read_at)
 
     jobs.sort(key=lambda placed: not placed[1].is_critical)
     for read, judged in jobs:
@@ -127,12 +131,12 @@ def _describe_read(entry: RegionJobs, situation: Situation) -> _Read:
     last_nodes = nodes if nodes is None or isinstance(nodes, JudgedNodes) else nodes.outdated
     groups = last_nodes.autoscaled_groups if last_nodes else ()
     pools = frozenset(pool for _datacenter, pool, _class in groups)
-    return _Read(entry.region, read_at, pools)
+    return _Read(entry.region, read_at + entry.skew, entry.skew, pools)
 
 
 def _fault(read: _Read, judged: JudgedJob) -> Problem:
     kind = _find_kind(judged)
-    since = Since(judged.since, is_exact=not judged.is_since_first_read)
+    since = Since(judged.since - read.skew, is_exact=not judged.is_since_first_read)
     is_certain = None if kind is Kind.JOB_UNREAD else _is_confirmed(read, judged)
     return _job_problem(kind, read.region, judged, since, is_certain)
 
@@ -168,7 +172,7 @@ def _deployments(read: _Read, known: JudgedJobs) -> Iterator[Problem]:
         deployment = judged.job.deployment
         if kind and deployment:
             # The job may have been ok for months, so only the deployment has an age that tells something.
-            since = Since(deployment.last_change, is_exact=False)
+            since = Since(deployment.last_change - read.skew, is_exact=False)
             is_certain = _is_confirmed(read, judged) or _is_forgotten(read, judged, deployment)
             yield _job_problem(kind, read.region, judged, since, is_certain)
 

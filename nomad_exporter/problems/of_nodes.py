@@ -79,7 +79,8 @@ def problems_of_nodes(situation: Situation) -> Iterator[Problem]:
 
 
 def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situation, read_at: float) -> Iterator[Problem]:
-    escalations = _find_escalations(nodes, situation.now)
+    skew = situation.node_skews.get(region, 0)
+    escalations = _find_escalations(nodes, situation.now.skewed(skew))
     for judged in sorted(nodes.with_condition(*_KINDS), key=_interest):
         message = _with_placement(describe_node(judged), judged.node)
         escalation = escalations.get(judged.condition)
@@ -88,11 +89,11 @@ def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situatio
             region=region,
             name=judged.node.name,
             about=About(node=judged.node),
-            since=Since(judged.since, judged.is_since_exact),
+            since=Since(judged.since - skew, judged.is_since_exact),
             message=f"{message} {escalation.finding}" if escalation else message,
             details=_DETAILS.get(judged.condition, ""),
             remedy=node_remedy(judged, region.name),
-            is_confirmed=_is_confirmed(judged, nodes, read_at, is_escalated=escalation is not None),
+            is_confirmed=_is_confirmed(judged, nodes, read_at + skew, is_escalated=escalation is not None),
             own_severity=escalation.severity if escalation else None,
         )
     for judged in nodes.with_unhealthy_drivers:

@@ -59,7 +59,7 @@ def problems_of_scheduler(situation: Situation) -> Iterator[Problem]:
         backlog = last_backlog(entry)
         if backlog is None:
             continue
-        problem = _problem(entry.region, backlog, entry.read_at(situation.now))
+        problem = _problem(entry.region, backlog, backlog.since - entry.skew, entry.read_at(situation.now))
         yield from as_read(problem, [entry], situation.now)
 
 
@@ -69,7 +69,7 @@ def last_backlog(entry: RegionJobs) -> Backlog | None:
     return judged.jobs.backlog if judged else None
 
 
-def _problem(region: RegionKey, backlog: Backlog, read_at: float) -> Problem:
+def _problem(region: RegionKey, backlog: Backlog, since: float, read_at: float) -> Problem:
     reason = _BY_PAUSE[backlog.is_paused]
     names = [truncate(str(key), MAX_NAME_LENGTH) for key in sorted(backlog.jobs)]
     effect = f"Nomad places and replaces no allocations of {format_list(names)}."
@@ -80,10 +80,10 @@ def _problem(region: RegionKey, backlog: Backlog, read_at: float) -> Problem:
     return Problem(
         kind=Kind.SCHEDULING_STALLED,
         region=region,
-        since=Since(backlog.since),
+        since=Since(since),
         # The number grows all the time, and each change of the details would be a new series.
         message=f"{message} Waiting evaluations: {lower_bound}{backlog.evaluations}.",
         details=f"{cause}. {effect}",
         remedy=Remedy(reason.advice, command, is_action=reason.is_action),
-        is_confirmed=read_at - backlog.since >= STALL_SECONDS,
+        is_confirmed=read_at - since >= STALL_SECONDS,
     )

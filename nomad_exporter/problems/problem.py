@@ -29,7 +29,7 @@ class Since(NamedTuple):
     """When a problem began."""
 
     time: float
-    """A Unix time."""
+    """A Unix time by the exporter's clock."""
 
     is_exact: bool = True
     """False if the problem may be older, because it was already there when the exporter first looked."""

@@ -39,6 +39,13 @@ class Listing(Generic[A, J]):
     server: AskedServer
     judgement: J
     """What ``subject.judge`` has made of the answer."""
+    skew: int = 0
+    """By how many seconds the clock of the answer and of the judgement was ahead of the clock of ``requested``."""
+
+    def skew_at(self, now: Instant) -> int:
+        """Return the skew against the wall clock of ``now``, which may have been set since the read."""
+        step = now.wall - self.requested.wall - now.since(self.requested)
+        return self.skew - round(step)
 
     def is_fresh(self, now: Instant) -> bool:
         """Return whether the answer is recent enough to be shown."""

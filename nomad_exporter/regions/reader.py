@@ -13,7 +13,8 @@ from msgspec.structs import replace
 from nomad_exporter.agents.poller import Wire, has_hung, log_poll, take_reading
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
-from nomad_exporter.base.clock import Clock
+from nomad_exporter.base import logs
+from nomad_exporter.base.clock import Clock, skewed
 from nomad_exporter.events.event import Event
 from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -23,9 +24,12 @@ from nomad_exporter.nomad.token_validity import Validity
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.regions.choice import servers_to_ask
 from nomad_exporter.regions.listing import Listing, describe_server
+from nomad_exporter.regions.skew import find_skew
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.regions.subject import RegionSource, Subject
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
+
+_log = logs.get_logger(__name__)
 
 MAX_ATTEMPTS = 3
 """How many servers one read asks in turn. The next read begins with the servers that were not asked."""
@@ -125,7 +129,11 @@ class RegionReader:
         def read(session: Session) -> A | Failure:
             return subject.read(session, server, previous)
 
-        reading: Reading[Any] = take_reading(source, read, wire, self.clock, subject.timeout, lateness)
+        now = self.clock()
+        previous_skew = self.regions.skew(region, now)
+        skew = find_skew(self.agents.servers_of(region), now, previous_skew)
+        reading: Reading[Any] = take_reading(source, read, wire, skewed(self.clock, skew), subject.timeout, lateness)
+        reading = replace(reading, began=reading.began.skewed(-skew))  # Every poll is dated by the exporter's clock.
         log_poll(server.agent, reading)
         if subject.has_jobs_token:
             # A failed read gets the validity, too. Otherwise the problem of the token would end with the token.
@@ -137,9 +145,13 @@ class RegionReader:
         if not self._is_still_server_of(region, server.agent):
             return None
         asked = describe_server(server, has_closed_connection=reading.was_closed)
-        entry = self.regions.record(region, reading, asked)
+        entry = self.regions.record(region, reading, asked, skew)
         if entry is None:
             return reading  # A reload has disabled the subject, or has started a newer read.
+        if skew not in (0, previous_skew):
+            _log.warning(
+                "clocks differ", nomad_cluster=region.cluster, nomad_region=region.name, nomad_ahead_seconds=skew
+            )
         receipt = Receipt(answer.invalid_fields, {**answer.omitted, **entry.rendered.omitted})
         self._record_poll(server.agent, replace(reading, outcome=receipt))
         # The other servers are no longer asked. Discard their old failures, which would otherwise be shown forever.

@@ -72,7 +72,9 @@ class RegionStore(Generic[R]):
         with self._lock:
             self._entries = {key: entry for key, entry in self._entries.items() if entry.listing.region in regions}
 
-    def record(self, region: RegionKey, reading: Reading[Any], server: AskedServer) -> RegionEntry[R] | None:
+    def record(
+        self, region: RegionKey, reading: Reading[Any], server: AskedServer, skew: int = 0
+    ) -> RegionEntry[R] | None:
         """Keep the answer of a successful reading as the newest listing, and return its entry.
 
         Return None if the subject is disabled, or if a read that began later has already been recorded.
@@ -84,7 +86,7 @@ class RegionStore(Generic[R]):
             newest = self.get(region, subject.source)
             if newest and reading.began.since(newest.requested) < 0:
                 return None
-            entry = self._put(region, subject, reading.outcome, reading.began, reading.ended, server)
+            entry = self._put(region, subject, reading.outcome, reading.began, reading.ended, server, skew)
             for other in self._subjects.values():
                 listing = self.get(region, other.source)
                 if listing and other.annotates_from is subject.source:
@@ -93,7 +95,9 @@ class RegionStore(Generic[R]):
 
     def _judge_again(self, listing: Listing[A, J], subject: Subject[A, J, Any]) -> None:
         """Annotate and judge an answer once more. Its age stays as it is. The caller holds the lock."""
-        self._put(listing.region, subject, listing.answer, listing.requested, listing.answered, listing.server)
+        self._put(
+            listing.region, subject, listing.answer, listing.requested, listing.answered, listing.server, listing.skew
+        )
 
     def _put(
         self,
@@ -103,13 +107,15 @@ class RegionStore(Generic[R]):
         requested: Instant,
         answered: Instant,
         server: AskedServer,
+        skew: int,
     ) -> RegionEntry[R]:
         """Annotate, judge, render and keep an answer. The caller holds the lock."""
         key = (region, subject.source)
         previous = self._entries.get(key)
         annotated = subject.annotate(region, answer)
-        judgement = subject.judge(annotated, previous.listing.judgement if previous else None, requested.wall)
-        listing = Listing(region, subject, annotated, requested, answered, server, judgement)
+        before = _judgement_with_skew(previous.listing, skew, requested) if previous else None
+        judgement = subject.judge(annotated, before, requested.wall + skew)
+        listing = Listing(region, subject, annotated, requested, answered, server, judgement, skew)
         rendered = self._render(listing, previous.rendered if previous else None)
         entry = RegionEntry(listing, rendered)
         self._entries[key] = entry
@@ -120,6 +126,12 @@ class RegionStore(Generic[R]):
         entry = self._entries.get((region, source))
         return entry.listing if entry else None
 
+    def skew(self, region: RegionKey, now: Instant) -> int:
+        """Return the skew with which a region was last read, or 0 if no server has answered."""
+        listings = filter(None, (self.get(region, subject.source) for subject in self.subjects))
+        newest = max(listings, key=lambda listing: listing.requested.monotonic, default=None)
+        return newest.skew_at(now) if newest else 0
+
     def fresh_entries(self, now: Instant) -> list[RegionEntry[R]]:
         """Return the entries of all regions and subjects whose listings are recent enough to be shown."""
         entries = tuple(self._entries.values())  # A copy, because another thread may add an entry.
@@ -129,3 +141,9 @@ class RegionStore(Generic[R]):
         """Return the judgement of one subject for each region whose listing is recent enough to be shown."""
         listings = [entry.listing for entry in self.fresh_entries(now)]
         return {listing.region: listing.judgement for listing in listings if listing.subject.source is source}
+
+
+def _judgement_with_skew(listing: Listing[Any, J], skew: int, now: Instant) -> J:
+    """Return the judgement of a listing, with its times on the clock that has this ``skew`` now."""
+    step = skew - listing.skew_at(now)
+    return listing.subject.shift(listing.judgement, step) if step else listing.judgement

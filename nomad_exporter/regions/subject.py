@@ -60,7 +60,9 @@ class Subject(Generic[A, J, M]):
     annotates_from: Source[Any] | None = None
     """The subject from which ``annotate`` takes what it adds. After each of its reads, this subject is judged again."""
     judge: Callable[[A, J | None, float], J]
-    """Returns the judgement of an answer, given the previous judgement or None, and the Unix time of the read."""
+    """Returns the judgement of an answer, given the previous judgement or None, and Nomad's time of the read."""
+    shift: Callable[[J, float], J] = lambda judgement, _seconds: judgement
+    """Moves the times that a judgement remembers by a step of Nomad's clock, so that their ages stay the same."""
 
     def covers(self, region: RegionKey) -> bool:
         """Return whether the subject is read from this region."""

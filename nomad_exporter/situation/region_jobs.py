@@ -44,9 +44,11 @@ def region_jobs(region: RegionKey, agents: Store[Any], regions: RegionStore[Any]
         memory = listing.answer.memory
         was_read = memory is not None and memory.answers is not None
         return RegionJobs(region, obstacle_gap(listing.answer.obstacle), age, was_read=was_read)
+    skew = listing.skew_at(now)
     if not listing.is_fresh(now):
-        return RegionJobs(region, _explain_gap(GapReason.OUTDATED, agents.servers_of(region)), age, listing.judgement)
-    return RegionJobs(region, listing.judgement, age, checks_age=checks_age(region, regions, now))
+        gap = _explain_gap(GapReason.OUTDATED, agents.servers_of(region))
+        return RegionJobs(region, gap, age, listing.judgement, skew=skew)
+    return RegionJobs(region, listing.judgement, age, checks_age=checks_age(region, regions, now), skew=skew)
 
 
 def _explain_gap(reason: GapReason, servers: Sequence[Snapshot]) -> JobsGap:

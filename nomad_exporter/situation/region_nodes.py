@@ -27,7 +27,7 @@ class NodesGap(NamedTuple):
     """The nodes of the last list, if there was one."""
 
     read_at: float = 0.0
-    """The Unix time of that list."""
+    """The Unix time of that list, by the exporter's clock."""
 
 
 RegionNodes = Mapping[RegionKey, JudgedNodes | NodesGap]
@@ -38,10 +38,16 @@ def find_region_nodes(known: Knowledge, clusters: Iterable[ClusterState], now: I
     """Return what is known about the nodes of each of the ``clusters`` in which a server is monitored."""
     fresh = known.nodes(now)
     regions = [cluster.key for cluster in clusters if cluster.servers]
-    return {region: fresh.get(region) or _explain_gap(known, region) for region in regions}
+    return {region: fresh.get(region) or _explain_gap(known, region, now) for region in regions}
 
 
-def _explain_gap(known: Knowledge, region: RegionKey) -> NodesGap:
+def find_node_skews(known: Knowledge, clusters: Iterable[ClusterState], now: Instant) -> Mapping[RegionKey, int]:
+    """Return the skew of each of the ``clusters`` whose nodes have been listed."""
+    listings = (known.regions.get(cluster.key, NODES) for cluster in clusters)
+    return {listing.region: listing.skew_at(now) for listing in listings if listing}
+
+
+def _explain_gap(known: Knowledge, region: RegionKey, now: Instant) -> NodesGap:
     outcomes = [server[NODES].failure for server in known.store.servers_of(region)]
     failures = [failure for failure in outcomes if failure]
     denials = [failure for failure in failures if failure.reason is FailureReason.UNAUTHORIZED]
@@ -52,4 +58,4 @@ def _explain_gap(known: Knowledge, region: RegionKey) -> NodesGap:
     failure = next(iter(failures), None)
     if listing is None:
         return NodesGap(failure=failure)
-    return NodesGap(failure=failure, outdated=listing.judgement, read_at=listing.answered.wall)
+    return NodesGap(failure=failure, outdated=listing.judgement, read_at=now.wall - now.since(listing.answered))

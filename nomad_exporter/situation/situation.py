@@ -20,7 +20,7 @@ from nomad_exporter.situation.evaluations import evaluate_agents, evaluate_clust
 from nomad_exporter.situation.fleet_state import FleetState
 from nomad_exporter.situation.knowledge import Knowledge
 from nomad_exporter.situation.region_jobs import of_clusters
-from nomad_exporter.situation.region_nodes import RegionNodes, find_region_nodes
+from nomad_exporter.situation.region_nodes import RegionNodes, find_node_skews, find_region_nodes
 from nomad_exporter.situation.silent_clients import (
     RETIRED,
     Silence,
@@ -47,6 +47,9 @@ class Situation:
     """The known leaders of the agents' clusters."""
 
     nodes: RegionNodes = field(default_factory=dict)
+    node_skews: Mapping[RegionKey, int] = field(default_factory=dict)
+    """By how many seconds Nomad's clock, which dates the ``nodes``, is ahead of the clock of ``now``."""
+
     node_ids: Container[str] | None = None
     """The nodes that the situation is about. None if it is about whole regions."""
 
@@ -113,6 +116,7 @@ def situation_of_fleet(known: Knowledge, agents: Sequence[Evaluation], now: Inst
         clusters=[cluster for cluster in clusters if cluster.is_polled],
         leaders=_leaders(clusters),
         nodes=find_region_nodes(known, clusters, now),
+        node_skews=find_node_skews(known, clusters, now),
         jobs=known.jobs(now),
         discoveries=known.discoveries,
         failed_reloads=known.failed_reloads(),
@@ -147,6 +151,7 @@ def situation_of_agents(known: Knowledge, entries: Iterable[Entry[Any]], now: In
         situation,
         leaders=_leaders(clusters),
         nodes=find_region_nodes(known, clusters, now),
+        node_skews=find_node_skews(known, clusters, now),
         node_ids={node_id_of(snapshot) for snapshot in snapshots},
     )
 

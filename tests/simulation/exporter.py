@@ -8,6 +8,7 @@ from functools import partial
 
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.app.runtime import Runtime
+from nomad_exporter.base.clock import Clock
 from nomad_exporter.http_server.http import HTTPError, Response
 from nomad_exporter.web.routes import ROUTES
 from nomad_sim.model.agents import Agent
@@ -48,7 +49,7 @@ class RunningExporter:
 
     def get(self, target: str) -> Response:
         """Return the response to a GET request for a path and a query."""
-        return respond(self._exporter, self.loop, target)
+        return respond(self._exporter, self.loop.clock, target)
 
     def first_answer(self, name: str, path: str, agent: Agent, since: float) -> float | None:
         """Return when the present process of ``agent`` first answered a request that the exporter meant for ``name``.
@@ -80,11 +81,11 @@ def simulated_runtime(
     return runtime_on(loop, transport, datacenter.history.chance)
 
 
-def respond(exporter: Exporter, loop: Loop, target: str, **headers: str) -> Response:
-    """Return the exporter's response to a GET request for a path and a query, at the present time of ``loop``."""
+def respond(exporter: Exporter, clock: Clock, target: str, **headers: str) -> Response:
+    """Return the exporter's response to a GET request for a path and a query, at the present time of ``clock``."""
     request = get(target, **headers)
     try:
-        response = _HANDLERS[request.path](exporter.site, request, loop.clock())
+        response = _HANDLERS[request.path](exporter.site, request, clock())
     except HTTPError as error:
         return error.to_response()
     assert isinstance(response, Response)

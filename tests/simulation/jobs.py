@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import mkdtemp
 from typing import Any
 
 from nomad_exporter.app.exporter import Exporter
+from nomad_exporter.base.clock import Instant
 from nomad_sim.api.acl import JOB_COUNTING, JOB_READING, MONITORING, Acl, in_namespace
 from nomad_sim.faults import inject_job_fault
 from tests.simulation.configuration import NARROW_ALLOW, load_file
@@ -33,18 +35,29 @@ READ_SECONDS = 35.0
 """The time within which an exporter with the default interval reads the jobs."""
 
 
+@dataclass
+class ExporterClock:
+    """The clock of an exporter, whose wall time is ``ahead`` of the cluster's time by so many seconds."""
+
+    loop: Loop
+    ahead: float
+
+    def __call__(self) -> Instant:
+        return self.loop.clock().skewed(self.ahead)
+
+
 class Watcher:
     """A running exporter, as its pages show it."""
 
-    def __init__(self, exporter: Exporter, loop: Loop, answers: Sequence[Answer]) -> None:
+    def __init__(self, exporter: Exporter, clock: ExporterClock, answers: Sequence[Answer]) -> None:
         self.answers = answers
         """All that the agents have answered to this exporter so far."""
         self._exporter = exporter
-        self._loop = loop
+        self.clock = clock
 
     def get(self, target: str) -> tuple[int, str]:
         """Return the status and the body of the response to a path and a query."""
-        response = respond(self._exporter, self._loop, target)
+        response = respond(self._exporter, self.clock, target)
         return response.status_code, response.body.decode()
 
     def probe(self, target: str) -> tuple[int, str]:
@@ -65,16 +78,18 @@ class Watcher:
 class ClusterWithJobs:
     """Three servers and two clients that run the standard jobs. The files of the exporters are in ``folder``."""
 
-    def __init__(self, folder: Path, *, has_acl: bool = True) -> None:
+    def __init__(self, folder: Path, *, has_acl: bool = True, start: float = 0.0) -> None:
         history = History(clients=2, has_acl=has_acl)
-        self.cluster = own_cluster(history)
+        self.cluster = own_cluster(history, start)
         self._folder = folder
         self._datacenter = Datacenter(history, self.cluster)
         tokens = {COUNTS_TOKEN: MONITORING | JOB_COUNTING, SHOP_TOKEN: MONITORING | in_namespace("shop", JOB_READING)}
         self._datacenter.api.acl = Acl({**self._datacenter.api.acl.tokens, **tokens})
         self._loop = Loop(self.cluster.world.now, self._datacenter.advance)
 
-    def start_exporter(self, token: str = MONITOR, jobs_token: str = "", **poll: Any) -> Watcher:
+    def start_exporter(
+        self, token: str = MONITOR, jobs_token: str = "", clock_ahead: float = 0.0, **poll: Any
+    ) -> Watcher:
         """Start an exporter that discovers the cluster. ``poll`` has settings of the section of that name."""
         folder = Path(mkdtemp(dir=self._folder))
         defaults = {"token": token}
@@ -86,9 +101,10 @@ class ClusterWithJobs:
         config = load_file(folder / "config.yml")
         answers: list[Answer] = []
         runtime = simulated_runtime(self._loop, self._datacenter, on_answer=answers.append)
-        exporter = Exporter(config, lambda: config, runtime=runtime)
+        clock = ExporterClock(self._loop, clock_ahead)
+        exporter = Exporter(config, lambda: config, runtime=replace(runtime, clock=clock))
         exporter.start()
-        return Watcher(exporter, self._loop, answers)
+        return Watcher(exporter, clock, answers)
 
     def start_prometheus(self) -> SimulatedPrometheus:
         """Start a Prometheus with all shipped rules."""

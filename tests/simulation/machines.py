@@ -58,22 +58,22 @@ def introduced(setup: Setup, servers: list[Setup]) -> Setup:
     return replace(setup, servers=tuple(each.rpc_address for each in servers))
 
 
-def own_cluster(history: History) -> Cluster:
-    """Return the healthy cluster with which a history starts."""
+def own_cluster(history: History, start: float = 0.0) -> Cluster:
+    """Return the healthy cluster with which a history starts. It is formed at the Unix time ``start``."""
     count = history.servers
     servers = [server_setup(f"s{n}", f"{OWN_NETWORK}.{n}", count, history.has_acl) for n in range(1, count + 1)]
     client_count = max(history.clients, history.layout == "client seed")
     clients = [client_setup(f"c{n}", f"{OWN_NETWORK}.{10 + n}", history.has_acl) for n in range(1, client_count + 1)]
     if history.layout == "beside server, client port":
         clients.append(namesake_setup(servers[0]))
-    cluster = _formed(*(introduced(setup, servers) for setup in (*servers, *clients)))
+    cluster = _formed(start, *(introduced(setup, servers) for setup in (*servers, *clients)))
     cluster.world.rng.seed(history.chance)
     return cluster
 
 
 @prepared
-def _formed(*setups: Setup) -> Cluster:
-    cluster = Cluster(setups, TIMING, 0, 0.0)
+def _formed(start: float, *setups: Setup) -> Cluster:
+    cluster = Cluster(setups, TIMING, 0, start)
     pass_time(cluster, FORMING_SECONDS)
     return cluster
 

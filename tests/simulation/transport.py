@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from email.utils import formatdate
 from typing import NamedTuple
 
 from nomad_exporter.nomad.agent import Agent, Secret
@@ -147,6 +148,7 @@ class SimulatedTransport:
         address = self.agent.address.host_port
         self._on_answer(Answer(self.agent.name, address, request.path, reply.status, process, request.token))
         headers = {name.lower().encode(): value.encode() for name, value in reply.headers.items()}
+        headers[b"date"] = formatdate(self._loop.now, usegmt=True).encode()
         return Reply(reply.status, reply.body, headers)
 
     def _handle(self, listener: Listener, request: http.ApiRequest) -> http.Reply:

@@ -64,6 +64,20 @@ def judge_jobs(
     return _summarize(patterns, jobs, by_key, now)
 
 
+def shift_jobs(known: JudgedJobs, seconds: float) -> JudgedJobs:
+    """Return the verdicts with their beginnings on a clock that has been set forward by so many ``seconds``."""
+    by_key = {
+        key: replace(
+            judged,
+            since=judged.since + seconds,
+            state_since=judged.state_since + seconds,
+            first_failure=judged.first_failure + seconds,
+        )
+        for key, judged in known.by_key.items()
+    }
+    return _summarize(_Patterns(known.critical, known.muted), known.jobs, by_key, known.judged_at)
+
+
 def _is_equal_except_for_jobs(new: Jobs, old: Jobs) -> bool:
     """Return whether two reads agree in everything but the jobs themselves."""
     names = (field.name for field in fields(Jobs) if field.name != "by_key")

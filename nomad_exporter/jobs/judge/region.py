@@ -56,13 +56,16 @@ class RegionJobs:
     was_read: bool = False
     """Whether the jobs could be read before an obstacle appeared."""
 
+    skew: int = 0
+    """By how many seconds Nomad's clock, which dates the verdicts, is ahead of the exporter's clock."""
+
     @property
     def last_known(self) -> JudgedJobs | None:
         """The newest verdicts, even if they are out of date."""
         return self.known if isinstance(self.known, JudgedJobs) else self.outdated
 
     def read_at(self, now: Instant) -> float:
-        """Return the Unix time of the newest verdicts."""
+        """Return the Unix time of the newest verdicts, by the exporter's clock."""
         return now.wall - (self.age or 0.0)
 
 

@@ -36,6 +36,12 @@ def judge_nodes(nodes: Nodes, previous: JudgedNodes | None, now: float) -> Judge
     return JudgedNodes(nodes, tuple(_mark_if_replaced(judged, successors) for judged in judged_alone), successors)
 
 
+def shift_nodes(known: JudgedNodes, seconds: float) -> JudgedNodes:
+    """Return the nodes with their times on a clock that has been set forward by so many ``seconds``."""
+    nodes = (replace(each, since=each.since + seconds, first_seen=each.first_seen + seconds) for each in known.nodes)
+    return replace(known, nodes=tuple(nodes))
+
+
 def _has_same_nodes(one: Nodes, other: Nodes) -> bool:
     return one.listed is other.listed and one.names == other.names
 

@@ -128,14 +128,14 @@ class _Fleet:
         """Return the body of the exporter's response, or None unless there is one with the status 200."""
         if self._exporter is None:
             return None
-        response = respond(self._exporter, self._loop, path)
+        response = respond(self._exporter, self._loop.clock, path)
         return response.body.decode() if response.status_code == 200 else None
 
     def ask_for_problems(self) -> str:
         """Return the reason of ``/health/problems``, or an empty text if no exporter runs."""
         if self._exporter is None:
             return ""
-        return str(json.loads(respond(self._exporter, self._loop, "/health/problems").body)["reason"])
+        return str(json.loads(respond(self._exporter, self._loop.clock, "/health/problems").body)["reason"])
 
     def stop(self) -> None:
         """End the exporter with all its requests."""

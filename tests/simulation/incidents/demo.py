@@ -90,7 +90,7 @@ class SimulatedDemo:
 
     def get(self, target: str, **headers: str) -> tuple[int, str]:
         """Return the status and the body of the exporter's response to a path and a query."""
-        response = respond(self._exporter, self._loop, target, **headers)
+        response = respond(self._exporter, self._loop.clock, target, **headers)
         # The real server counts each request, and the rules recognize a restart by that counter.
         self._exporter.self_metrics.requests.count(target.partition("?")[0], response.status_code, 0.0)
         return response.status_code, response.body.decode()

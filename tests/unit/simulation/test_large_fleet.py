@@ -97,7 +97,7 @@ class Fleet:
         return {round(later - earlier) for earlier, later in pairwise(self.requests[name, path])}
 
     def text(self, target: str) -> str:
-        return respond(self.exporter, self.loop, target).body.decode()
+        return respond(self.exporter, self.loop.clock, target).body.decode()
 
     def problems(self, name: str) -> list[tuple[str, str]]:
         """Return the kind of each present problem of an agent, and whether it is confirmed."""

@@ -38,7 +38,7 @@ _TIMEOUT_REMEDY = "Check the load of the agent and of its leader, or raise --tim
 
 @dataclass(frozen=True, slots=True)
 class JobsRead:
-    """The jobs of a region, the agent that was asked, and when the newest read ended."""
+    """The jobs of a region, the agent that was asked, and when the newest read ended by Nomad's clock."""
 
     jobs: Jobs
     agent: Snapshot

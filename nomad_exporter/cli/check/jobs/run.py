@@ -11,7 +11,7 @@ from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.app.open_files import raise_file_limit
 from nomad_exporter.base import clock, logs
-from nomad_exporter.base.clock import Clock, Instant
+from nomad_exporter.base.clock import Clock, Instant, skewed
 from nomad_exporter.base.text import format_list
 from nomad_exporter.cli.check.budget import plan_budget, polling_seconds
 from nomad_exporter.cli.check.collect import Collector
@@ -43,6 +43,7 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import RUN_INIT
+from nomad_exporter.regions.skew import find_skew
 from nomad_exporter.reports.remedy import NO_REMEDY, Remedy
 
 SEARCH_SHARE = 0.5
@@ -111,7 +112,6 @@ class JobsCheck:
     ) -> None:
         self._seeds = [replace(seed, servers_only=True) for seed in selection.seeds]
         self._search = Search(selection.listed, self._seeds, Question.READY, names=())
-        self._reader = JobReader(jobs, connect, clock)
         self._checks = checks
         self._jobs = jobs
         self._poll_timeout = poll_timeout
@@ -172,9 +172,12 @@ class JobsCheck:
     def _read_safely(self, access: Access, before: JobsRead | Failure | None, deadline: Instant) -> JobsRead | Failure:
         """Read one region. Return an internal error as a failure, too."""
         previous = before.jobs if isinstance(before, JobsRead) else None
+        nomad_clock = skewed(self._clock, find_skew(access.agents, self._clock()))
+        reader = JobReader(self._jobs, self._connect, nomad_clock)
+        checks = replace(self._checks, clock=nomad_clock)
         try:
-            read = self._reader.read(access, previous, deadline)
-            return read if isinstance(read, Failure) else self._checks.add_to(read, deadline)
+            read = reader.read(access, previous, deadline)
+            return read if isinstance(read, Failure) else checks.add_to(read, deadline)
         except Exception as error:  # noqa: BLE001  # An error that ended the thread would look like a timeout.
             _log.internal_error(error, during="poll", source="jobs")
             return Failure(FailureReason.INTERNAL, f"internal error: {type(error).__name__}")
@@ -191,6 +194,6 @@ class JobsCheck:
         if read.jobs.obstacle:
             gap = replace(obstacle_gap(read.jobs.obstacle), remedy=_OBSTACLE_REMEDIES[read.jobs.obstacle])
             return RegionJobs(access.region, gap)
-        judged = judge_jobs((), read.jobs, None, now.wall)
+        judged = judge_jobs((), read.jobs, None, read.ended.wall + now.since(read.ended))
         checks_age = now.since(read.oldest_check) if read.oldest_check else None
         return RegionJobs(access.region, judged, now.since(read.ended), checks_age=checks_age)

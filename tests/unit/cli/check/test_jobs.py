@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from dataclasses import replace
+from email.utils import formatdate
 from pathlib import Path
 
 import pytest
@@ -50,6 +51,7 @@ class Nomad:
         """For an agent's name, the reply or the failure for the paths that contain a text."""
         self.requests: list[tuple[str, str]] = []
         self.warnings: list[str] = []
+        self.clock_ahead = 0.0
 
     def check(self, *agents: Agent | str, **selected: str) -> JobsCheck:
         configured = [listed(agent) if isinstance(agent, str) else agent for agent in agents]
@@ -63,7 +65,7 @@ class Nomad:
             poll_timeout=4.0,
             checks=CheckReader(ChecksConfig(), connect, lambda: self.jobs.now, sleep=self._sleep),
             connect=connect,
-            clock=lambda: self.jobs.now,
+            clock=lambda: self.jobs.now.skewed(self.clock_ahead),
             warn=self.warnings.append,
         )
 
@@ -101,7 +103,8 @@ class _Wire:
         if not path.startswith(("/v1/agent/", "/v1/status/")):
             return self._nomad.jobs.send(path, seconds, body_limit, **options)
         response = respond(self._nomad.api, self._name, f"GET {path}")
-        return Reply(response.status, response.body)
+        date = formatdate(self._nomad.jobs.now.wall, usegmt=True)
+        return Reply(response.status, response.body, {b"date": date.encode()})
 
 
 @pytest.fixture
@@ -114,6 +117,14 @@ def federation() -> Nomad:
     api = api_of_two_regions()
     pass_time(api.cluster, 5.0)
     return Nomad(api)
+
+
+@pytest.mark.parametrize(("ahead", "age", "is_overdue"), [(86400, 0, False), (-86400, 7200, True)])
+def test_launch_is_due_by_nomads_clock(nomad: Nomad, ahead: int, age: int, is_overdue: bool) -> None:
+    nomad.jobs.put_periodic("backup", SubmitTime=int(nomad.jobs.now.wall - age) * 10**9)
+    nomad.clock_ahead = ahead
+
+    assert nomad.ask(S1).answer.reason == ("overdue" if is_overdue else "ok")
 
 
 def test_region_is_read_once_and_never_stale(nomad: Nomad) -> None:

@@ -1,0 +1,77 @@
+"""An exporter with a wrong clock reports what an exporter with the right clock reports."""
+
+from email.utils import formatdate
+
+import pytest
+
+from tests.simulation import transport
+from tests.simulation.jobs import ClusterWithJobs
+from tests.support.answers import START
+from tests.support.profiles import share
+from tests.support.sim_requests import JOB_READER
+
+pytestmark = [
+    pytest.mark.slow,  # Four exporters for five minutes of simulated time.
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
+]
+
+HOURS = 3 * 3600
+
+INCIDENTS = {
+    "jobs": (lambda world: world.inject("crash-loop", "deploy-canary", "miss-launches"), "periodic_job_overdue"),
+    "checks": (lambda world: world.inject("fail-checks"), "job_down"),
+    "scheduler": (lambda world: world.inject("pause-scheduler", "deploy"), "scheduling_stalled"),
+    "nodes": (lambda world: [world.cluster.kill(name) for name in ("c1", "c2")], "node_lost"),
+}
+
+
+@pytest.fixture
+def world(tmp_path):
+    started = ClusterWithJobs(tmp_path, start=START.wall)
+    yield started
+    started.stop()
+
+
+def problems(exporter):
+    """Return the true start of each problem, by the values of its labels."""
+    samples = exporter.metrics().samples.get("nomad_problem_start_timestamp_seconds", ())
+    return {tuple(labels.values()): start - exporter.clock.ahead for labels, start in samples}
+
+
+@pytest.mark.parametrize("name", share(INCIDENTS))
+def test_clock_that_is_ahead_behind_or_stepped_changes_no_problem(world, name):
+    begin, kind = INCIDENTS[name]
+    right, stepped, *others = (
+        world.start_exporter(jobs_token=JOB_READER, clock_ahead=seconds, nomad_checks=True)
+        for seconds in (0, 0, HOURS, -HOURS)
+    )
+    world.pass_time(60)
+    begin(world)
+
+    for seconds in (HOURS, -HOURS, 0) * 4:
+        stepped.clock.ahead = seconds
+        world.pass_time(25)
+        for wrong in (stepped, *others):
+            assert problems(wrong) == pytest.approx(problems(right), abs=1)
+    assert any({kind, "true"} <= set(labels) for labels in problems(right))
+
+
+@pytest.mark.parametrize("seconds", share([HOURS, -HOURS]))
+def test_step_of_nomads_clock_keeps_the_start_of_problems(world, seconds, monkeypatch, caplog):
+    exporter = world.start_exporter(jobs_token=JOB_READER)
+    world.pass_time(60)
+    world.inject("crash-all")
+    world.cluster.kill("c2")
+    world.pass_time(100)
+
+    def starts():
+        samples = exporter.metrics().samples["nomad_problem_start_timestamp_seconds"]
+        return [start for labels, start in samples if labels["kind"] == "node_lost" or "payments" in labels.values()]
+
+    before = starts()
+    monkeypatch.setattr(transport, "formatdate", lambda now, usegmt: formatdate(now + seconds, usegmt=usegmt))
+    world.pass_time(45)
+
+    assert len(before) == 2
+    assert starts() == before
+    assert "clocks differ" in caplog.text
