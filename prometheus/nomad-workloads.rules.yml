@@ -10,6 +10,7 @@
 #   offset 3m   2m and 10m does not survive a restart of Prometheus. NomadTaskRestarting waits 5 minutes in this way.
 #   [10m]       nomad_job_muted: how long an exporter may be away before its muted jobs raise alerts.
 #   [70m]       nomad_job_muted: how long a purged job stays muted. It must be longer than a kill or a restart counts.
+#   [70m]       nomad:job_alias:info: how long a job's name is remembered, for the same reason.
 #   [1d]        nomad:job_failing:count: how long a failure counts if the job neither recovers nor is purged.
 #   / 2         nomad:job_failing:count: a group that keeps more than half of its allocations has recovered.
 #   15m         nomad:job_running:before_update: longer than the default progress_deadline, by which an update has failed.
@@ -21,6 +22,28 @@
 #
 # In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
 groups:
+  # Servers label their series with a job's ID, but clients label those of tasks with its name. The name of a periodic or
+  # dispatched run is its ID.
+  - name: nomad-workloads-names
+    interval: 15s
+    rules:
+      # Each job whose name differs from its ID, and each job that has such a name as its ID. exported_job is that name.
+      - record: nomad:job_name:info
+        expr: |
+          group by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, exported_job) (
+            label_replace(nomad_job_name_info, "exported_job", "$1", "name", "(.+)")
+            or label_replace(nomad_job_info, "exported_job", "$1", "nomad_job", "(.+)")
+              and on (nomad_cluster, nomad_region, nomad_namespace, exported_job)
+                label_replace(last_over_time(nomad_job_name_info[70m]), "exported_job", "$1", "name", "(.+)")
+          )
+
+      # The names that can mean only one job, with the labels of both Nomad and the exporter.
+      - record: nomad:job_alias:info
+        expr: |
+          label_replace(last_over_time(nomad:job_name:info[70m]), "namespace", "$1", "nomad_namespace", "(.+)")
+          and on (nomad_cluster, nomad_region, nomad_namespace, exported_job)
+            count without (nomad_job) (last_over_time(nomad:job_name:info[70m])) == 1
+
   # The order matters: a rule reads what the rules above it have just recorded, and with `offset 1s` what they recorded
   # at the evaluation before. That needs Prometheus' own rule engine: on vmalert, NomadAllocationsFailing,
   # NomadAllocationsLost and NomadTaskRestarting may never fire, and NomadAllocationsPending can fire wrongly.
@@ -149,10 +172,14 @@ groups:
           (nomad:task_restarts:count - (nomad:task_restarts:count offset 1s) >= 0 or nomad:task_restarts:count) > 0
 
       # The recent restarts of tasks that restart again and again, until they end. By allocation, because a restart of a
-      # whole job is no fault.
+      # whole job is no fault. The job's ID replaces its name only here, so that no count is split when a name becomes known.
       - record: nomad:task_restarting:count
         expr: |
-          sum_over_time(nomad:task_restarts:increase[1h]) >= 4
+          max without (exported_job) (
+            label_replace(sum_over_time(nomad:task_restarts:increase[1h]), "exported_job", "$1", "nomad_job", "(.+)")
+              * on (nomad_cluster, nomad_region, nomad_namespace, exported_job) group_left (nomad_job) nomad:job_alias:info
+            or ignoring (nomad_job, exported_job) sum_over_time(nomad:task_restarts:increase[1h])
+          ) >= 4
           unless on (nomad_cluster, alloc_id, task) last_over_time(nomad_client_allocs_complete[1h])
           unless on (nomad_cluster, alloc_id, task) last_over_time(nomad_client_allocs_failed[1h])
 
@@ -337,7 +364,9 @@ groups:
         expr: |
           sum without (alloc_id) (
             max by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task, alloc_id) (
-              label_replace(label_replace(
+              max_over_time(nomad_client_allocs_oom_killed{agent!=""}[1h])
+                * on (nomad_cluster, nomad_region, namespace, exported_job) group_left (nomad_namespace, nomad_job) nomad:job_alias:info
+              or ignoring (nomad_job) label_replace(label_replace(
                 max_over_time(nomad_client_allocs_oom_killed{agent!=""}[1h]),
                 "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
                 "nomad_namespace", "$1", "namespace", "(.+)")
@@ -354,6 +383,7 @@ groups:
             nomad_problem_start_timestamp_seconds{cause="ended", nomad_job!="", kind!="deployment_waits"}
             or nomad:job_repaired:info unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
               ALERTS{alertname="NomadTaskOutOfMemory"}
+              or nomad:job_alias:info and on (nomad_cluster, nomad_region, namespace, exported_job) nomad_client_allocs_oom_killed{agent!=""}
               or label_replace(label_replace(
                 nomad_client_allocs_oom_killed{agent!=""},
                 "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
@@ -373,10 +403,11 @@ groups:
             The task has reached its memory limit, or its client has run out of memory.
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
             -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
-            {{- with printf `topk(1, max_over_time(nomad_client_allocs_oom_killed{nomad_cluster=%q, nomad_region=%q, namespace=%q, exported_job=~%q, task_group=%q, task=%q}[1h]))`
-            $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace
-            (printf `%s(/(dispatch|periodic)-.*)?` (reReplaceAll `[\\.+*?()|{}^$\x5b\x5d]` `\$0` $labels.nomad_job))
-            $labels.task_group $labels.task | query }},
+            {{- $kills := printf `__name__="nomad_client_allocs_oom_killed", nomad_cluster=%q, nomad_region=%q, namespace=%q, task_group=%q, task=%q`
+            $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.task_group $labels.task }}
+            {{- $has_name := printf `and on (nomad_cluster, nomad_region, namespace, exported_job) nomad:job_alias:info{nomad_job=%q}` $labels.nomad_job }}
+            {{- with printf `topk(1, max_over_time({%[1]s}[1h]) %[2]s or max_over_time({%[1]s, exported_job=~%[3]q}[1h]))` $kills $has_name
+            (printf `%s(/(dispatch|periodic)-.*)?` (reReplaceAll `[\\.+*?()|{}^$\x5b\x5d]` `\$0` $labels.nomad_job)) | query }},
             then `nomad alloc status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
             -namespace {{ $labels.nomad_namespace }} {{ . | first | label "alloc_id" }}`{{ end }}.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTaskOutOfMemory'

@@ -187,3 +187,26 @@ def test_only_a_real_lack_of_memory_adds_a_row(expect: Expect, mebibytes: int, s
     lack = {f'nomad_nomad_blocked_evals_job_memory{{{REGION}, namespace="shop", exported_job="web"}}': mebibytes}
 
     expect(leader | lack, {"Jobs with queued, failed or restarting allocations / Lacking memory": shown})
+
+
+@pytest.mark.parametrize("name", ["web", "Storefront"])
+def test_task_is_listed_once_under_the_id_of_its_job(expect: Expect, name: str) -> None:
+    task = f'{REGION}, namespace="shop", exported_job="{name}"'
+    series = {
+        f"nomad_client_allocs_memory_rss{{{task}}}": 10,
+        f"nomad_client_allocs_memory_allocated{{{task}}}": 40,
+        f"nomad_client_allocs_cpu_total_ticks{{{task}}}": 2,
+        f'nomad:task_restarts:increase{{{REGION}, nomad_namespace="shop", nomad_job="{name}"}}': 1,
+        f'nomad:job_alias:info{{{WEB}, namespace="shop", exported_job="Storefront"}}': 1,
+    }
+    row = '{nomad_cluster="prod", namespace="shop", nomad_job="web"}'
+
+    expect(
+        series,
+        {
+            "Tasks, the largest first / Memory": {row: 10},
+            "Tasks, the largest first / Memory %": {row: 0.25},
+            "Tasks, the largest first / CPU": {row: 2e6},
+            "Restarts of tasks / Restarts": {row.replace("namespace", "nomad_namespace"): 1},
+        },
+    )

@@ -139,6 +139,11 @@ def listed(job):
     return renamed(muted(job), "nomad_job_muted", "nomad_job_info")
 
 
+def named(job, name="web", exporter="e1"):
+    """Return the exporter's series about a job whose name is not its ID."""
+    return listed(job) | renamed(muted(job), "_muted{", f'_name_info{{instance="{exporter}",name="{name}",')
+
+
 def confirmed_problem(job, until):
     labels = f'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="{job}"'
     over = problem(labels, "job_down", cause="ended")
@@ -298,7 +303,9 @@ HALF_IS_LEFT = changed(
 
 FULL = changed(CALM, ("memory_available.*ready", steps(1000)), ("used_percent.*ready", steps(95)))
 
-PAST_FAULTS = web(lost=steps(3)) | counter([(4, 1), *GONE]) | counter([(1, 2), *GONE], "oom_killed")
+TASK_FAULTS = counter([(4, 1), *GONE]) | counter([(1, 2), *GONE], "oom_killed")
+
+PAST_FAULTS = web(lost=steps(3)) | TASK_FAULTS
 """Events of the job web that count for a while. The client exports the kill for a minute longer than the others."""
 
 COURSES = [
@@ -354,6 +361,19 @@ COURSES = [
         "job that is no longer muted has its alerts after ten minutes",
         PAST_FAULTS | listed("web") | ended(muted("web"), START + 1),
         {14: {}, 18: LOST | RESTARTING | KILLED, **always(RESTARTING | KILLED, 21)},
+    ),
+    case(
+        "job with another name stays muted after its purge",
+        CALM | TASK_FAULTS | ended(named("shop") | muted("shop"), START + 1),
+        always({}, last=80),
+    ),
+    case(
+        "repair of a job with another name ends its kills, but not a later kill",
+        CALM
+        | counter([(1, 1), *GONE, (None, 18), *ONCE], "oom_killed")
+        | named("shop")
+        | confirmed_problem("shop", until=10),
+        {9: KILLED, **always({}, 10, 24), **always(KILLED, 25)},
     ),
     case("kills of a task are one alert", merged(counter(ONCE, "oom_killed", each) for each in "ab"), {10: KILLED}),
     case(
@@ -450,6 +470,27 @@ def test_alerts_about_a_task_have_a_command_with_its_worst_allocation(tmp_path):
             r", then `nomad alloc status -region 'global' -namespace default worst-[-\w]+`\.$", texts["description"]
         )
     assert killed["summary"].endswith("Kills so far: at least 9.")
+
+
+NAMES = {
+    "pair of exporters": (named("shop") | named("shop", exporter="e2"), "shop"),
+    "name is known only after the restarts": (begun(named("shop"), START + 3), "shop"),
+    "same name in another namespace": (named("shop") | renamed(named("lab"), '"default"', '"lab"'), "shop"),
+    "two jobs share the name": (named("shop") | named("lab"), "web"),
+    "name is another job's ID, and the exporter is away": (ended(named("shop") | listed("web"), START), "web"),
+    "job with this ID follows the named job": (ended(named("shop"), 2) | begun(listed("web"), 4), "web"),
+}
+
+
+@pytest.mark.parametrize("name", share(NAMES))
+def test_alerts_about_a_task_have_the_id_of_the_only_job_with_that_name(name, tmp_path):
+    series, job = NAMES[name]
+    names = ["NomadTaskRestarting", "NomadTaskOutOfMemory"]
+
+    alerts = firing_alerts(CALM | TASK_FAULTS | series, names, 16, tmp_path, WORKLOAD_RULES)
+
+    assert [labels["nomad_job"] for labels, _ in alerts] == [job, job]
+    assert all(f"-- '{job}'`, then `nomad alloc status" in texts["description"] for _, texts in alerts)
 
 
 def unlabelled(series):

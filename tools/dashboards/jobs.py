@@ -174,7 +174,9 @@ ALLOCATIONS = Row(
     ],
 )
 
-TASKS = Row("Tasks and their nodes", [tasks.restarts_table(RECORDED), tasks.tasks_table(SCRAPED)], is_closed=True)
+TASKS = Row(
+    "Tasks and their nodes", [tasks.restarts_table(RECORDED), tasks.tasks_table(SCRAPED, RECORDED)], is_closed=True
+)
 
 EVALUATIONS = {
     "waiting for a scheduler": "nomad_nomad_broker_total_ready",

@@ -19,6 +19,9 @@ CLUSTER = "nomad_cluster, nomad_region"
 AGENT = "nomad_cluster, agent"
 JOB = f"{CLUSTER}, nomad_namespace, nomad_job"
 
+ALIASES = "nomad:job_alias:info"
+"""The jobs whose tasks have a name instead of the job's ID in Nomad's telemetry."""
+
 WHOLE_RANGE = "[$__range] @ end()"
 """Follows a selector to read the selected time once, instead of at each step of a graph."""
 
@@ -70,7 +73,7 @@ def select(expr: str, *, role: str = "", has_jobs: bool = False) -> str:
         name, own = found.groups()
         matchers = [own] if own else []
         matchers += _matchers(name, role, has_jobs)
-        return f"{name}{{{', '.join(matchers)}}}"
+        return f"{name}{{{', '.join(matchers)}}}" if matchers else name
 
     return _SELECTOR.sub(add_matchers, expr)
 
@@ -87,6 +90,8 @@ def _matchers(name: str, role: str, has_jobs: bool) -> tuple[str, ...]:
     selected_agent = [f'agent=~"${role}"'] if role else []
     if name in _OF_TARGETS:
         return TARGET
+    if name == ALIASES:
+        return ()  # It is only joined to series that have the matchers.
     if name.startswith(("nomad_nomad_", "nomad_client_", "nomad:")):
         # Nomad's own telemetry and its rules: job and instance are those of an agent, not of an exporter.
         return (*_SCRAPED_CLUSTER, *selected_agent)

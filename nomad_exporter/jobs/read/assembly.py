@@ -52,6 +52,7 @@ def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: floa
     lacks_evidence = has_details and not listed.is_stopped and not answers.has_evidence(listed)
     job = Job(
         key=listed.key,
+        name=listed.name,
         kind=listed.kind,
         type=listed.type,
         status=listed.status,

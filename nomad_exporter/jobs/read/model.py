@@ -203,6 +203,8 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     """A job that a user has registered. The runs of periodic and parameterized jobs are no jobs of their own."""
 
     key: JobKey
+    name: str = ""
+    """The job's ``name``, if that differs from its ID. Several jobs can have the same name."""
     kind: JobKind
     type: str
     """Nomad's scheduler: ``service``, ``system``, ``batch`` or ``sysbatch``."""

@@ -154,6 +154,13 @@ _OF_EACH_JOB = (
         ("type", "kind", "node_pool"),
     ),
     _of_job(
+        "name_info",
+        "Name of the job, if it differs from the ID in nomad_job; always 1.",
+        "Name",
+        lambda judged: info(judged.job.name) if judged.job.name else (),
+        ("name",),
+    ),
+    _of_job(
         "state",
         "Current state of the job; the label condition says how much is affected; always 1.",
         "verdict",
@@ -270,7 +277,7 @@ def _job_labels(region: RegionKey, judged: JudgedJob) -> str:
 
 def _identity(judged: JudgedJob) -> Hashable:
     job = judged.job
-    return job.key, job.node_pool, job.meta, *(group.name for group in job.groups)
+    return job.key, job.name, job.node_pool, job.meta, *(group.name for group in job.groups)
 
 
 @cache

@@ -151,6 +151,7 @@ def _facts(listed: ListedJob) -> Mapping[str, str]:
     judged = listed.judged
     job = judged.job
     facts = {
+        "Name": job.name,
         "Type": job.type if job.kind not in (JobKind.PERIODIC, JobKind.PARAMETERIZED) else f"{job.kind} {job.type}",
         "Namespace": job.key.namespace,
         "Cluster": region_name(listed.region),

@@ -32,13 +32,20 @@ def split_words(text: str) -> Sequence[str]:
 
 
 def matching_jobs(jobs: Sequence[ListedJob], words: Sequence[str]) -> Sequence[ListedJob]:
-    """Return the jobs that match all ``words``. A word is a part of ``namespace/ID``, or a cluster or a region."""
-    return _matching(jobs, words, lambda job: (job.name, job.judged.job.key.id), lambda job: job.region)
+    """Return the jobs that match all ``words``. A word is a part of an ID or a name, or a cluster or a region."""
+    return _matching(jobs, words, _names_of_job, lambda job: job.region)
 
 
 def matching_machines(machines: Sequence[Machine], words: Sequence[str]) -> Sequence[Machine]:
     """Return the machines that match all ``words``. A word is a part of a name, or the whole of another fact."""
     return _matching(machines, words, lambda machine: machine.names, _facts_of_machine)
+
+
+def _names_of_job(listed: ListedJob) -> Iterator[str]:
+    job = listed.judged.job
+    for name in filter(None, (job.key.id, job.name)):
+        yield name
+        yield f"{job.key.namespace}/{name}"
 
 
 def _facts_of_machine(machine: Machine) -> Iterator[str]:

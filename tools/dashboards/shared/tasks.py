@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from dataclasses import replace
+
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models import units
 from grafana_foundation_sdk.models.dashboard import Panel
@@ -9,7 +12,7 @@ from grafana_foundation_sdk.models.dashboard import Panel
 from tools.dashboards.links import row_link
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile
-from tools.dashboards.queries import AGENT, Parts, with_job
+from tools.dashboards.queries import AGENT, ALIASES, CLUSTER, Parts, with_copy, with_job_name
 from tools.dashboards.shared import needs
 from tools.dashboards.shared.agents import of_clients
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
@@ -26,44 +29,51 @@ _EVIDENCE = f"nomad:telemetry_client:info and on ({AGENT}) nomad_client_uptime"
 
 _ROWS = 200
 
-_TASK = f"{AGENT}, nomad_namespace, nomad_job, task, alloc_id"
+_TASK = f"{AGENT}, nomad_job, task, alloc_id"
 
 _JOB_LINK = row_link("Show the job", "jobs", nomad_cluster="Cluster", nomad_namespace="Namespace", nomad_job="Job")
 
-_TASK_COLUMNS = (
-    Label("Job", "nomad_job", link=_JOB_LINK),
-    Label("Task", "task", width=110),
-    NAMESPACE_COLUMN,
-    CLUSTER_COLUMN,
-    Label("Node", "agent", link=row_link("Show the node", "node", nomad_cluster="Cluster", client="Node")),
-    # Nomad's commands need only the start of an ID.
-    Label("Allocation", "alloc_id", width=115),
-)
+_BY_ID = "Most jobs."
+_BY_NAME = "Jobs whose name is not their ID."
 
 
-def tasks_table(matchers: str = "") -> Builder[Panel]:
-    """Return a table of what running tasks use. ``matchers`` select among Nomad's series."""
+def _task_columns(namespace_label: str) -> tuple[Label, ...]:
+    return (
+        Label("Job", "nomad_job", link=_JOB_LINK),
+        Label("Task", "task", width=110),
+        replace(NAMESPACE_COLUMN, name=namespace_label),
+        CLUSTER_COLUMN,
+        Label("Node", "agent", link=row_link("Show the node", "node", nomad_cluster="Cluster", client="Node")),
+        # Nomad's commands need only the start of an ID.
+        Label("Allocation", "alloc_id", width=115),
+    )
 
-    def series(name: str) -> str:
-        return f"nomad_client_allocs_{name}{{{matchers}}}"
 
-    def by_task(expr: str) -> str:
-        return f"max by ({_TASK}) ({with_job(expr)})"
+def tasks_table(scraped: str = "", recorded: str = "") -> Builder[Panel]:
+    """Return a table of what running tasks use. The matchers select among Nomad's series and those of the rules."""
+    same_name = f"on ({CLUSTER}, namespace, exported_job)"
+    largest = f"topk({_ROWS}, {_memory(scraped)})"
+    aliases = f"{ALIASES}{{{recorded}}}"
+    largest_by_name = f"topk({_ROWS}, ({_memory()}) and {same_name} {aliases})"
 
-    # Docker with cgroups v2 reports no RSS, and raw_exec may report nothing else.
-    memory = f"topk({_ROWS}, {series('memory_rss')} > 0 or {series('memory_usage')} > 0)"
+    def by_task(value: Callable[[str], str]) -> Parts:
+        by_id = with_job_name(f"{value(largest)} unless {same_name} {ALIASES}")
+        by_name = f"({value(largest_by_name)}) * {same_name} group_left (nomad_job) {ALIASES}"
+        return {_BY_ID: f"max by (namespace, {_TASK}) ({by_id})", _BY_NAME: f"max by (namespace, {_TASK}) ({by_name})"}
+
+    memory = by_task(lambda tasks: tasks)
     # Only series with the labels of these tasks are used, so the other metrics need no matchers for the job.
-    share = f"{memory} / (nomad_client_allocs_memory_allocated > 0)"
-    cpu = f"1e6 * nomad_client_allocs_cpu_total_ticks and {memory}"
+    share = by_task(lambda tasks: f"{tasks} / (nomad_client_allocs_memory_allocated > 0)")
+    cpu = by_task(lambda tasks: f"1e6 * nomad_client_allocs_cpu_total_ticks and {tasks}")
     return table(
         "Tasks, the largest first",
         f"The {_ROWS} tasks that use most memory. Memory % is the share of what the job has asked for. "
         "A task stays here for a minute after it has ended.",
         [
-            *_TASK_COLUMNS,
-            Value("Memory", by_task(memory), units.BytesIEC),
-            Value("Memory %", by_task(share), units.PercentUnit),
-            Value("CPU", by_task(cpu), units.Hertz),
+            *_task_columns("namespace"),
+            Value("Memory", memory, units.BytesIEC),
+            Value("Memory %", share, units.PercentUnit),
+            Value("CPU", cpu, units.Hertz),
         ],
         sort=["Memory"],
         needs=needs.TASK_TELEMETRY,
@@ -71,13 +81,27 @@ def tasks_table(matchers: str = "") -> Builder[Panel]:
     )
 
 
+def _memory(matchers: str = "") -> str:
+    # Docker with cgroups v2 reports no RSS, and raw_exec may report nothing else.
+    return " or ".join(f"nomad_client_allocs_memory_{name}{{{matchers}}} > 0" for name in ("rss", "usage"))
+
+
 def restarts_table(matchers: str = "") -> Builder[Panel]:
     """Return a table of the tasks that restarted. ``matchers`` select among the series of the rules."""
-    restarts = f"sum by ({_TASK}) (sum_over_time(nomad:task_restarts:increase{{{matchers}}}[$__range]))"
+
+    def restarts(own: str = "") -> str:
+        return with_copy(f"sum_over_time(nomad:task_restarts:increase{{{own}}}[$__range])", "exported_job", "nomad_job")
+
+    same_name = f"on ({CLUSTER}, nomad_namespace, exported_job)"
+    parts = {
+        _BY_ID: f"{restarts(matchers)} unless {same_name} {ALIASES}",
+        _BY_NAME: f"{restarts()} * {same_name} group_left (nomad_job) {ALIASES}{{{matchers}}}",
+    }
+    most = {comment: f"topk({_ROWS}, sum by (nomad_namespace, {_TASK}) ({expr}))" for comment, expr in parts.items()}
     return table(
         "Restarts of tasks",
         f"The {_ROWS} tasks with the most restarts in the selected time. `nomad alloc status` has the cause.",
-        [*_TASK_COLUMNS, Value("Restarts", f"topk({_ROWS}, {restarts})")],
+        [*_task_columns("nomad_namespace"), Value("Restarts", most)],
         sort=["Restarts"],
         all_clear=AllClear("No restart was recorded on the clients with telemetry", _EVIDENCE),
         needs=needs.TASK_RULES,

@@ -12,7 +12,16 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import printable
-from nomad_exporter.jobs.read.endpoints.fields import Count, Name, Nanoseconds, escape, job_key, shown, to_seconds
+from nomad_exporter.jobs.read.endpoints.fields import (
+    NAME_LIMIT,
+    Count,
+    Name,
+    Nanoseconds,
+    escape,
+    job_key,
+    shown,
+    to_seconds,
+)
 from nomad_exporter.jobs.read.model import Capability, JobKey, JobKind
 from nomad_exporter.jobs.read.session import BODY_LIMIT, JobRequest, JobSession
 from nomad_exporter.nomad.decoding import ERRORS, TEXT_LIMIT
@@ -66,6 +75,8 @@ class ListedJob(Struct, frozen=True, kw_only=True, gc=False):
     namespace: str
     id: str
     """The ID for requests. Unlike ``key.id``, it can have control characters."""
+    name: str = ""
+    """The name, if it differs from the ID."""
     parent_id: str
     kind: JobKind
     type: str
@@ -155,6 +166,7 @@ class _JobSummary(Struct, gc=False, rename="pascal"):
 class _JobEntry(Struct, gc=False, kw_only=True, rename="pascal"):
     id: Name = msgspec.field(name="ID")
     parent_id: Name = msgspec.field(name="ParentID", default="")
+    name: str = ""  # A long name must not make the job unreadable.
     namespace: Name
     type: Name
     status: Name
@@ -234,6 +246,7 @@ def _decode_entry(raw: msgspec.Raw, meta_keys: tuple[str, ...]) -> ListedJob | N
         key=job_key(entry.namespace, entry.id),
         namespace=entry.namespace,
         id=entry.id,
+        name="" if entry.name == entry.id else shown(entry.name[:NAME_LIMIT]),
         parent_id=entry.parent_id,
         kind=_kind(entry),
         type=entry.type,

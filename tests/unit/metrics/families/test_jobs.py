@@ -14,6 +14,7 @@ from nomad_exporter.metrics.subject_metrics import InRegion
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from tests.support.job_facts import HOUR, NOON, deployment, group, loop, parameterized, periodic, runs, service, system
+from tests.support.job_server import JobServer
 
 REGION = RegionKey("prod", "eu")
 REGION_LABELS = 'nomad_cluster="prod",nomad_region="eu"'
@@ -43,6 +44,15 @@ def lines(job, prefix="", **settings):
 def region_lines(jobs):
     chunks = render_table(job_metrics(()).region_families, InRegion(REGION, judge_jobs((), jobs, None, NOON)), "")
     return without_labels(b"".join(chunks), REGION_LABELS)
+
+
+@pytest.mark.parametrize(("name", "shown"), [("pay", []), ("Shop", ["Shop"]), ("x" * 2000, ["x" * 1000])], ids=len)
+def test_name_has_a_series_if_it_is_not_the_id(name, shown):
+    server = JobServer()
+    server.put("pay", namespace="shop", Name=name)
+    [job] = server.read().by_key.values()
+
+    assert [line for line in lines(job) if "name_info" in line] == [f'name_info{{name="{each}"}} 1' for each in shown]
 
 
 def test_service_has_six_series_and_a_cause_if_it_is_broken():
@@ -161,6 +171,7 @@ def test_identity_changes_only_with_what_users_choose():
     others = [
         service(group(2, 2, "db")),
         service(group(2, 2), node_pool="gpu"),
+        service(group(2, 2), name="Shop"),
         service(group(2, 2), meta=(("team", "a"),)),
         service(group(2, 2), key=JobKey("test", "pay")),
     ]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from urllib.parse import quote
 
 import pytest
+from msgspec.structs import replace
 
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nomad.agent import RegionKey
@@ -38,6 +39,14 @@ MACHINES = site_with_nodes(
 )
 def test_search_finds_jobs_in_any_letter_case(words, expected):
     assert names_in(html_of(JOBS, f"/search?q={quote(words)}"), "Jobs") == expected
+
+
+@pytest.mark.parametrize("target", ["/search?q=front", "/search?q=shop/storefront", "/search?q=web"])
+def test_search_finds_a_job_by_its_id_and_by_its_name(target):
+    site = site_with(read(replace(service("shop/web"), name="Storefront"), service("shop/cart")))
+
+    assert names_in(html_of(site, target), "Jobs") == ["shop/web"]
+    assert "Storefront" in text_of(html_of(site, "/?job=web"))
 
 
 @pytest.mark.parametrize(
