@@ -24,7 +24,7 @@ RosterKey = tuple[Role, str]
 
 
 class DiscoveredAgent(NamedTuple):
-    """An agent on the roster. Times are Unix time."""
+    """An agent on the roster. Times are Unix times by Nomad's clock."""
 
     registration: Registration
     own_name: str

@@ -74,7 +74,9 @@ def _next_region(before: Discovery, name: str, region: Region, answers: SeedAnsw
     inventory = _read_inventory(before, name, region, answers, presence, context)
     now = context.clock()
     first_seed = answers.infos_of(name)[0]
-    roster = next_roster(region.roster, inventory, first_seed, presence, now.wall)
+    nodes = context.find_nodes(name)
+    skew = nodes.skew_at(now) if nodes else 0
+    roster = next_roster(region.roster, inventory, first_seed, presence, now.wall + skew)
     # A seed that leads to another cluster fails the round. The failure is added only after the roster is built,
     # because the inventory from the known servers is still good enough to show which agents are gone.
     if name in answers.conflicts:

@@ -15,7 +15,7 @@ from nomad_exporter.nomad.models import Role
 
 
 def next_roster(before: Roster, inventory: Inventory, seed: SeedInfo, presence: Presence, now: float) -> Roster:
-    """Return the roster that follows from the previous roster and a new inventory. ``now`` is Unix time."""
+    """Return the roster that follows from the previous roster and a new inventory. ``now`` is Nomad's time."""
     before = with_likely_successors(before, presence, now)
     agents = {}
     for server in kept_servers(before, inventory.servers, seed.region, presence, now):

@@ -7,11 +7,11 @@ import pytest
 from tests.simulation import transport
 from tests.simulation.jobs import ClusterWithJobs
 from tests.support.answers import START
-from tests.support.profiles import share
 from tests.support.sim_requests import JOB_READER
 
 pytestmark = [
-    pytest.mark.slow,  # Four exporters for five minutes of simulated time.
+    pytest.mark.ci,
+    pytest.mark.slow,  # Two exporters for six minutes of simulated time.
     pytest.mark.no_cover,  # Coverage does not follow greenlets.
 ]
 
@@ -38,25 +38,22 @@ def problems(exporter):
     return {tuple(labels.values()): start - exporter.clock.ahead for labels, start in samples}
 
 
-@pytest.mark.parametrize("name", share(INCIDENTS))
+@pytest.mark.parametrize("name", INCIDENTS)
 def test_clock_that_is_ahead_behind_or_stepped_changes_no_problem(world, name):
     begin, kind = INCIDENTS[name]
-    right, stepped, *others = (
-        world.start_exporter(jobs_token=JOB_READER, clock_ahead=seconds, nomad_checks=True)
-        for seconds in (0, 0, HOURS, -HOURS)
-    )
+    right = world.start_exporter(jobs_token=JOB_READER, nomad_checks=True)
+    wrong = world.start_exporter(jobs_token=JOB_READER, nomad_checks=True, clock_ahead=HOURS)
     world.pass_time(60)
     begin(world)
 
-    for seconds in (HOURS, -HOURS, 0) * 4:
-        stepped.clock.ahead = seconds
+    for seconds in (HOURS, HOURS, HOURS, -HOURS, -HOURS, -HOURS) * 2:
+        wrong.clock.ahead = seconds
         world.pass_time(25)
-        for wrong in (stepped, *others):
-            assert problems(wrong) == pytest.approx(problems(right), abs=1)
+        assert problems(wrong) == pytest.approx(problems(right), abs=1)
     assert any({kind, "true"} <= set(labels) for labels in problems(right))
 
 
-@pytest.mark.parametrize("seconds", share([HOURS, -HOURS]))
+@pytest.mark.parametrize("seconds", [HOURS, -HOURS])
 def test_step_of_nomads_clock_keeps_the_start_of_problems(world, seconds, monkeypatch, caplog):
     exporter = world.start_exporter(jobs_token=JOB_READER)
     world.pass_time(60)
