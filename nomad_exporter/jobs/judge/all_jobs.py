@@ -65,13 +65,14 @@ def judge_jobs(
 
 
 def shift_jobs(known: JudgedJobs, seconds: float) -> JudgedJobs:
-    """Return the verdicts with their beginnings on a clock that has been set forward by so many ``seconds``."""
+    """Return the verdicts with their remembered times on a clock that has been set forward by so many ``seconds``."""
     by_key = {
         key: replace(
             judged,
             since=judged.since + seconds,
             state_since=judged.state_since + seconds,
             first_failure=judged.first_failure + seconds,
+            awaits_checks_until=judged.awaits_checks_until + seconds,
         )
         for key, judged in known.by_key.items()
     }
