@@ -54,7 +54,7 @@ def describe_deployment(deployment: Deployment, *, is_stuck: bool = False) -> st
 
 def _progress(deployment: Deployment) -> str:
     if deployment.has_caught_up:
-        return ", but all its allocations have become healthy"
+        return ", but all its allocations became healthy later"
     # Nomad also counts allocations that were replaced since, so a deployment that is not complete can reach its total.
     if deployment.healthy >= deployment.wanted:
         return ""

@@ -14,7 +14,13 @@ from msgspec.structs import replace
 from nomad_exporter.jobs.read.answers import Answers
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.evidence import with_outcome
-from nomad_exporter.jobs.read.groups import batch_groups, counted_groups, missing_nodes, uncounted_groups
+from nomad_exporter.jobs.read.groups import (
+    batch_groups,
+    counted_groups,
+    is_drain_in_doubt,
+    missing_nodes,
+    uncounted_groups,
+)
 from nomad_exporter.jobs.read.model import Job, JobKey, JobKind, Runs
 from nomad_exporter.jobs.read.runs import Earlier, ending_by_facts, sum_up_runs
 
@@ -95,6 +101,8 @@ def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
     job = replace(job, groups=counted_groups(listed, scale, answers), deployment=deployment)
     if job.kind is not JobKind.SYSTEM or not job.has_details or job.is_stopped:
         return job
+    if any(group.is_drained for group in job.groups) and is_drain_in_doubt(listed, answers):
+        job = replace(job, is_read=False)
     nodes = missing_nodes(listed, answers)
     return replace(job, missing_nodes=nodes) if nodes or job.is_read else job
 

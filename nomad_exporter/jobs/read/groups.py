@@ -71,6 +71,13 @@ def missing_nodes(job: ListedJob, answers: Answers) -> tuple[str, ...]:
     return tuple(sorted(names.values()))
 
 
+def is_drain_in_doubt(job: ListedJob, answers: Answers) -> bool:
+    """Return whether only a newer list of nodes can show if a drain or a user has stopped an allocation."""
+    eligible = answers.eligible_nodes or ()
+    allocations = answers.facts.allocations.last_known(job) or ()
+    return any(answers.may_hide_drain(each) and each.origin.node_id in eligible for each in allocations)
+
+
 def _counted_group(job: ListedJob, name: str, counts: GroupScale, answers: Answers) -> Group:
     group = _from_summary(job, name, answers)
     group = replace(group, wanted=counts.desired, running=counts.running, unhealthy=counts.unhealthy)

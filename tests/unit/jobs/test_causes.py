@@ -286,11 +286,12 @@ def test_system_job_that_has_failed_on_one_node_is_not_drained_with_another(serv
     assert (verdict.state, verdict.cause) == ("not_running", "exited")
 
 
-def test_system_job_is_drained_although_the_list_of_nodes_is_older_than_the_drain(server):
+def test_system_job_is_neither_down_nor_drained_while_the_list_of_nodes_is_older_than_its_end(server):
     server.put("logs", Type="system", summary={"Complete": 1})
     server.allocations["logs"] = [allocation("complete", desired="stop", DesiredTransition={"Migrate": True})]
 
-    assert verdict_of(server, "logs", eligible_nodes=frozenset({"id-c1"}), nodes_age=31).state == "drained"
+    assert verdict_of(server, "logs", eligible_nodes=frozenset({"id-c1"}), nodes_age=31).state == "unread"
+    assert verdict_of(server, "logs", eligible_nodes=frozenset()).state == "drained"
 
 
 @pytest.mark.parametrize(
