@@ -170,6 +170,9 @@ def _of_live_allocation(allocation: Allocation, specification: Specification | N
         if task.waits_for and is_stalled:
             return replace(trouble, cause=Cause.TEMPLATE_WAITING, task=task.name, detail=task.waits_for)
     suspects = [task for task in allocation.tasks if task.streak and not _has_healed(task, allocation)]
+    if not is_stalled:
+        # A poststop task can inherit failures, and then has no chance to recover from them.
+        suspects = [task for task in suspects if task.state != "pending" or task.last_step]
     if suspects:
         return _with_failures(trouble, allocation, suspects, lifecycles)
     if allocation.is_unhealthy:

@@ -120,7 +120,7 @@ def _was_drained(job: ListedJob, group: Group, answers: Answers) -> bool:
     if any(_is_eligible(allocation, answers) and not allocation.is_outdated for allocation in allocations):
         return False
     newest = max(allocations, key=lambda allocation: allocation.changed)
-    return newest.is_migrated and newest.status == "complete" and newest.changed >= job.submitted
+    return newest.is_migrated and newest.status != "lost" and newest.changed >= job.submitted
 
 
 def _is_eligible(allocation: Allocation, answers: Answers) -> bool:

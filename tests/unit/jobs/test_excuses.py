@@ -110,6 +110,26 @@ def test_task_that_has_exited_does_not_run_whatever_its_state_says(server):
     assert verdict_of(server).finding == "0 of 1 running"
 
 
+@pytest.mark.parametrize(("is_moved", "state"), [(False, "running"), (True, "starting")])
+def test_failures_of_a_poststop_task_are_no_loop_of_the_replacement(server, is_moved, state):
+    server.put("web", summary={"Failed": 1, state.title(): 1})
+    server.tasks["web"] = [{"Name": "app"}, {"Name": "after", "Lifecycle": {"Hook": "poststop"}}]
+    failed = {"after": task("dead", *crash(-9, -8), *crash(-7, -6), failed=True)}
+    old = allocation("failed", desired="stop", TaskStates=failed, DesiredTransition={"Migrate": is_moved})
+    runs = allocation("running", created=2, TaskStates={**RUNS, "after": task("pending")})
+    server.allocations["web"] = [old, allocation("pending", created=2) if is_moved else runs]
+
+    assert verdict_of(server).state == state
+
+
+@pytest.mark.parametrize("status", ["running", "failed"])
+def test_system_job_is_drained_even_if_it_stops_slowly_or_badly(server, status):
+    server.put("web", Type="system", summary={status.title(): 1}, scale={"Running": 0, "Placed": 0})
+    server.allocations["web"] = [allocation(status, desired="stop", DesiredTransition={"Migrate": True})]
+
+    assert verdict_of(server, eligible_nodes=frozenset()).state == "drained"
+
+
 def test_restart_does_not_bring_back_a_failed_deployment_that_has_caught_up(server):
     server.put("web", summary={"Starting": 1})
     server.deploy("web", "failed", group={"DesiredTotal": 1})

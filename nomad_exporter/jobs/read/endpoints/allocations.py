@@ -193,7 +193,8 @@ def _current(chain: Sequence[_EntryWithTasks], context: _Context) -> Iterator[Al
             unhealthy = allocation
         previous_version = entry.job_version
         failed_tasks = {}
-        if allocation.status == "failed":
+        # An allocation that was told to leave can still fail in its poststop task.
+        if allocation.status == "failed" and not allocation.is_migrated:
             failed_tasks = {task.name: task.streak for task in allocation.tasks if task.streak}
 
 
