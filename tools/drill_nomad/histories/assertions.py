@@ -136,6 +136,13 @@ def _remembers_failing_check(record: Record) -> bool:
     return is_after_restart and "a service check fails" in look.running.report.message
 
 
+def _remembers_passed_check(record: Record) -> bool:
+    look = record.looks[-1]
+    is_marked = look.fresh is not None and look.fresh.report.state in ("deployment_failed", "unhealthy")
+    has_served = any(truth.servers for truth in record.truths)
+    return is_marked and has_served and look.running.report.state in ("checks_failing", "starting")
+
+
 def _is_behind(record: Record) -> bool:
     return record.looks[-1].running.is_behind
 
@@ -153,6 +160,7 @@ EXCUSES = (
     Excuse(healthy_job_has_no_problem, _is_behind, _BUSY),
     Excuse(exporters_agree, _remembers_deployment, "The exporter remembers a failed deployment that Nomad removed."),
     Excuse(exporters_agree, _remembers_failing_check, "A fresh exporter counts a start from the newest restart."),
+    Excuse(exporters_agree, _remembers_passed_check, "A fresh exporter has not seen an unhealthy allocation recover."),
     Excuse(exporters_agree, _was_either_behind, _BUSY),
 )
 
