@@ -14,12 +14,14 @@ from tools.drill_nomad.histories.assertions import (
 )
 from tools.drill_nomad.histories.faults import FAULTS
 from tools.drill_nomad.histories.generate import generate
+from tools.drill_nomad.histories.shapes import Shape
 from tools.drill_nomad.histories.truth import Order, Server, Truth
 from tools.drill_nomad.reports import Report
 
 YES = Answer(True, Report("running", "ok"))
 NO = Answer(False, Report("checks_failing", "down"))
 
+SERVICE = Shape("service")
 ORDER = Order(version=2, release=1, counts={"web": 1, "db": 1})
 WEB = Server("web", 1, "a")
 DB = Server("db", 1, "b")
@@ -30,7 +32,7 @@ def truth(at: float, *servers: Server, order: Order = ORDER) -> Truth:
 
 
 def seen(answer: Answer, at: float, *truths: Truth) -> Record:
-    return Record(truths, [Look(at, answer)])
+    return Record(SERVICE, truths, [Look(at, answer)])
 
 
 def test_yes_is_wrong_after_one_group_has_served_nobody_for_a_minute() -> None:
@@ -39,7 +41,7 @@ def test_yes_is_wrong_after_one_group_has_served_nobody_for_a_minute() -> None:
     assert outage_is_not_ok(seen(YES, 69, *truths)) is None
     assert outage_is_not_ok(seen(YES, 70, *truths)) is False
     assert outage_is_not_ok(seen(NO, 70, *truths)) is True
-    assert outage_is_not_ok(Record(truths, [Look(70, NO, fresh=YES)])) is False
+    assert outage_is_not_ok(Record(SERVICE, truths, [Look(70, NO, fresh=YES)])) is False
 
 
 def test_outage_excludes_other_groups_and_the_time_of_a_stop() -> None:
@@ -71,7 +73,7 @@ def test_rollback_excuses_no_other_problem() -> None:
 
 def test_exporters_may_differ_only_for_a_while() -> None:
     def agree(first: Look):
-        return exporters_agree(Record([truth(0)], [first, Look(25, NO, YES), Look(50, NO, YES)]))
+        return exporters_agree(Record(SERVICE, [truth(0)], [first, Look(25, NO, YES), Look(50, NO, YES)]))
 
     assert agree(Look(0, NO, YES)) is False
     assert agree(Look(0, NO, NO)) is True

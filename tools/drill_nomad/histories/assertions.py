@@ -7,6 +7,7 @@ from itertools import pairwise
 from math import inf
 from typing import NamedTuple
 
+from tools.drill_nomad.histories.shapes import Role, Shape
 from tools.drill_nomad.histories.truth import Truth, seconds_in_full, seconds_of_outage
 from tools.drill_nomad.reports import Report
 
@@ -57,6 +58,7 @@ class Look(NamedTuple):
 class Record(NamedTuple):
     """All that is known about a history so far, the oldest first."""
 
+    shape: Shape
     truths: Sequence[Truth]
     looks: Sequence[Look]
     is_deployment_collected: bool = False
@@ -111,6 +113,12 @@ class Excuse(NamedTuple):
     reason: str
 
 
+def _is_in_shutdown_delay(record: Record) -> bool:
+    shape = record.shape
+    outage = seconds_of_outage(record.truths, record.looks[-1].at)
+    return Role.SIDECAR in shape.helpers and not shape.check and outage < shape.shutdown_delay + 2 * READ_SECONDS
+
+
 def _has_only_problems_with(words: str, record: Record) -> bool:
     answer = record.looks[-1].running
     return answer.is_yes and all(words in problem for problem in answer.problems)
@@ -155,6 +163,7 @@ def _was_either_behind(record: Record) -> bool:
 _BUSY = "The machine is too busy, and an exporter says that its reads are late or time out."
 
 EXCUSES = (
+    Excuse(outage_is_not_ok, _is_in_shutdown_delay, "Nomad calls a crashed sidecar running during a shutdown_delay."),
     Excuse(healthy_job_has_no_problem, _is_rollback, "After a rollback, the submitted version does not run."),
     Excuse(healthy_job_has_no_problem, _is_recurring, "A recurring problem stays for up to ten minutes."),
     Excuse(healthy_job_has_no_problem, _is_behind, _BUSY),

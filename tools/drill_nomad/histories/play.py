@@ -93,7 +93,9 @@ class Play:
     def judge(self, look: Look) -> list[Assertion]:
         """Add a look, and return the assertions that the history violates for the first time."""
         self._looks.append(look)
-        record = Record(self.world.truths, self._looks, self._is_deployment_collected, self.world.last_restart)
+        record = Record(
+            self.history.shape, self.world.truths, self._looks, self._is_deployment_collected, self.world.last_restart
+        )
         found = []
         for assertion in ASSERTIONS:
             is_met = assertion(record)
