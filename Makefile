@@ -5,7 +5,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 INSTALLED := $(VENV)/installed
 RUNNABLE := $(VENV)/runnable
-LINTERS := $(VENV)/linters
+CONDA := $(VENV)/conda
 # Without --no-compile, pip also compiles thousands of modules that are never imported.
 INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --no-compile --constraint constraints.txt --editable
 
@@ -13,7 +13,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --no-compile -
 export PYTHONDONTWRITEBYTECODE :=
 
 .PHONY: demo unit test test-full coverage system pythons libraries lint format docs public golden rules dashboards screenshot helm
-.PHONY: actionlint version dist fuzz soak simulate bench drill-systemd drill-nomad clean
+.PHONY: actionlint nomad version dist fuzz soak simulate bench drill-systemd drill-nomad clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
 demo: $(RUNNABLE)
@@ -79,15 +79,11 @@ lint: $(INSTALLED)
 	$(BIN)/codespell
 	$(BIN)/lint-imports
 	$(BIN)/mypy
-	$(if $(wildcard $(LINTERS)/installed),$(ACTIONLINT),@echo "To lint the workflows too: make actionlint")
+	$(if $(wildcard $(BIN)/actionlint),$(ACTIONLINT),@echo "To lint the workflows too: make actionlint")
 
-# The linter of the workflows, and that of their shell steps; requires micromamba, because neither is made for pip.
-ACTIONLINT := $(LINTERS)/bin/actionlint -shellcheck $(LINTERS)/bin/shellcheck
-actionlint: $(LINTERS)/installed
-$(LINTERS)/installed: Makefile
-	micromamba create --quiet --yes --prefix "$(abspath $(LINTERS))" --override-channels --channel conda-forge \
-		actionlint=1.7.12 shellcheck=0.11.0
-	@touch $@
+# The linter of the workflows, and that of their shell steps; requires micromamba.
+ACTIONLINT := $(BIN)/actionlint -shellcheck $(BIN)/shellcheck
+actionlint: $(CONDA)/shellcheck/installed $(CONDA)/actionlint/installed
 
 format: $(INSTALLED)
 	$(BIN)/ruff format .
@@ -117,13 +113,11 @@ dashboards: $(INSTALLED)
 screenshot: $(INSTALLED)
 	$(BIN)/python -m tools.screenshot
 
-# What the tests of the Helm chart need, which skip otherwise: Helm 3 and 4, and schemas of manifests.
-HELM := $(VENV)/helm
-helm: $(HELM)
-$(HELM): $(INSTALLED) tools/install_helm.py
-	$(INSTALL) '.[helm]'
-	$(BIN)/python -m tools.install_helm
-	@touch $@
+# What the tests of the Helm chart need, which skip otherwise: Helm 3 and 4, and schemas of manifests; requires micromamba.
+helm: $(CONDA)/helm3/installed $(CONDA)/helm4/installed $(VENV)/schemas
+
+# What the test with a real Nomad needs, which skips otherwise; requires micromamba.
+nomad: $(CONDA)/nomad/installed
 
 # Write the version of nomad_exporter/__init__.py into the Helm chart.
 version:
@@ -146,6 +140,24 @@ $(INSTALLED): $(RUNNABLE)
 $(VENV)/dist: $(RUNNABLE)
 	@echo "Installing the tools that build packages into $(VENV), once"
 	@$(INSTALL) '.[dist]'
+	@touch $@
+
+$(VENV)/schemas: $(INSTALLED) tools/operator_schemas.py
+	$(INSTALL) '.[helm]'
+	$(BIN)/python -m tools.operator_schemas
+	@touch $@
+
+# Programs from conda-forge, each in an environment of its own and with a link in $(BIN).
+PACKAGE_actionlint := actionlint=1.7.12
+PACKAGE_shellcheck := shellcheck=0.11.0
+PACKAGE_helm3 := kubernetes-helm=3.19.0
+PACKAGE_helm4 := kubernetes-helm=4.2.0
+# Nomad 1.7 and later are not open source.
+PACKAGE_nomad := nomad=1.6.3
+$(CONDA)/%/installed: Makefile
+	micromamba create --quiet --yes --prefix "$(abspath $(@D))" --override-channels --channel conda-forge $(PACKAGE_$*)
+	@mkdir -p $(BIN)
+	@ln -sf ../conda/$*/bin/$(patsubst helm%,helm,$*) $(BIN)/$*
 	@touch $@
 
 # Runs that are too long for a test: mutated responses and odd HTTP messages, and many agents.

@@ -20,7 +20,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v3 # for make actionlint
+      - uses: mamba-org/setup-micromamba@v3 # for actionlint, Helm and Nomad
         with:
           init-shell: none
       - run: .ci/run
