@@ -67,6 +67,14 @@ def test_token_that_loses_only_the_services_does_not_see_health(server, web):
     assert server.counts(2) == (0, 0, len(web))
 
 
+def test_token_that_still_sees_a_failing_service_does_not_see_the_health_of_the_others(server, web):
+    web[0].fail()
+    server.read(2)
+    server.consul_hides = [each.id for each in server.allocations if each is not web[0]]
+    group = server.read_group()
+    assert (group.passing, group.failing) == (0, 1)
+
+
 def test_passing_checks_that_vanish_stop_passing_within_a_minute_and_then_are_unknown(server, web):
     server.consul_hides = [web[1].id]
     assert server.read_group(4).passing == 1
