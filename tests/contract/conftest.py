@@ -11,5 +11,11 @@ from tests.support.rule_tests import run_rule_tests
 
 @pytest.fixture(scope="module")
 def complaints(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Mapping[str, Sequence[str]]:
-    """Return what promtool complains about, by the names in ``TESTS`` of the module; all of them run at once."""
-    return run_rule_tests(request.module.TESTS.values(), tmp_path_factory.mktemp("promtool"))
+    """Return what promtool complains about, by the names in ``TESTS`` of the module. The selected tests run at once."""
+    selected = [
+        request.module.TESTS[item.callspec.params["name"]]
+        for item in request.session.items
+        if item.path == request.path and "complaints" in item.fixturenames
+    ]
+    found = run_rule_tests(selected, tmp_path_factory.mktemp("promtool"))
+    return {test.name: found.get(test.name, []) for test in selected}

@@ -11,7 +11,6 @@ import pytest
 from nomad_sim.model.jobs.catalogue import CART
 from tests.simulation.divided import CLIENTS, FIRST_HALF, SECOND_HALF, Monitoring, WatchedCluster
 from tests.simulation.prometheus import Timeline
-from tests.support.profiles import share
 
 pytestmark = [
     pytest.mark.ci,
@@ -110,7 +109,7 @@ INCIDENTS: Mapping[str, Incident] = {
 }
 
 
-@pytest.mark.parametrize("name", share(INCIDENTS))
+@pytest.mark.parametrize("name", INCIDENTS)
 def test_two_exporters_raise_the_same_alerts_as_one_in_every_minute(watched, divided, name):
     undivided = watched.add_monitoring()
     undivided.start_exporter("only")

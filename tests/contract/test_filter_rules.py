@@ -105,7 +105,7 @@ TESTS = {name: RuleTest(name, series, firing, step=STEP) for name, (series, firi
 
 @pytest.mark.parametrize("name", TESTS)
 def test_alert(complaints: Mapping[str, Sequence[str]], name: str) -> None:
-    assert complaints.get(name, []) == []
+    assert complaints[name] == []
 
 
 @pytest.mark.parametrize("are_jobs_read", [True, False])

@@ -16,7 +16,6 @@ import trustme
 from nomad_exporter.http_server.connection_limit import MAX_CONNECTIONS
 from tests.support.agents import refusing
 from tests.support.exporter import Exporter, running
-from tests.support.profiles import share
 from tests.support.stopwatch import Stopwatch, within
 from tests.support.waiting import PATIENCE, eventually
 from tests.support.web_files import SERVER, write_credentials
@@ -53,7 +52,10 @@ def is_waiting(client: socket.socket) -> bool:
 
 @pytest.mark.parametrize(
     "sent",
-    share([pytest.param(b"\x16\x03\x01\x02\x00\x01", id="a part of the greeting"), pytest.param(b"", id="nothing")]),
+    [
+        pytest.param(b"\x16\x03\x01\x02\x00\x01", id="a part of the greeting"),
+        pytest.param(b"", id="nothing", marks=pytest.mark.ci),
+    ],
 )
 @within(MAX_SECONDS)
 def test_unfinished_handshakes_delay_no_other_client(

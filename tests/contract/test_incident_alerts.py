@@ -14,7 +14,6 @@ from tests.contract.test_alerts_have_problems import PROBLEMS
 from tests.simulation.incidents.alerts import play_for_alerts
 from tests.simulation.prometheus import Timeline
 from tests.support.alertmanager import Labels, running_alertmanager
-from tests.support.profiles import share
 from tests.support.waiting import eventually_equal
 from tests.system.test_alerts import WITH_TLS
 from tests.system.test_exporter_alerts import EXPORTER_ALERTS
@@ -154,7 +153,7 @@ def test_every_alert_has_an_incident():
     }
 
 
-@pytest.mark.parametrize("name", share(COURSES))
+@pytest.mark.parametrize("name", COURSES)
 def test_alerts_fire_and_end_and_no_other_fires(timeline_of, name):
     expected = set(INCIDENTS[name].alerts)
     course = COURSES[name]
@@ -167,7 +166,7 @@ def test_alerts_fire_and_end_and_no_other_fires(timeline_of, name):
     assert names(*timeline.values()) - expected == set(course.others)
 
 
-@pytest.mark.parametrize("name", share(COURSES))
+@pytest.mark.parametrize("name", COURSES)
 def test_each_alert_of_an_incident_has_its_problem(with_problems, name):
     until_repair = [alerts for minute, alerts in with_problems(name).items() if minute <= COURSES[name].fire_within]
     kinds = {alert["kind"] for alerts in until_repair for alert in alerts if alert["alertname"] == PROBLEM}
@@ -180,7 +179,7 @@ def test_each_alert_of_an_incident_has_its_problem(with_problems, name):
 ABOUT_CLIENTS = ("client-cut-off", "client-disconnected", "driver-unhealthy")
 
 
-@pytest.mark.parametrize("name", [name for name in ABOUT_CLIENTS if name in share(COURSES)])
+@pytest.mark.parametrize("name", ABOUT_CLIENTS)
 def test_minimal_client_metrics_raise_the_same_alerts(timeline_of, tmp_path, name):
     minimal = {"web": {"minimal_client_metrics": True}}
     minutes = COURSES[name].fire_within
@@ -192,7 +191,7 @@ def test_minimal_client_metrics_raise_the_same_alerts(timeline_of, tmp_path, nam
     assert timeline == {minute: alerts for minute, alerts in timeline_of(name).items() if minute <= minutes}
 
 
-@pytest.mark.parametrize("name", share(SLOW_TO_FIRE))
+@pytest.mark.parametrize("name", SLOW_TO_FIRE)
 def test_slow_alert_is_pending_until_the_repair(tmp_path, name):
     [alert] = INCIDENTS[name].alerts
     fault_minutes = 5
@@ -229,7 +228,7 @@ def assert_notified(firing, expected, folder):
         eventually_equal(sent, expected)
 
 
-@pytest.mark.parametrize("name", [name for name in NOTIFICATIONS if name in share(COURSES)])
+@pytest.mark.parametrize("name", NOTIFICATIONS)
 def test_incident_is_one_notification(timeline_of, tmp_path, name):
     assert_notified(timeline_of(name)[COURSES[name].fire_within], [NOTIFICATIONS[name]], tmp_path)
 

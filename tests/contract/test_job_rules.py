@@ -332,12 +332,12 @@ ALL = [
     *(case(f"{name} raises nothing", each, always({}, 1, 40)) for name, each in (HARMLESS | HARMLESS_REGIONS).items()),
 ]
 
-TESTS = {test.name: test for test in share(ALL)}
+TESTS = {test.name: test for test in ALL}
 
 
-@pytest.mark.parametrize("name", TESTS)
+@pytest.mark.parametrize("name", share(TESTS))
 def test_alert(complaints, name):
-    assert complaints.get(name, []) == []
+    assert complaints[name] == []
 
 
 def test_file_that_is_loaded_without_the_main_file_raises_an_alert(tmp_path):

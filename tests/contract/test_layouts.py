@@ -153,16 +153,16 @@ def same_cluster_name() -> RuleTest:
 
 TESTS = {
     test.name: test
-    for test in (*share(to_test(name, layout) for name in INCIDENTS for layout in LAYOUTS), same_cluster_name())
+    for test in (*(to_test(name, layout) for name in INCIDENTS for layout in LAYOUTS), same_cluster_name())
 }
 
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
 
-@pytest.mark.parametrize("name", TESTS)
+@pytest.mark.parametrize("name", share(TESTS))
 def test_incident(complaints: Mapping[str, Sequence[str]], name: str) -> None:
-    assert complaints.get(name, []) == []
+    assert complaints[name] == []
 
 
 # What people read.

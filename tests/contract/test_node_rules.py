@@ -334,14 +334,14 @@ INCIDENTS = [
     RuleTest(name, incident(*fleet), {START + 3: {}, LATER: firing}) for name, (fleet, firing) in OUTCOMES.items()
 ]
 
-TESTS = {test.name: test for test in share([*INCIDENTS, *STORIES])}
+TESTS = {test.name: test for test in (*INCIDENTS, *STORIES)}
 
 pytestmark = pytest.mark.timeout(600)
 
 
-@pytest.mark.parametrize("name", TESTS)
+@pytest.mark.parametrize("name", share(TESTS))
 def test_alerts(complaints: Mapping[str, Sequence[str]], name: str) -> None:
-    assert complaints.get(name, []) == []
+    assert complaints[name] == []
 
 
 TEXTS = {

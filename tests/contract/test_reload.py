@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import itertools
 import json
 import re
 import signal
@@ -18,7 +17,6 @@ import requests
 
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import Exporter, run, running, running_as_configured
-from tests.support.profiles import share
 from tests.support.sentences import (
     NO_LONGER_SETS,
     RELOAD_FAILED_IN_LOG,
@@ -435,7 +433,7 @@ def test_each_of_fifty_agents_gets_only_its_own_tokens(tmp_path: Path) -> None:
         rotate(0)
         with running("--config.file", str(path), env={"NOMAD_TOKEN": "of-the-environment"}) as exporter:
             eventually(lambda: is_used(0))
-            for round_, omitted in zip(itertools.count(1), share((range(10), range(20, 30), range(0)))):
+            for round_, omitted in enumerate((range(10), range(20, 30), range(0)), 1):
                 rotate(round_, omitted)
                 reload_by_signal(exporter)
                 eventually(partial(is_used, round_, omitted))

@@ -403,15 +403,15 @@ WHOLE = [
     ),
 ]
 
-TESTS = {test.name: test for test in share((*chain.from_iterable(map(situations, CASES)), *WHOLE))}
+TESTS = {test.name: test for test in (*chain.from_iterable(map(situations, CASES)), *WHOLE)}
 
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
 
-@pytest.mark.parametrize("name", TESTS)
+@pytest.mark.parametrize("name", share(TESTS))
 def test_alert(complaints: Mapping[str, Sequence[str]], name: str) -> None:
-    assert complaints.get(name, []) == []
+    assert complaints[name] == []
 
 
 @pytest.mark.parametrize(("agent", "minutes_away"), [("s3", 55), ("c1", 12)])

@@ -400,12 +400,12 @@ ALL = [
     *COURSES,
 ]
 
-TESTS = {test.name: test for test in share(ALL)}
+TESTS = {test.name: test for test in ALL}
 
 
-@pytest.mark.parametrize("name", TESTS)
+@pytest.mark.parametrize("name", share(TESTS))
 def test_alert(complaints, name):
-    assert complaints.get(name, []) == []
+    assert complaints[name] == []
 
 
 def test_every_alert_has_a_case():

@@ -1,13 +1,11 @@
-"""Profiles of hypothesis: ``ci`` runs everything, ``dev`` a part of the examples and of the long tests."""
+"""Profiles of the tests: ``ci`` runs everything, ``dev`` a part of the examples of hypothesis and of long tables."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TypeVar
 
+import pytest
 from hypothesis import HealthCheck, settings
-
-T = TypeVar("T")
 
 EXAMPLES = {"dev": 10, "ci": 40}
 
@@ -27,9 +25,9 @@ def scaled(examples: int) -> int:
     return examples if is_ci() else max(1, examples // 10)
 
 
-def share(cases: Iterable[T]) -> list[T]:
-    """Return all ``cases`` of a long test in the profile ``ci``, else every fourth."""
-    return [*cases][:: 1 if is_ci() else 4]
+def share(cases: Iterable[object]) -> list[object]:
+    """Return all ``cases`` of a long table as parameters. All but every fourth are marked ``ci``."""
+    return [pytest.param(case, marks=pytest.mark.ci if number % 4 else ()) for number, case in enumerate(cases)]
 
 
 def is_ci() -> bool:

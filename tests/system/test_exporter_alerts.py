@@ -20,7 +20,6 @@ from nomad_sim.alerts import production_rules, speed_up
 from tests.support.agents import RecordedAgent
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
-from tests.support.profiles import share
 from tests.support.prometheus import Prometheus, scraping
 from tests.support.real_tools import require_tool
 from tests.support.waiting import LONG_INTERVAL, eventually
@@ -183,7 +182,7 @@ def prometheus(pair: Pair, tmp_path_factory: pytest.TempPathFactory) -> Iterator
         yield started
 
 
-@pytest.mark.parametrize("name", share(FAULTS))
+@pytest.mark.parametrize("name", FAULTS)
 def test_alerts_fire_and_end(pair: Pair, prometheus: Prometheus, name: str) -> None:
     fault, alerts = FAULTS[name]
 

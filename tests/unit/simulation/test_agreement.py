@@ -71,7 +71,7 @@ def test_every_action_is_generated() -> None:
     assert {action for theme in THEMES for action in theme} == ON_JOBS.keys() | ON_CLIENT.keys()
 
 
-@pytest.mark.parametrize("name", share(REGRESSIONS))
+@pytest.mark.parametrize("name", REGRESSIONS)
 def test_readers_agree_in_a_known_history(name: str) -> None:
     if violation := JobsPlay(REGRESSIONS[name]).run().violation:
         raise violation

@@ -175,7 +175,7 @@ def test_every_verdict_is_yes_in_a_healthy_cluster(layout: Layout) -> None:
     assert outcome.has_recovered
 
 
-@pytest.mark.parametrize("name", share(REGRESSIONS))
+@pytest.mark.parametrize("name", REGRESSIONS)
 def test_history_that_once_failed_keeps_the_invariants(name: str) -> None:
     if violation := play(REGRESSIONS[name]).violation:
         raise violation
