@@ -13,7 +13,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --no-compile -
 export PYTHONDONTWRITEBYTECODE :=
 
 .PHONY: demo unit test test-full coverage system pythons libraries lint format docs public golden rules dashboards screenshot helm
-.PHONY: actionlint nomad version dist fuzz soak simulate bench drill-systemd drill-nomad clean
+.PHONY: actionlint nomad extras schemas version dist fuzz soak simulate bench drill-systemd drill-nomad clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
 demo: $(RUNNABLE)
@@ -114,7 +114,7 @@ screenshot: $(INSTALLED)
 	$(BIN)/python -m tools.screenshot
 
 # What the tests of the Helm chart need, which skip otherwise: Helm 3 and 4, and schemas of manifests; requires micromamba.
-helm: $(CONDA)/helm3/installed $(CONDA)/helm4/installed $(VENV)/schemas
+helm: $(CONDA)/helm3/installed $(CONDA)/helm4/installed $(VENV)/helm schemas
 
 # What the test with a real Nomad needs, which skips otherwise; requires micromamba.
 nomad: $(CONDA)/nomad/installed
@@ -128,8 +128,11 @@ version:
 dist: $(VENV)/dist
 	@$(BIN)/python -m tools.packaging --kind="$(KIND)" --arch="$(ARCH)"
 
-$(RUNNABLE): pyproject.toml constraints.txt
+$(VENV)/created:
 	$(PYTHON) -m venv $(VENV)
+	@touch $@
+
+$(RUNNABLE): pyproject.toml constraints.txt | $(VENV)/created
 	$(INSTALL) '.[demo]'
 	@touch $@
 
@@ -142,8 +145,17 @@ $(VENV)/dist: $(RUNNABLE)
 	@$(INSTALL) '.[dist]'
 	@touch $@
 
-$(VENV)/schemas: $(INSTALLED) tools/operator_schemas.py
+$(VENV)/helm: $(INSTALLED)
 	$(INSTALL) '.[helm]'
+	@touch $@
+
+# The four installations above in one call of pip, because each call builds the project again.
+extras: | $(VENV)/created
+	$(INSTALL) '.[demo,test,dist,helm]'
+	@touch $(RUNNABLE) $(INSTALLED) $(VENV)/dist $(VENV)/helm
+
+schemas: $(VENV)/schemas
+$(VENV)/schemas: tools/operator_schemas.py constraints.txt | $(VENV)/created
 	$(BIN)/python -m tools.operator_schemas
 	@touch $@
 

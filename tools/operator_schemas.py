@@ -32,8 +32,9 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run([*install, "--constraint", "constraints.txt", "--target", folder, MODELS], check=True)  # noqa: S603  # fixed arguments
         environment = {**os.environ, "PYTHONPATH": folder}
+        # -S hides the virtual environment, into which pip may be installing at this moment.
         with SCHEMAS.open("wb") as file:
-            subprocess.run([sys.executable, "-c", _PRINT_SCHEMAS], env=environment, stdout=file, check=True)  # noqa: S603  # fixed arguments
+            subprocess.run([sys.executable, "-S", "-c", _PRINT_SCHEMAS], env=environment, stdout=file, check=True)  # noqa: S603  # fixed arguments
 
 
 if __name__ == "__main__":
