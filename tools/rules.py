@@ -27,9 +27,16 @@ Group = Mapping[str, Any]
 """A group as in the file, with the keys ``name``, ``rules`` and perhaps ``interval``."""
 
 
+def parse_groups(text: str) -> Sequence[Group]:
+    """Return the groups in the text of a rule file."""
+    # The tests read the rules hundreds of times, and the loader in Python takes a third of a second each time.
+    groups: Sequence[Group] = yaml.load(text, yaml.CSafeLoader)["groups"]
+    return groups
+
+
 def load_groups(files: Sequence[Path] = FILES) -> Sequence[Group]:
     """Return all groups of rules, in the order of the files."""
-    return [group for file in files for group in yaml.safe_load(file.read_text())["groups"]]
+    return [group for file in files for group in parse_groups(file.read_text())]
 
 
 def load_rules(files: Sequence[Path] = FILES) -> Sequence[Rule]:

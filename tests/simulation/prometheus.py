@@ -9,12 +9,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import groupby
 from pathlib import Path
 
-import yaml
-
 from tests.simulation.datacenter import Datacenter, NoListener
 from tests.support import sim_requests
 from tests.support.alertmanager import Labels
 from tests.support.rule_tests import promtool_test_rules
+from tools.rules import parse_groups
 
 Timeline = Mapping[int, Sequence[Labels]]
 """The alerts in each minute that has any."""
@@ -97,7 +96,7 @@ class SimulatedPrometheus:
             file.write_text(rules)
         file = folder / "test.yml"
         # Without an order, promtool evaluates the groups in a random one, and an alert may see the previous minute.
-        order = [group["name"] for rules in self._rules for group in yaml.safe_load(rules)["groups"]]
+        order = [group["name"] for rules in self._rules for group in parse_groups(rules)]
         content = {
             "rule_files": [str(each) for each in rule_files],
             "evaluation_interval": "1m",

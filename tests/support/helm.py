@@ -47,7 +47,7 @@ def render(values: Mapping[str, Any], release: str = "nomad-exporter") -> dict[s
 
 def manifests(text: str) -> list[Manifest]:
     """Return the manifests in a YAML stream."""
-    return [manifest for manifest in yaml.safe_load_all(text) if manifest]
+    return [manifest for manifest in yaml.load_all(text, yaml.CSafeLoader) if manifest]
 
 
 def validate(manifest: Manifest, kubernetes: str) -> None:

@@ -18,7 +18,7 @@ from tools.rules import RULES, load_groups
 STEP = 1.0
 """Minutes between scrapes, and between evaluations: the longest interval that the rules allow."""
 
-LENGTHS = (20, 40, 120, 400)
+LENGTHS = (8, 12, 18, 24, 32, 45, 120, 400)
 """Minutes. Tests run with those of about their length, as all tests of a run take as long as the longest."""
 
 START = 5.0

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 
 QUESTIONS = {"live": "nomad_agent_live", "ready": "nomad_agent_ready", "quorum": "nomad_agent_safe_to_stop"}
 """The metric of each question; the question is the last part of its path."""
@@ -40,6 +41,12 @@ def parse_page(text: str) -> Page:
     for line in text.splitlines():
         if line.startswith("nomad_"):
             series, _, value = line.rpartition(" ")
-            name, _, labels = series.partition("{")
-            samples.setdefault(name, []).append((dict(_LABEL.findall(labels)), float(value)))
+            name, labels = _parse_series(series)
+            samples.setdefault(name, []).append((labels, float(value)))
     return Page(samples)
+
+
+@lru_cache(maxsize=10_000)  # A simulation scrapes the same series every second.
+def _parse_series(series: str) -> tuple[str, Mapping[str, str]]:
+    name, _, labels = series.partition("{")
+    return name, dict(_LABEL.findall(labels))

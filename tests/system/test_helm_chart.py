@@ -31,7 +31,7 @@ from tests.support.helm import (
     validate,
 )
 from tests.support.real_tools import require_tool
-from tools.rules import FILES, load_alerts
+from tools.rules import FILES, load_alerts, load_groups
 
 pytestmark = pytest.mark.slow
 
@@ -246,9 +246,7 @@ def test_rules_and_dashboards_are_those_of_the_project() -> None:
     found = render(EVERYTHING)
     boards = found.get("ConfigMapList", {"items": []})["items"]
 
-    assert found["PrometheusRule"]["spec"] == {
-        "groups": [group for file in FILES for group in yaml.safe_load(file.read_text())["groups"]]
-    }
+    assert found["PrometheusRule"]["spec"] == {"groups": load_groups()}
     assert {name: json.loads(text) for board in boards for name, text in board["data"].items()} == {
         path.name: json.loads(path.read_text()) for path in ROOT.glob("grafana/*.json")
     }
@@ -422,7 +420,7 @@ def test_init_writes_the_same_rules_and_dashboards(settings: dict[str, Any], tmp
 
     assert ended.returncode == 0, ended.stderr
     files = [tmp_path / "prometheus" / file.name for file in FILES]
-    groups = [group for file in files for group in yaml.safe_load(file.read_text())["groups"]]
+    groups = load_groups(files)
     assert groups == found["PrometheusRule"]["spec"]["groups"]
     boards = {name: text for board in found["ConfigMapList"]["items"] for name, text in board["data"].items()}
     for name, text in boards.items():

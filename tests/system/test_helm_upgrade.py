@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import shutil
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -52,6 +53,7 @@ def kept_defaults(chart: Path) -> dict[str, Any]:
     return {name: released[name] for name in CHANGED_DEFAULTS}
 
 
+@cache  # Most releases are compared with the same installation.
 def render(program: str, chart: Path, *arguments: str) -> str:
     rendered = helm(program, "template", "nomad-exporter", chart, *arguments)
     assert rendered.returncode == 0, rendered.stderr

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from urllib.parse import parse_qsl, unquote
+
+import msgspec
 
 from tools.bench import job_bodies
 from tools.bench.job_allocations import allocations
@@ -156,4 +157,4 @@ def _matches(job: Job, expression: str) -> bool:
 
 def encode(value: object) -> bytes:
     """Return JSON without white space, as Nomad and Consul send it."""
-    return json.dumps(value, separators=(",", ":")).encode()
+    return msgspec.json.encode(value)
