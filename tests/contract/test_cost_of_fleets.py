@@ -34,6 +34,7 @@ from tests.support.clusters import client_setups, elected_cluster, pass_time, se
 from tests.support.discovery import INTERVAL, Watcher
 from tests.support.fleets import gossip, raft, self_answer
 from tests.support.pages import NOW, get, site_of
+from tests.support.profiles import share
 from tests.support.work import work
 
 pytestmark = [pytest.mark.ci, pytest.mark.slow]
@@ -217,6 +218,9 @@ def half_listed_clients(size: int) -> Watcher:
     return Watcher(cluster=elected_cluster(*server_setups(), *setups), listed=listed)
 
 
+CLUSTERS = (half_listed_clients, discovered_clients, clients_with_one_name)
+
+
 def work_of_discovery(make: Callable[[int], Watcher], size: int) -> dict[str, int]:
     """Return the exporter's work for each task of discovery, without the work of the simulator."""
     watcher = make(size)
@@ -251,9 +255,7 @@ def work_of_discovery(make: Callable[[int], Watcher], size: int) -> dict[str, in
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "make", [discovered_clients, clients_with_one_name, half_listed_clients], ids=lambda make: make.__name__
-)
+@pytest.mark.parametrize("make", share(CLUSTERS, full=CLUSTERS[1:]), ids=lambda make: make.__name__)
 def test_work_of_discovery_grows_no_faster_than_the_cluster(make: Callable[[int], Watcher]) -> None:
     work_of_discovery(make, SMALL)  # The first run imports modules.
     small = work_of_discovery(make, SMALL)

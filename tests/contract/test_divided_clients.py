@@ -11,6 +11,7 @@ import pytest
 from nomad_sim.model.jobs.catalogue import CART
 from tests.simulation.divided import CLIENTS, FIRST_HALF, SECOND_HALF, Monitoring, WatchedCluster
 from tests.simulation.prometheus import Timeline
+from tests.support.profiles import share
 
 pytestmark = [
     pytest.mark.ci,
@@ -109,7 +110,7 @@ INCIDENTS: Mapping[str, Incident] = {
 }
 
 
-@pytest.mark.parametrize("name", INCIDENTS)
+@pytest.mark.parametrize("name", share(INCIDENTS, full=list(INCIDENTS)[1:]))
 def test_two_exporters_raise_the_same_alerts_as_one_in_every_minute(watched, divided, name):
     undivided = watched.add_monitoring()
     undivided.start_exporter("only")
@@ -123,7 +124,9 @@ def test_two_exporters_raise_the_same_alerts_as_one_in_every_minute(watched, div
     assert notified(timeline) == INCIDENTS[name].alerts
 
 
-@pytest.mark.parametrize(("lost", "stays_target"), [("first", True), ("second", False)])
+@pytest.mark.parametrize(
+    ("lost", "stays_target"), [("first", True), pytest.param("second", False, marks=pytest.mark.full)]
+)
 def test_lost_exporter_is_one_alert_within_three_minutes(watched, divided, lost, stays_target):
     watched.watch(HEALTHY_MINUTES)
 

@@ -14,6 +14,7 @@ from tests.contract.test_alerts_have_problems import PROBLEMS
 from tests.simulation.incidents.alerts import play_for_alerts
 from tests.simulation.prometheus import Timeline
 from tests.support.alertmanager import Labels, running_alertmanager
+from tests.support.profiles import share
 from tests.support.waiting import eventually_equal
 from tests.system.test_alerts import WITH_TLS
 from tests.system.test_exporter_alerts import EXPORTER_ALERTS
@@ -70,6 +71,9 @@ COURSES = {
     "scheduler-paused": Course(2, 4),
     "telemetry-filtered": Course(20, 2),
 }
+
+LONG = {name for name, course in COURSES.items() if course.fire_within + course.end_within > 15}
+"""Courses that mostly wait. For every change, other files play their steps and test when their alerts fire."""
 
 SLOW_TO_FIRE = ("client-ineligible", "version-skew")
 """Incidents whose alerts fire only after hours. tests/contract/test_rules.py tests when."""
@@ -153,7 +157,7 @@ def test_every_alert_has_an_incident():
     }
 
 
-@pytest.mark.parametrize("name", COURSES)
+@pytest.mark.parametrize("name", share(COURSES, full=LONG))
 def test_alerts_fire_and_end_and_no_other_fires(timeline_of, name):
     expected = set(INCIDENTS[name].alerts)
     course = COURSES[name]
@@ -166,7 +170,7 @@ def test_alerts_fire_and_end_and_no_other_fires(timeline_of, name):
     assert names(*timeline.values()) - expected == set(course.others)
 
 
-@pytest.mark.parametrize("name", COURSES)
+@pytest.mark.parametrize("name", share(COURSES, full=LONG))
 def test_each_alert_of_an_incident_has_its_problem(with_problems, name):
     until_repair = [alerts for minute, alerts in with_problems(name).items() if minute <= COURSES[name].fire_within]
     kinds = {alert["kind"] for alerts in until_repair for alert in alerts if alert["alertname"] == PROBLEM}
@@ -179,7 +183,7 @@ def test_each_alert_of_an_incident_has_its_problem(with_problems, name):
 ABOUT_CLIENTS = ("client-cut-off", "client-disconnected", "driver-unhealthy")
 
 
-@pytest.mark.parametrize("name", ABOUT_CLIENTS)
+@pytest.mark.parametrize("name", share(ABOUT_CLIENTS, full=ABOUT_CLIENTS[1:]))
 def test_minimal_client_metrics_raise_the_same_alerts(timeline_of, tmp_path, name):
     minimal = {"web": {"minimal_client_metrics": True}}
     minutes = COURSES[name].fire_within
@@ -228,7 +232,7 @@ def assert_notified(firing, expected, folder):
         eventually_equal(sent, expected)
 
 
-@pytest.mark.parametrize("name", NOTIFICATIONS)
+@pytest.mark.parametrize("name", share(NOTIFICATIONS, full=LONG))
 def test_incident_is_one_notification(timeline_of, tmp_path, name):
     assert_notified(timeline_of(name)[COURSES[name].fire_within], [NOTIFICATIONS[name]], tmp_path)
 

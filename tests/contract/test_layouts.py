@@ -156,11 +156,14 @@ TESTS = {
     for test in (*(to_test(name, layout) for name in INCIDENTS for layout in LAYOUTS), same_cluster_name())
 }
 
+FURTHER = {f"{name}, {layout}" for name in INCIDENTS for layout in ("on each node", "pair and each client")}
+"""These layouts combine the exporters of two other layouts."""
+
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
 
-@pytest.mark.parametrize("name", share(TESTS))
+@pytest.mark.parametrize("name", share(TESTS, full=FURTHER))
 def test_incident(complaints: Mapping[str, Sequence[str]], name: str) -> None:
     assert complaints[name] == []
 

@@ -93,11 +93,11 @@ def checks_fail(play, bad, good):
     ("fault", "bad", "good", "alert"),
     [
         (checks_fail, 30, 20, "NomadJobDown"),
-        (follower_dies, 150, 50, "NomadAgentNotLive"),
+        pytest.param(follower_dies, 150, 50, "NomadAgentNotLive", marks=pytest.mark.full),
         (follower_dies, 10, 60, "NomadAgentNotLive"),
         (client_dies, 150, 50, "NomadNodeDown"),
-        (client_dies, 10, 60, "NomadAgentNotLive"),
-        (docker_dies, 150, 80, "NomadDriverUnhealthy"),
+        pytest.param(client_dies, 10, 60, "NomadAgentNotLive", marks=pytest.mark.full),
+        pytest.param(docker_dies, 150, 80, "NomadDriverUnhealthy", marks=pytest.mark.full),
     ],
 )
 def test_recurring_fault_is_one_alert_within_ten_minutes(play, caplog, fault, bad, good, alert):

@@ -403,13 +403,18 @@ WHOLE = [
     ),
 ]
 
-TESTS = {test.name: test for test in (*chain.from_iterable(map(situations, CASES)), *WHOLE)}
+SITUATIONS = [(case, list(situations(case))) for case in CASES]
+
+TESTS = {test.name: test for test in (*chain.from_iterable(tests for _, tests in SITUATIONS), *WHOLE)}
+
+FURTHER = {test.name for case, (_, *others) in SITUATIONS if case.severity != CRITICAL for test in others}
+"""The tests of warnings and notes, apart from the test that each fires on time."""
 
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
 
-@pytest.mark.parametrize("name", share(TESTS))
+@pytest.mark.parametrize("name", share(TESTS, full=FURTHER))
 def test_alert(complaints: Mapping[str, Sequence[str]], name: str) -> None:
     assert complaints[name] == []
 

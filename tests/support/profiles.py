@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -25,9 +25,18 @@ def scaled(examples: int) -> int:
     return examples if is_ci() else max(1, examples // 10)
 
 
-def share(cases: Iterable[object]) -> list[object]:
-    """Return all ``cases`` of a long table as parameters. All but every fourth are marked ``ci``."""
-    return [pytest.param(case, marks=pytest.mark.ci if number % 4 else ()) for number, case in enumerate(cases)]
+def share(cases: Iterable[object], full: Container[object] = ()) -> list[object]:
+    """Return all ``cases`` of a long table as parameters, with the markers that say when they run.
+
+    The cases in ``full`` are marked ``full``. All but every fourth case are marked ``ci``.
+    """
+    parameters = []
+    for number, case in enumerate(cases):
+        marks = [pytest.mark.ci] if number % 4 else []
+        if case in full:
+            marks.append(pytest.mark.full)
+        parameters.append(pytest.param(case, marks=marks))
+    return parameters
 
 
 def is_ci() -> bool:

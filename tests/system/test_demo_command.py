@@ -16,6 +16,7 @@ import requests
 from tests.support.agents import free_port
 from tests.support.demo import FREE_PORTS, PATIENT_POLLS, running_demo
 from tests.support.exporter import command, environment, run
+from tests.support.profiles import share
 from tests.support.waiting import PATIENCE, eventually
 
 pytestmark = pytest.mark.slow
@@ -142,7 +143,7 @@ def test_exit_of_exporter_stops_demo() -> None:
     assert demo.process.returncode == 1
 
 
-@pytest.mark.parametrize("version", ["2.0", "1.10", "1.6", "1.2", "0.12"])
+@pytest.mark.parametrize("version", share(["2.0", "1.10", "1.6", "1.2", "0.12"], full=["1.10", "1.6", "1.2"]))
 def test_every_version_is_monitored_with_acls_and_mtls(version: str) -> None:
     arguments = (
         "--version",

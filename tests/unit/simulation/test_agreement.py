@@ -16,6 +16,8 @@ pytestmark = pytest.mark.slow  # Hours of simulated time.
 GENERATED = 24
 """How many of the random histories are played, from the first one on."""
 
+FURTHER = range(6, GENERATED)
+
 PROMOTED_FIX = History(
     clients=1,
     steps=(Step("scale-to-one"), Step("crash-all"), Step("fix-with-canary", wait=70), Step("promote-fix")),
@@ -77,7 +79,7 @@ def test_readers_agree_in_a_known_history(name: str) -> None:
         raise violation
 
 
-@pytest.mark.parametrize("number", share(range(GENERATED)))
+@pytest.mark.parametrize("number", share(range(GENERATED), full=FURTHER))
 def test_readers_agree_in_a_random_history(number: int) -> None:
     if violation := JobsPlay(generate(number)).run().violation:
         violation.add_note(f"To shrink it and to see the findings: make simulate REPLAY={number} ARGS=--jobs")

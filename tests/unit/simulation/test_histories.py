@@ -19,6 +19,8 @@ pytestmark = [
 GENERATED = 40
 """How many of the random histories are played, from the first one on."""
 
+FURTHER = range(8, GENERATED)
+
 REGRESSIONS = {
     "client with the name of a needed server": History(
         layout="beside server, client port",
@@ -181,7 +183,7 @@ def test_history_that_once_failed_keeps_the_invariants(name: str) -> None:
         raise violation
 
 
-@pytest.mark.parametrize("number", share(range(GENERATED)))
+@pytest.mark.parametrize("number", share(range(GENERATED), full=FURTHER))
 def test_random_history_keeps_the_invariants(number: int) -> None:
     if violation := play(generate(number)).violation:
         violation.add_note(f"To shrink it and to see the exporter's log: make simulate REPLAY={number}")

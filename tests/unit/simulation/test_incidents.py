@@ -21,8 +21,24 @@ pytestmark = [
 WITHOUT_TLS = [name for name, incident in INCIDENTS.items() if not incident.requirements.tls]
 """The simulation has no TLS. tests/system/test_incidents.py plays the other incidents."""
 
+PLAYED_FOR_ALERTS = (
+    "acl-off",
+    "checks-fail",
+    "client-cut-off",
+    "client-disconnected",
+    "client-ineligible",
+    "deployment-fails",
+    "driver-unhealthy",
+    "region-lost",
+    "scheduler-paused",
+    "service-down",
+    "task-out-of-memory",
+    "version-skew",
+)
+"""Incidents that tests/contract/test_incident_alerts.py plays for every change, and that resemble another one here."""
 
-@pytest.mark.parametrize("name", share(WITHOUT_TLS))
+
+@pytest.mark.parametrize("name", share(WITHOUT_TLS, full=PLAYED_FOR_ALERTS))
 def test_exporter_meets_expectations_of_incident(name: str, tmp_path: Path) -> None:
     play_incident(INCIDENTS[name], tmp_path)
 

@@ -43,6 +43,7 @@ def test_plan_replaces_every_machine_and_depends_only_on_the_seed() -> None:
     assert plan.count(Action.LAUNCH) == plan.count(Action.TERMINATE) > plan.count(Action.DRAIN) > plan.size // 6
 
 
+@pytest.mark.full
 def test_fleet_that_replaces_its_machines_notifies_nobody(tmp_path: Path) -> None:
     plan = spot_day(3, size=SIZE, seconds=2 * HOUR)
     outcome = play(plan, shipped_rules(), tmp_path)
