@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import signal
 from collections.abc import Callable
 from pathlib import Path
@@ -49,6 +50,12 @@ PAIRS = {
 """Settings that an agent or Consul must have together."""
 
 Output = Callable[..., str]
+
+
+@pytest.fixture(autouse=True)
+def _no_system_roots(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Spare each case the loading of the system's CA certificates, which takes longer than the case."""
+    monkeypatch.setenv("SSL_CERT_FILE", os.devnull)
 
 
 @pytest.fixture

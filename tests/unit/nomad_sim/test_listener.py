@@ -68,6 +68,13 @@ class Agent:
             self.ended.set()
 
 
+@pytest.fixture(scope="module", autouse=True)
+def _freeze_older_objects() -> None:
+    """Keep the garbage collection after each test from searching all that earlier files have cached."""
+    gc.collect()
+    gc.freeze()
+
+
 @pytest.fixture(params=[uvloop.new_event_loop, asyncio.new_event_loop], ids=["uvloop", "asyncio"])
 def event_loop(request: pytest.FixtureRequest, caplog: pytest.LogCaptureFixture) -> Iterator[EventLoop]:
     """Run an event loop in a thread, and fail if it logs a warning."""
