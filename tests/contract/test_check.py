@@ -24,6 +24,7 @@ from nomad_sim.setup import Tls
 from tests.support.agents import RecordedAgent, blackholed_leader, free_port, scripted
 from tests.support.clusters import server_setups
 from tests.support.exporter import command, environment, run, running
+from tests.support.profiles import share
 from tests.support.scenarios import play_scenario
 from tests.support.sentences import (
     AGENT_IS_LIVE,
@@ -189,7 +190,12 @@ def lines_of_findings(ended: subprocess.CompletedProcess[str]) -> list[str]:
     return [line for line in ended.stdout.splitlines() if not line.startswith("  ")]
 
 
-@pytest.mark.parametrize("case", CASES.values(), ids=CASES)
+FIRST_CASES = {(case.question, case.code): case for case in reversed(CASES.values())}
+FURTHER = [case for case in CASES.values() if case is not FIRST_CASES[case.question, case.code]]
+"""The cases that repeat a question and an exit code. Each starts a process."""
+
+
+@pytest.mark.parametrize("case", share(CASES.values(), full=FURTHER), ids=CASES)
 def test_situation_has_its_line_and_exit_code(case: Case, tmp_path: Path) -> None:
     with served(case.agents) as urls:
         single = ["--nomad.address", *urls.values(), "--nomad.agent-name", *urls]

@@ -169,7 +169,7 @@ TASKS: Mapping[str, Callable[[Fleet], None]] = {
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("make", FLEETS, ids=lambda make: make.__name__)
+@pytest.mark.parametrize("make", share(FLEETS, full=(clients, servers)), ids=lambda make: make.__name__)
 def test_work_grows_no_faster_than_the_fleet(make: Callable[[int], Iterator[tuple[Agent, Answers]]]) -> None:
     first, small, large = (Fleet(make(size)) for size in (SMALL, SMALL, LARGE))
     for task in TASKS.values():

@@ -37,7 +37,11 @@ def check_alertmanager(file):
     subprocess.run([require_tool("amtool"), "check-config", file], check=True)
 
 
-@pytest.mark.parametrize("flags", [[], ["--acl", "--verify-https-client"]], ids=["plain", "ACLs and mutual TLS"])
+@pytest.mark.parametrize(
+    "flags",
+    [pytest.param([], marks=pytest.mark.full), ["--acl", "--verify-https-client"]],
+    ids=["plain", "ACLs and mutual TLS"],
+)
 def test_prometheus_scrapes_each_agent_of_two_regions_once(tmp_path, flags):
     require_tool("prometheus")
     with running_demo("--regions=2", "--servers=1", "--clients=1", *flags) as demo:
