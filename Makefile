@@ -13,7 +13,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --no-compile -
 export PYTHONDONTWRITEBYTECODE :=
 
 .PHONY: demo unit test test-full coverage system pythons libraries lint format docs public golden rules dashboards screenshot helm
-.PHONY: actionlint nomad extras schemas version dist fuzz soak simulate bench drill-systemd drill-nomad clean
+.PHONY: actionlint nomad extras schemas collect version dist fuzz soak simulate bench drill-systemd drill-nomad clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
 demo: $(RUNNABLE)
@@ -29,8 +29,8 @@ unit: $(INSTALLED)
 	$(PYTEST) -m "not slow" tests/unit $(ARGS)
 
 # The tests of a PROFILE. Options in ARGS. One worker more than cores, because many tests wait.
-# dev: the unit and contract tests without those marked ci, and with a quarter of the cases of each long table.
-# ci: every case of every test that is not marked full.
+# dev: the unit and contract tests without those marked ci, as most cases of each long table are.
+# ci: every test that is not marked full.
 PROFILE := dev
 MARKERS_dev := not ci and not full
 MARKERS_ci := not full
@@ -40,6 +40,11 @@ test test-full coverage: WORKERS := $(shell expr $$(getconf _NPROCESSORS_ONLN) +
 test: $(INSTALLED)
 	$(if $(MARKERS_$(PROFILE)),,$(error PROFILE must be dev or ci (got $(PROFILE))))
 	$(PYTEST) --hypothesis-profile=$(PROFILE) -m "$(MARKERS_$(PROFILE))" -o testpaths="$(PATHS_$(PROFILE))" $(ARGS)
+
+# Fill the caches of pytest and hypothesis, which each worker would otherwise do for itself in a fresh clone.
+# The run of the tests reports any error.
+collect: $(INSTALLED)
+	-$(BIN)/python -m pytest --collect-only tests > /dev/null
 
 # The tests marked full. Those marked alone follow without a second worker that would take their time.
 # Exit code 5 means that ARGS selects none of them.
