@@ -15,7 +15,8 @@ from nomad_exporter.problems.find import find_problems
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.situation.region_nodes import NodesGap
 from nomad_exporter.situation.situation import Situation
-from tests.support.clusters import followers, pass_time
+from nomad_sim.model.raft_loop import propose
+from tests.support.clusters import followers, leader, pass_time
 from tests.support.discovery import Watcher
 from tests.support.fleets import AT, agent, cluster, dead, leaderless
 from tests.support.node_lists import REGION, down, judged, node
@@ -83,6 +84,7 @@ def test_server_with_a_full_disk_is_why_no_other_can_be_lost():
     watcher = Watcher().run()
     follower = followers(watcher.cluster)[0]
     watcher.cluster.fill_disk(follower)
+    propose(watcher.cluster.world, leader(watcher.cluster))  # A full disk shows only after a write.
     for _ in range(3):
         pass_time(watcher.cluster, 3)
         watcher.poll()
