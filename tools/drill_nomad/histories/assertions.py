@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from itertools import pairwise
-from math import inf
 from typing import NamedTuple
 
 from tools.drill_nomad.histories.shapes import Role, Shape
-from tools.drill_nomad.histories.truth import Truth, seconds_in_full, seconds_of_outage
+from tools.drill_nomad.histories.truth import Process, Truth, seconds_in_full, seconds_of_outage
 from tools.drill_nomad.reports import Report
 
 READ_SECONDS = 15
@@ -63,8 +62,11 @@ class Record(NamedTuple):
     looks: Sequence[Look]
     is_deployment_collected: bool = False
     """Whether Nomad's garbage collection has removed a failed deployment of the job."""
-    last_restart: float = -inf
-    """When a task has last started again in the same allocation."""
+    processes: Sequence[Process] = ()
+
+    def started_within(self, seconds: float) -> list[Process]:
+        """Return the processes that were younger than this at the last look."""
+        return [each for each in self.processes if self.looks[-1].at - each.started < seconds]
 
 
 Assertion = Callable[[Record], bool | None]
@@ -119,6 +121,11 @@ def _is_in_shutdown_delay(record: Record) -> bool:
     return Role.SIDECAR in shape.helpers and not shape.check and outage < shape.shutdown_delay + 2 * READ_SECONDS
 
 
+def _is_new_and_unchecked(record: Record) -> bool:
+    young = [each for each in record.started_within(2 * READ_SECONDS) if each.role in (Role.APP, Role.SIDECAR)]
+    return not record.shape.check and any(each.restarts < 2 for each in young)
+
+
 def _has_only_problems_with(words: str, record: Record) -> bool:
     answer = record.looks[-1].running
     return answer.is_yes and all(words in problem for problem in answer.problems)
@@ -140,7 +147,7 @@ def _remembers_deployment(record: Record) -> bool:
 
 def _remembers_failing_check(record: Record) -> bool:
     look = record.looks[-1]
-    is_after_restart = look.at - record.last_restart < LONGEST_START_SECONDS + 2 * READ_SECONDS
+    is_after_restart = any(each.restarts for each in record.started_within(LONGEST_START_SECONDS + 2 * READ_SECONDS))
     return is_after_restart and "a service check fails" in look.running.report.message
 
 
@@ -163,6 +170,7 @@ def _was_either_behind(record: Record) -> bool:
 _BUSY = "The machine is too busy, and an exporter says that its reads are late or time out."
 
 EXCUSES = (
+    Excuse(outage_is_not_ok, _is_new_and_unchecked, "Without a check, a new task looks well until it fails twice."),
     Excuse(outage_is_not_ok, _is_in_shutdown_delay, "Nomad calls a crashed sidecar running during a shutdown_delay."),
     Excuse(healthy_job_has_no_problem, _is_rollback, "After a rollback, the submitted version does not run."),
     Excuse(healthy_job_has_no_problem, _is_recurring, "A recurring problem stays for up to ten minutes."),

@@ -94,7 +94,7 @@ class Play:
         """Add a look, and return the assertions that the history violates for the first time."""
         self._looks.append(look)
         record = Record(
-            self.history.shape, self.world.truths, self._looks, self._is_deployment_collected, self.world.last_restart
+            self.history.shape, self.world.truths, self._looks, self._is_deployment_collected, self.world.processes
         )
         found = []
         for assertion in ASSERTIONS:

@@ -17,8 +17,8 @@ from socketserver import StreamRequestHandler, ThreadingTCPServer
 
 from tools.drill_nomad.agents import HOST
 from tools.drill_nomad.histories.shapes import Role
-from tools.drill_nomad.histories.truth import Server
-from tools.drill_nomad.histories.world import Process, World
+from tools.drill_nomad.histories.truth import Process, Server
+from tools.drill_nomad.histories.world import World
 
 _TICK_SECONDS = 1.0
 

@@ -6,6 +6,8 @@ from collections.abc import Callable, Mapping, Sequence
 from itertools import takewhile
 from typing import NamedTuple
 
+from tools.drill_nomad.histories.shapes import Role
+
 
 class Order(NamedTuple):
     """What the newest version of a job's specification asks for."""
@@ -23,6 +25,16 @@ class Server(NamedTuple):
     group: str
     release: int
     allocation: str
+
+
+class Process(NamedTuple):
+    """One start of a task."""
+
+    role: Role
+    server: Server
+    started: float
+    restarts: int
+    """How often the task has started before in the same allocation."""
 
 
 class Truth(NamedTuple):

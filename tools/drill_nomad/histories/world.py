@@ -4,20 +4,11 @@ from __future__ import annotations
 
 import threading
 import time
-from math import inf
 from typing import NamedTuple
 
 from tools.drill_nomad.histories.faults import Behaviour, behaviour_of
 from tools.drill_nomad.histories.shapes import MAIN_GROUP, Role, Shape
-from tools.drill_nomad.histories.truth import Order, Server, Truth
-
-
-class Process(NamedTuple):
-    """One start of a task."""
-
-    role: Role
-    server: Server
-    started: float
+from tools.drill_nomad.histories.truth import Order, Process, Server, Truth
 
 
 class Harm(NamedTuple):
@@ -39,19 +30,17 @@ class World:
     def __init__(self, shape: Shape) -> None:
         self.harms: tuple[Harm, ...] = ()
         self.truths: tuple[Truth, ...] = (Truth(time.monotonic(), Order(0, 0, {}), frozenset()),)
-        self.last_restart = -inf
+        self.processes: tuple[Process, ...] = ()
         self._shape = shape
-        self._started: set[tuple[Role, Server]] = set()
         self._working: set[Process] = set()
         self._lock = threading.Lock()
 
     def start(self, role: Role, server: Server) -> Process:
         """Record that a task has started, and return its process."""
-        process = Process(role, server, time.monotonic())
         with self._lock:
-            if (role, server) in self._started:
-                self.last_restart = process.started
-            self._started.add((role, server))
+            restarts = sum((each.role, each.server) == (role, server) for each in self.processes)
+            process = Process(role, server, time.monotonic(), restarts)
+            self.processes += (process,)
         return process
 
     def behaviour_of(self, process: Process) -> Behaviour:
