@@ -140,6 +140,12 @@ def _is_recurring(record: Record) -> bool:
     return has_lost_server and _has_only_problems_with("again and again", record)
 
 
+def _has_looping_hook(record: Record) -> bool:
+    report = record.looks[-1].running.report
+    is_looping = any(each.restarts and each.role == report.task for each in record.started_within(120))
+    return is_looping and report.state == "crash_looping"
+
+
 def _remembers_deployment(record: Record) -> bool:
     state = record.looks[-1].running.report.state
     return record.is_deployment_collected and state in ("deployment_failed", "rolled_back")
@@ -147,8 +153,11 @@ def _remembers_deployment(record: Record) -> bool:
 
 def _remembers_failing_check(record: Record) -> bool:
     look = record.looks[-1]
-    is_after_restart = any(each.restarts for each in record.started_within(LONGEST_START_SECONDS + 2 * READ_SECONDS))
-    return is_after_restart and "a service check fails" in look.running.report.message
+    shape = record.shape
+    is_first_start_judged = shape.kind == "service" and shape.health_check == "checks" and shape.max_parallel > 0
+    young = record.started_within(LONGEST_START_SECONDS + 2 * READ_SECONDS)
+    can_be_starting = any(each.restarts or not is_first_start_judged for each in young)
+    return can_be_starting and "a service check fails" in look.running.report.message
 
 
 def _remembers_passed_check(record: Record) -> bool:
@@ -174,9 +183,10 @@ EXCUSES = (
     Excuse(outage_is_not_ok, _is_in_shutdown_delay, "Nomad calls a crashed sidecar running during a shutdown_delay."),
     Excuse(healthy_job_has_no_problem, _is_rollback, "After a rollback, the submitted version does not run."),
     Excuse(healthy_job_has_no_problem, _is_recurring, "A recurring problem stays for up to ten minutes."),
+    Excuse(healthy_job_has_no_problem, _has_looping_hook, "A poststart or poststop task still fails again and again."),
     Excuse(healthy_job_has_no_problem, _is_behind, _BUSY),
     Excuse(exporters_agree, _remembers_deployment, "The exporter remembers a failed deployment that Nomad removed."),
-    Excuse(exporters_agree, _remembers_failing_check, "A fresh exporter counts a start from the newest restart."),
+    Excuse(exporters_agree, _remembers_failing_check, "A fresh exporter takes a failing check for a recent start."),
     Excuse(exporters_agree, _remembers_passed_check, "A fresh exporter has not seen an unhealthy allocation recover."),
     Excuse(exporters_agree, _was_either_behind, _BUSY),
 )
