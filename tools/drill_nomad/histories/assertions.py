@@ -147,8 +147,9 @@ def _has_looping_hook(record: Record) -> bool:
 
 
 def _remembers_deployment(record: Record) -> bool:
-    state = record.looks[-1].running.report.state
-    return record.is_deployment_collected and state in ("deployment_failed", "rolled_back")
+    look = record.looks[-1]
+    states = {answer.report.state for answer in (look.running, look.fresh) if answer}
+    return record.is_deployment_collected and bool(states & {"deployment_failed", "rolled_back"})
 
 
 def _remembers_failing_check(record: Record) -> bool:
@@ -185,7 +186,7 @@ EXCUSES = (
     Excuse(healthy_job_has_no_problem, _is_recurring, "A recurring problem stays for up to ten minutes."),
     Excuse(healthy_job_has_no_problem, _has_looping_hook, "A poststart or poststop task still fails again and again."),
     Excuse(healthy_job_has_no_problem, _is_behind, _BUSY),
-    Excuse(exporters_agree, _remembers_deployment, "The exporter remembers a failed deployment that Nomad removed."),
+    Excuse(exporters_agree, _remembers_deployment, "One exporter remembers a failed deployment that Nomad removed."),
     Excuse(exporters_agree, _remembers_failing_check, "A fresh exporter takes a failing check for a recent start."),
     Excuse(exporters_agree, _remembers_passed_check, "A fresh exporter has not seen an unhealthy allocation recover."),
     Excuse(exporters_agree, _was_either_behind, _BUSY),
