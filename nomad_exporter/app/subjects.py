@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
@@ -110,6 +111,8 @@ def _read_jobs(
         eligible_nodes=nodes.answer.eligible_ids if nodes else None,
         nodes_age=session.began.since(nodes.requested) if nodes else 0.0,
     )
+    if nodes is None and previous is None:
+        options = replace(options, nodes_age=math.inf)
     return read_jobs(session, options, previous)
 
 

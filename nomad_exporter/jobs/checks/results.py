@@ -158,7 +158,7 @@ def next_result(
         streaks = _next_streaks(before, observation.failed, now)
         start, deadline = _find_start(target, before, details, now)
         return replace(seen, standing=_standing(streaks, before, start), streaks=streaks, start_deadline=deadline)
-    has_not_served = before.standing in (Standing.STARTING, Standing.FAILING) or target.awaits_health(now)
+    has_not_served = before.standing not in (Standing.PASSING, Standing.EXCUSED) or target.awaits_health(now)
     if has_not_served and target.has_changed_lately(now) and not observation.is_in_maintenance:
         return as_starting(seen)
     return replace(seen, standing=Standing.EXCUSED, streaks=())

@@ -90,6 +90,7 @@ def sum_checks(checks: Checks) -> SummedChecks:
     by_job = {key: _sum_job(groups) for key, groups in members.items()}
     region = RegionChecks(
         by_job={key: job for key, job in by_job.items() if job.groups},
+        monitored=frozenset(checks.results),
         omissions=checks.omissions,
         is_token_passed_on=checks.is_token_passed_on,
     )

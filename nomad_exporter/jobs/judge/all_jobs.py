@@ -60,7 +60,7 @@ def judge_jobs(
             by_key[key] = old
         else:
             new = _judge_new(patterns, jobs, key, now, is_first_read=False)
-            by_key[key] = _follow(old, await_checks(old, new, now))
+            by_key[key] = _follow(old, await_checks(old, new, jobs.checks.monitored, now))
     return _summarize(patterns, jobs, by_key, now)
 
 

@@ -82,7 +82,7 @@ def with_checks(verdict: JobVerdict, job: Job, checks: JobChecks) -> JobVerdict:
 
 def _with_starts(verdict: JobVerdict, job: Job, checks: JobChecks) -> JobVerdict:
     """Return a verdict that is at best ``starting`` if no allocation of some group passes its checks yet."""
-    silent = [group for group, each in _pair_groups(job, checks) if each.starting >= _count_running(group, each)]
+    silent = [group for group, each in _pair_groups(job, checks) if _are_all_starting(job, group, each)]
     if not silent or verdict.condition in RUNS_NOWHERE:
         return verdict
     symptom = f"no allocation{name_groups(job, silent)} passes its checks yet"
@@ -93,6 +93,11 @@ def _with_starts(verdict: JobVerdict, job: Job, checks: JobChecks) -> JobVerdict
         JobState.STARTING, explanation, Trouble(cause=Cause.UNKNOWN, group=silent[0].name), _START_ADVICE
     )
     return build_verdict(job.key, diagnosis, verdict.finding, valid_until=verdict.valid_until)
+
+
+def _are_all_starting(job: Job, group: Group, checks: GroupChecks) -> bool:
+    # In a deployment, an allocation without a result may be of a version without checks. Otherwise it starts or stops.
+    return checks.starting >= (_count_running(group, checks) if job.deployment else checks.allocations)
 
 
 def _count_running(group: Group, checks: GroupChecks) -> int:

@@ -223,7 +223,8 @@ def _missing_on_node(case: _Case) -> Diagnosis | None:
 
 
 def _partly_running(case: _Case) -> Diagnosis | None:
-    if case.shortage.condition is Condition.OK or _is_rolling_update(case):
+    has_only_canaries = any(not group.running for group in case.shortage.groups)
+    if case.shortage.condition is Condition.OK or (_is_rolling_update(case) and not has_only_canaries):
         return None
     state = JobState.REPLACING if case.shortage.is_being_replaced else JobState.PARTLY_RUNNING
     return _with_cause(case, state, join_fragments(_mention_starting(case.shortage), _mention_canaries(case.shortage)))

@@ -5,14 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from msgspec.structs import replace
-
 from nomad_exporter.base.text import format_list
 from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.jobs.judge.texts import name_groups
-from nomad_exporter.jobs.read.evidence import without_loops
+from nomad_exporter.jobs.read.evidence import without_held_back, without_loops
 from nomad_exporter.jobs.read.model import Group, Job, JobKind
-from nomad_exporter.jobs.read.troubles import Phase, Trouble
+from nomad_exporter.jobs.read.troubles import Trouble
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +45,7 @@ def measure_shortage(job: Job, loops: Sequence[Trouble], failed_starts: Sequence
 
     An allocation with one of the ``loops`` counts neither as running nor as starting, so the result does not alternate.
     """
-    groups = [_without_held_back(without_loops(group, loops), failed_starts) for group in wanted_groups(job)]
+    groups = [without_held_back(without_loops(group, loops), failed_starts) for group in wanted_groups(job)]
     verb = "running steadily" if any(loop.costs_an_allocation for loop in loops) else "running"
     if job.kind is JobKind.SERVICE:
         return _of_service(job, groups, verb)
@@ -56,13 +54,6 @@ def measure_shortage(job: Job, loops: Sequence[Trouble], failed_starts: Sequence
     if not job.has_details:
         troubled = {group.name for group in groups if group.starting}
     return _of_system_job(job, groups, troubled, verb)
-
-
-def _without_held_back(group: Group, failed_starts: Sequence[Trouble]) -> Group:
-    """Return a group in which nothing is starting, if Nomad holds back all allocations that wait for their start."""
-    held_back = sum(trouble.is_held_back for trouble in failed_starts if trouble.group == group.name)
-    waiting = sum(trouble.phase is Phase.STARTING for trouble in group.troubles)
-    return replace(group, starting=0) if 0 < waiting == held_back else group
 
 
 def _of_service(job: Job, groups: Sequence[Group], verb: str) -> Shortage:

@@ -101,7 +101,7 @@ def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
     job = replace(job, groups=counted_groups(listed, scale, answers), deployment=deployment)
     if job.kind is not JobKind.SYSTEM or not job.has_details or job.is_stopped:
         return job
-    if any(group.is_drained for group in job.groups) and is_drain_in_doubt(listed, answers):
+    if is_drain_in_doubt(listed, job.groups, answers):
         job = replace(job, is_read=False)
     nodes = missing_nodes(listed, answers)
     return replace(job, missing_nodes=nodes) if nodes or job.is_read else job

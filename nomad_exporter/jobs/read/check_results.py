@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from nomad_exporter.jobs.read.troubles import Origin
 from nomad_exporter.nomad.failures import Failure
@@ -62,6 +63,10 @@ class GroupChecks(Struct, frozen=True, kw_only=True, gc=False):
     is_confirmed: bool = False
     """Whether a check has failed for long enough to notify somebody."""
 
+    def with_starting(self, number: int) -> GroupChecks:
+        """Return the results with so many more allocations that are starting."""
+        return replace(self, allocations=self.allocations + number, starting=self.starting + number)
+
 
 class JobChecks(Struct, frozen=True, gc=False):
     """The task groups of a job that have monitored checks."""
@@ -85,6 +90,8 @@ class RegionChecks:
 
     by_job: Mapping[tuple[str, str], JobChecks] = field(default_factory=dict)
     """The jobs that have monitored checks, by their ``JobKey``."""
+    monitored: frozenset[Provider] = frozenset()
+    """The providers whose checks are read."""
     omissions: Mapping[Provider, Omission] = field(default_factory=dict)
     """The providers whose checks are not monitored, although jobs have such checks or may have them."""
     is_current: bool = True

@@ -50,8 +50,12 @@ def with_evidence(group: Group, allocations: Sequence[Allocation], specification
         stalled += is_stalled and not allocation.is_canary
         canaries += allocation.is_canary and not is_stalled
         recovered += allocation.is_unhealthy and not allocation.is_canary and not is_stalled
-    if specification and group.name in specification.judged_by_tasks:
-        group = replace(group, recovered=recovered)
+    if specification:
+        group = replace(
+            group,
+            recovered=recovered if group.name in specification.judged_by_tasks else 0,
+            check_providers=specification.check_providers.get(group.name, frozenset()),
+        )
     running = None if group.running is None else max(0, group.running - stalled)
     starting = group.starting + stalled
     return replace(group, running=running, starting=starting, canaries=canaries, troubles=tuple(troubles))
@@ -103,6 +107,13 @@ def without_loops(group: Group, loops: Sequence[Trouble]) -> Group:
         starting=0 if others else group.starting,
         canaries=max(0, group.canaries - _number_running(canaries)),
     )
+
+
+def without_held_back(group: Group, failed_starts: Sequence[Trouble]) -> Group:
+    """Return a group in which nothing is starting, if Nomad holds back all allocations that wait for their start."""
+    held_back = sum(trouble.is_held_back for trouble in failed_starts if trouble.group == group.name)
+    waiting = sum(trouble.phase is Phase.STARTING for trouble in group.troubles)
+    return replace(group, starting=0) if 0 < waiting == held_back else group
 
 
 def _number_running(loops: Sequence[Trouble]) -> int:

@@ -71,11 +71,14 @@ def missing_nodes(job: ListedJob, answers: Answers) -> tuple[str, ...]:
     return tuple(sorted(names.values()))
 
 
-def is_drain_in_doubt(job: ListedJob, answers: Answers) -> bool:
-    """Return whether only a newer list of nodes can show if a drain or a user has stopped an allocation."""
-    eligible = answers.eligible_nodes or ()
-    allocations = answers.facts.allocations.last_known(job) or ()
-    return any(answers.may_hide_drain(each) and each.origin.node_id in eligible for each in allocations)
+def is_drain_in_doubt(job: ListedJob, groups: Iterable[Group], answers: Answers) -> bool:
+    """Return whether the verdict must wait for a list of nodes that shows if a drain has stopped an allocation."""
+    stopped = list(filter(answers.may_hide_drain, answers.facts.allocations.last_known(job) or ()))
+    if answers.eligible_nodes is None:
+        return bool(stopped)
+    # Every drain raises this doubt for a moment, which does not matter while the group runs on other nodes.
+    drained = {group.name for group in groups if group.is_drained}
+    return any(each.group in drained and each.origin.node_id in answers.eligible_nodes for each in stopped)
 
 
 def _counted_group(job: ListedJob, name: str, counts: GroupScale, answers: Answers) -> Group:

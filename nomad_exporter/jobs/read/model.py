@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from msgspec import Struct
 
-from nomad_exporter.jobs.read.check_results import RegionChecks
+from nomad_exporter.jobs.read.check_results import Provider, RegionChecks
 from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.nomad.failures import Failure
 
@@ -86,6 +86,8 @@ class Group(Struct, frozen=True, kw_only=True, gc=False):
     """The live allocations that did not become healthy when they started. Later failures of checks do not count."""
     recovered: int = 0
     """The ``unhealthy`` allocations whose tasks run by now, if nothing but the tasks decides the group's health."""
+    check_providers: frozenset[Provider] = frozenset()
+    """Who runs the checks that the job's newest version defines. This is read while the group runs nowhere."""
     placement_reason: PlacementReason | None = None
     """Why allocations are queued. None if none are queued, or if the reason was not read."""
     drivers: tuple[str, ...] = ()

@@ -22,7 +22,7 @@ class JobOptions:
     eligible_nodes: frozenset[str] | None = None
     """The IDs of the nodes on which Nomad places allocations, if they are known. No job is missing on another node."""
     nodes_age: float = 0.0
-    """How many seconds ago the list of nodes was requested that has shown the ``eligible_nodes``."""
+    """How many seconds ago the ``eligible_nodes`` were requested. Infinity if their first list is still expected."""
     allows_stale: bool = True
     """Whether the server may answer from its own copy of the state. Otherwise it asks its leader."""
     has_jobs_token: bool = False

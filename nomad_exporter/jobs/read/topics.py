@@ -141,9 +141,7 @@ def read_job_facts(
     allocations = read_missing_facts(session, allocations_topic, examined, previous.allocations)
 
     without_driver = {key for (key, _), reason in details.placement_reasons.items() if reason is PlacementReason.DRIVER}
-    specified = [
-        job for job in examined if job.key in without_driver or needs_specification(allocations.last_known(job) or ())
-    ]
+    specified = [job for job in examined if job.key in without_driver or _needs_more(job, scales, allocations)]
     specified += filter(_may_be_scaled_to_zero, detailed)
     specifications = read_missing_facts(session, _SPECIFICATIONS, specified, previous.specifications)
 
@@ -155,6 +153,15 @@ def read_job_facts(
         specifications=refresh_facts(session, _SPECIFICATIONS, specified, specifications),
         examined=examined,
     )
+
+
+def _needs_more(job: ListedJob, scales: Facts[Scale], allocations: Facts[Allocations]) -> bool:
+    """Return whether the specification must show if a job works, or if checks must pass before its outage ends."""
+    known = allocations.last_known(job)
+    if not known:
+        return False
+    scale = scales.of(job)
+    return (scale is not None and scale.has_outage) or needs_specification(known)
 
 
 def _may_be_scaled_to_zero(job: ListedJob) -> bool:

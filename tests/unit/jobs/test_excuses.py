@@ -1,8 +1,13 @@
 """Allocations that look harmless although the job does not work, and the other way round."""
 
+import math
+from dataclasses import replace
+
 import pytest
 
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.jobs.judge.one_job import judge_job
+from nomad_exporter.jobs.read.check_results import Provider, RegionChecks
 from tests.support.job_server import START, JobServer, allocation
 from tests.support.task_events import crash, event, running_since, task
 
@@ -130,6 +135,30 @@ def test_system_job_is_drained_even_if_it_stops_slowly_or_badly(server, status):
     assert verdict_of(server, eligible_nodes=frozenset()).state == "drained"
 
 
+@pytest.mark.parametrize(
+    ("provider", "on_update", "state"),
+    [("nomad", "", "starting"), ("nomad", "ignore", "running"), ("consul", "", "running")],
+)
+def test_first_start_lasts_until_its_monitored_checks_are_read(server, provider, on_update, state):
+    checks = RegionChecks(monitored=frozenset({Provider.NOMAD}))
+    server.tasks["web"] = [{"Name": "app", "Services": [{"Provider": provider, "Checks": [{"OnUpdate": on_update}]}]}]
+    server.allocations["web"] = [allocation("pending")]
+    judged = None
+    for summary in ({"Starting": 1}, {"Running": 1}):
+        server.put("web", summary=summary)
+        judged = judge_jobs((), replace(server.read(), checks=checks), judged, server.now.wall)
+
+    assert judged.by_key["default", "web"].verdict.state == state
+
+
+def test_deployment_is_no_excuse_if_only_its_canary_runs(server):
+    server.put("web", wanted=3, summary={"Running": 1}, scale={"Running": 0})
+    server.deploy("web", "running", group={"DesiredCanaries": 1})
+    server.allocations["web"] = [allocation("running", DeploymentStatus={"Canary": True})]
+
+    assert verdict_of(server).condition == "degraded"
+
+
 def test_restart_does_not_bring_back_a_failed_deployment_that_has_caught_up(server):
     server.put("web", summary={"Starting": 1})
     server.deploy("web", "failed", group={"DesiredTotal": 1})
@@ -153,6 +182,7 @@ def test_stopped_system_allocation_is_missing_once_newer_nodes_show_no_drain(ser
     server.put("web", Type="system", summary={"Running": 1, "Complete": 1})
     stopped = allocation("complete", node="c2", desired="stop", DesiredTransition={"Migrate": True})
     server.allocations["web"] = [allocation("running"), stopped]
+    assert verdict_of(server, after=0, nodes_age=math.inf).state == "unread"
     assert verdict_of(server, eligible_nodes=BOTH_NODES, nodes_age=31).state == "running"
 
     verdict = verdict_of(server, eligible_nodes=eligible)

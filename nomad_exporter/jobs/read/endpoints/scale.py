@@ -37,6 +37,11 @@ class Scale(Struct, frozen=True, gc=False):
         return any(group.placed > group.healthy + group.unhealthy for group in self.groups.values())
 
     @property
+    def has_outage(self) -> bool:
+        """Whether a task group should run, and runs nowhere."""
+        return any(group.desired and not group.running for group in self.groups.values())
+
+    @property
     def has_deficit(self) -> bool:
         """Whether a task group runs fewer allocations than its count, or has an unhealthy allocation."""
         return any(group.running < group.desired or group.unhealthy for group in self.groups.values())

@@ -12,6 +12,7 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.base.text import printable
+from nomad_exporter.jobs.read.check_results import Provider
 from nomad_exporter.jobs.read.endpoints.fields import Count, Name, job_path, shown
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.model import Capability, Schedule
@@ -44,13 +45,15 @@ class Specification(Struct, frozen=True, gc=False):
     """The lifecycle by the name of the task group and the name of the task."""
     drivers: Mapping[str, tuple[str, ...]]
     """The sorted drivers of the tasks, by the name of the task group."""
+    check_providers: Mapping[str, frozenset[Provider]]
+    """Who runs the checks whose failure counts, by the name of the task group."""
     judged_by_tasks: frozenset[str] = frozenset()
     """The task groups whose health depends on nothing but their tasks: on no check, and on no operator."""
     is_scaled_to_zero: bool = False
 
 
 _UNKNOWN_SCHEDULE = Schedule(crons=())
-_UNKNOWN = Specification(_UNKNOWN_SCHEDULE, {}, {})
+_UNKNOWN = Specification(_UNKNOWN_SCHEDULE, {}, {}, {})
 
 
 class _Periodic(Struct, rename="pascal"):
@@ -67,11 +70,12 @@ class _Hook(Struct, rename="pascal"):
     sidecar: bool = False
 
 
-class _Check(Struct):
-    """A check, of which only the existence matters here."""
+class _Check(Struct, rename="pascal"):
+    on_update: Name = ""
 
 
 class _CheckedService(Struct, rename="pascal"):
+    provider: Name = ""
     checks: list[_Check] | None = None
 
 
@@ -123,16 +127,22 @@ def _decode(job_id: str, reply: Reply) -> Specification:
         schedule=_schedule(body.periodic),
         lifecycles={name: _lifecycles(group) for name, group in groups.items()},
         drivers={name: _drivers(group) for name, group in groups.items()},
+        check_providers={name: _check_providers(group) for name, group in groups.items()},
         judged_by_tasks=frozenset(name for name, group in groups.items() if _is_judged_by_tasks(group)),
         is_scaled_to_zero={group.count for group in groups.values()} == {0},
     )
 
 
 def _is_judged_by_tasks(group: _Group) -> bool:
-    if group.update and group.update.health_check == "manual":
-        return False
-    of_tasks = (service for task in group.tasks or () for service in task.services or ())
-    return not any(service.checks for service in (*(group.services or ()), *of_tasks))
+    is_manual = group.update is not None and group.update.health_check == "manual"
+    return not is_manual and not _check_providers(group)
+
+
+def _check_providers(group: _Group) -> frozenset[Provider]:
+    lasting = [task for task in group.tasks or () if _lifecycle(task.lifecycle) is Lifecycle.LASTING]
+    services = [*(group.services or ()), *(service for task in lasting for service in task.services or ())]
+    checked = [each for each in services if any(check.on_update != "ignore" for check in each.checks or ())]
+    return frozenset(Provider.NOMAD if each.provider == Provider.NOMAD else Provider.CONSUL for each in checked)
 
 
 def _lifecycles(group: _Group) -> Mapping[str, Lifecycle]:

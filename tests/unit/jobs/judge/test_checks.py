@@ -56,6 +56,8 @@ VERDICTS = {
     "all are starting": (RUNS, checks(starting=2), "starting", "starting"),
     "all are starting in a deployment": (DEPLOYING, checks(starting=2), "starting", "starting"),
     "one is starting in a rolling update": (DEPLOYING, checks(starting=1), "deploying", "ok"),
+    "one is starting and one has just stopped": (RUNS, checks(0, 1, starting=1), "starting", "starting"),
+    "one is starting beside a version without checks": (DEPLOYING, checks(0, 1, starting=1), "deploying", "ok"),
     "one is starting and one fails": (RUNS, checks(1, starting=1), "checks_failing", "down"),
     "one is starting and one warns": (RUNS, checks(1, warning=1, starting=1), "checks_failing", "degraded"),
     "one is starting and one has no room": (
@@ -165,6 +167,11 @@ def test_outage_lasts_for_a_while_if_running_allocations_have_no_results(seconds
     waits = read(service(group(0, 2, starting=2)), ago=90, after=down)
     runs = read(RUNS, ago=seconds, after=waits)
     assert [finding.problem.kind for finding in findings_of(jobs=[read(RUNS, after=runs)])] == kinds
+
+
+def test_unknown_results_that_vanish_are_no_yes():
+    after = read(RUNS, after=region_with(checks(unknown=2)))
+    assert after.known.by_key[KEY].verdict.state == "starting"
 
 
 def test_new_results_change_the_verdict_of_an_unchanged_job_and_no_other():
