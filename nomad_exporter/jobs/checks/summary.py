@@ -153,6 +153,7 @@ def _sum_group(name: str, members: Sequence[_Member]) -> GroupChecks:
     group = GroupChecks(
         name=name,
         allocations=len(members),
+        is_defined=any(each.provider for member in members for each in member.seen),
         passing=sum(map(_is_passing, members)),
         starting=sum(map(_is_starting, members)),
         unknown=sum(any(each.is_unknown for each in member.seen) for member in members),

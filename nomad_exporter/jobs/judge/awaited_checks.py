@@ -21,7 +21,7 @@ AWAIT_SECONDS = 45.0
 def await_checks(old: JudgedJob, new: JudgedJob, monitored: frozenset[Provider], now: float) -> JudgedJob:
     """Return ``new``, but with a verdict that continues the outage of ``old`` while results are missing."""
     defined = {group.name for group in old.job.groups if group.check_providers & monitored}
-    checked_groups = old.checked_groups | defined | {group.name for group in old.checks.groups}
+    checked_groups = old.checked_groups | defined | {group.name for group in old.checks.groups if group.is_defined}
     if not checked_groups:
         return new
     new = replace(new, checked_groups=checked_groups)

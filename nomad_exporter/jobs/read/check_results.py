@@ -47,6 +47,8 @@ class GroupChecks(Struct, frozen=True, kw_only=True, gc=False):
 
     name: str
     allocations: int
+    is_defined: bool = True
+    """False while the group's definition has not been read, so that it may have no checks at all."""
     passing: int = 0
     starting: int = 0
     """The allocations that start or restart, and do not pass their checks yet."""

@@ -158,6 +158,23 @@ def test_pending_check_is_a_start_only_in_a_new_allocation(server):
     assert server.read_group().starting == 1
 
 
+def test_check_that_has_failed_and_is_pending_after_a_restart_does_not_serve(server):
+    [only] = server.run(count=1)
+    only.fail()
+    server.read()
+    only.add_event("Started", server.now)
+    only.fail("pending")
+    assert server.read_group().starting == 1
+
+
+def test_group_may_have_no_checks_until_its_definition_is_read(server):
+    server.run()
+    server.faults["/v1/allocation/"] = REFUSED
+    assert not server.read_group().is_defined
+    server.faults = {}
+    assert server.read_group().is_defined
+
+
 def test_check_of_a_prestart_task_does_not_count(server):
     prestart = {"Name": "init", "Lifecycle": {"Hook": "prestart"}}
     [only] = server.run(count=1, checks=[check(), {**check("warm"), "TaskName": "init"}], other_tasks=[prestart])

@@ -169,9 +169,10 @@ def test_outage_lasts_for_a_while_if_running_allocations_have_no_results(seconds
     assert [finding.problem.kind for finding in findings_of(jobs=[read(RUNS, after=runs)])] == kinds
 
 
-def test_unknown_results_that_vanish_are_no_yes():
-    after = read(RUNS, after=region_with(checks(unknown=2)))
-    assert after.known.by_key[KEY].verdict.state == "starting"
+@pytest.mark.parametrize(("is_defined", "state"), [(True, "starting"), (False, "running")])
+def test_unknown_results_that_vanish_are_no_yes_if_the_group_has_checks(is_defined, state):
+    after = read(RUNS, after=region_with(checks(unknown=2, is_defined=is_defined)))
+    assert after.known.by_key[KEY].verdict.state == state
 
 
 def test_new_results_change_the_verdict_of_an_unchanged_job_and_no_other():
