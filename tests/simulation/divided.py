@@ -84,7 +84,8 @@ class Monitoring:
     def _get_page(self, instance: str, path: str) -> str | None:
         if instance not in self._running:
             return None
-        response = respond(*self._running[instance], path)
+        exporter, loop = self._running[instance]
+        response = respond(exporter, loop.clock, path)
         return response.body.decode() if response.status_code == 200 else None
 
 
