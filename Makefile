@@ -28,7 +28,7 @@ PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist loadfile --no-
 unit: $(INSTALLED)
 	$(PYTEST) -m "not slow" tests/unit $(ARGS)
 
-# The tests of a PROFILE. Options in ARGS. One worker more than cores, because many tests wait.
+# The tests of a PROFILE. Options in ARGS. Two workers more than cores, because many tests wait.
 # dev: the unit and contract tests without those marked ci, as most cases of each long table are.
 # ci: every test that is not marked full.
 PROFILE := dev
@@ -36,7 +36,7 @@ MARKERS_dev := not ci and not full
 MARKERS_ci := not full
 PATHS_dev := tests/contract tests/unit
 PATHS_ci := tests
-test test-full coverage: WORKERS := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
+test test-full coverage: WORKERS := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
 test: $(INSTALLED)
 	$(if $(MARKERS_$(PROFILE)),,$(error PROFILE must be dev or ci (got $(PROFILE))))
 	$(PYTEST) --hypothesis-profile=$(PROFILE) -m "$(MARKERS_$(PROFILE))" -o testpaths="$(PATHS_$(PROFILE))" $(ARGS)

@@ -18,7 +18,7 @@ from tests.support.schedules import ScheduleRunner
 UNIT_TESTS = Path(__file__).parent / "unit"
 
 SIMULATOR_TESTS = UNIT_TESTS / "nomad_sim"
-"""All these tests are marked ``ci``, because no change of the exporter can break them."""
+"""All these tests are marked ``full``, because no change of the exporter can break them."""
 
 STOP_SIGNALS = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
 
@@ -61,7 +61,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     items.sort(key=lambda item: item.get_closest_marker("slow") is None)
     for item in items:
         if item.path.is_relative_to(SIMULATOR_TESTS):
-            item.add_marker(pytest.mark.ci)
+            item.add_marker(pytest.mark.full)
         if item.path.is_relative_to(UNIT_TESTS) and not item.get_closest_marker("slow"):
             # They have no cleanup that could hang, and a thread for each test would take longer than most of them.
             item.add_marker(pytest.mark.timeout(method="signal"))

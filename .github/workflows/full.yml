@@ -14,7 +14,7 @@ jobs:
   # Coverage, all packages and the live incidents, on the oldest supported Python.
   full:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     container:
       image: python:3.11-bookworm # Debian, whose packages .ci/full installs
       options: --privileged # Some tests call unshare.
@@ -23,6 +23,9 @@ jobs:
         with:
           fetch-depth: 0 # A test installs from this clone, and pip takes minutes to clone a shallow one.
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3 # for Helm
+        with:
+          init-shell: none
       - run: .ci/full
 
   # What depends on the version of Python: the unit and contract tests.

@@ -16,6 +16,7 @@ import pytest
 import yaml
 
 from tests.support.helm import CHART, ROOT, VERSIONS, helm, manifests
+from tests.support.profiles import share
 
 RELEASED_VALUES = sorted((ROOT / "tests/chart_values").glob("*.yaml"))
 DEFAULTS = yaml.safe_load((CHART / "values.yaml").read_text())
@@ -36,7 +37,7 @@ CHANGES = [
 CHANGED_DEFAULTS = ("resources",)
 """Values whose default has changed since a release. An upgrade with ``--reuse-values`` keeps the old default."""
 
-pytestmark = pytest.mark.parametrize("program", VERSIONS)
+pytestmark = pytest.mark.parametrize("program", share(VERSIONS, full=VERSIONS[1:]))
 
 
 @pytest.fixture(params=RELEASED_VALUES, ids=lambda path: path.stem)

@@ -29,16 +29,27 @@ PLAYED_FOR_ALERTS = (
     "client-ineligible",
     "deployment-fails",
     "driver-unhealthy",
+    "gossip-encryption-off",
     "region-lost",
     "scheduler-paused",
     "service-down",
     "task-out-of-memory",
+    "token-revoked",
     "version-skew",
 )
 """Incidents that tests/contract/test_incident_alerts.py plays for every change, and that resemble another one here."""
 
+VARIANTS = (
+    "client-cut-off-acl",
+    "server-failed-and-back",
+    "server-overloaded",
+    "telemetry-filtered",
+    "unstable-network",
+)
+"""Incidents that are long, or that differ little from an incident that is played for every change."""
 
-@pytest.mark.parametrize("name", share(WITHOUT_TLS, full=PLAYED_FOR_ALERTS))
+
+@pytest.mark.parametrize("name", share(WITHOUT_TLS, full=PLAYED_FOR_ALERTS + VARIANTS))
 def test_exporter_meets_expectations_of_incident(name: str, tmp_path: Path) -> None:
     play_incident(INCIDENTS[name], tmp_path)
 

@@ -75,6 +75,7 @@ def test_loss_of_most_clients_is_critical_until_the_capacity_is_back(tmp_path: P
     assert outcome.collected_nodes == 0
 
 
+@pytest.mark.full
 def test_ephemeral_pool_may_refill_slowly_and_shrink_without_a_drain(tmp_path: Path) -> None:
     events = (
         *(Event(5 * MINUTE, Action.TERMINATE, client) for client in range(9)),
