@@ -29,6 +29,7 @@ from nomad_exporter.nodes.judge.all_nodes import judge_nodes, shift_nodes
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.history_source import read_nodes
 from nomad_exporter.nodes.read.model import Nodes, with_names
+from nomad_exporter.nodes.read.source import read_node_list
 from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure
@@ -110,10 +111,16 @@ def _read_jobs(
         is_required=server.agent.cluster in config.required_clusters,
         eligible_nodes=nodes.answer.eligible_ids if nodes else None,
         nodes_age=session.began.since(nodes.requested) if nodes else 0.0,
+        read_eligible_nodes=partial(_read_eligible_nodes, session),
     )
     if nodes is None and previous is None:
         options = replace(options, nodes_age=math.inf)
     return read_jobs(session, options, previous)
+
+
+def _read_eligible_nodes(session: Session) -> frozenset[str] | None:
+    nodes = read_node_list(session, None)
+    return None if isinstance(nodes, Failure) else nodes.eligible_ids
 
 
 def _read_checks(

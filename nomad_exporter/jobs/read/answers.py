@@ -27,7 +27,7 @@ class Answers:
     eligible_nodes: frozenset[str] | None
     """The IDs of the nodes that can get allocations. None if the nodes are not known."""
     nodes_read: float
-    """The Unix time at which the list of nodes was requested."""
+    """The Unix time at which the list of nodes was requested. Infinity if that was after all allocations."""
 
     def differs_from(self, old: Answers) -> bool:
         """Return whether any job may have changed since the previous read."""
@@ -51,8 +51,18 @@ class Answers:
     @property
     def awaits_nodes(self) -> bool:
         """Whether the next list of nodes can change the verdict about a system job, even if no node changes."""
-        jobs = (job for job in self.facts.examined if job.kind is JobKind.SYSTEM)
-        return any(self.may_hide_drain(each) for job in jobs for each in self.facts.allocations.last_known(job) or ())
+        return any(map(self._awaits_nodes, self.facts.examined))
+
+    @property
+    def needs_nodes_now(self) -> bool:
+        """Whether a task group of such a job runs nowhere, so that it is either drained or down."""
+        scales = (self.facts.scales.of(job) for job in self.facts.examined if self._awaits_nodes(job))
+        return any(scale and scale.has_outage for scale in scales)
+
+    def _awaits_nodes(self, job: ListedJob) -> bool:
+        return job.kind is JobKind.SYSTEM and any(
+            map(self.may_hide_drain, self.facts.allocations.last_known(job) or ())
+        )
 
     def has_evidence(self, job: ListedJob) -> bool:
         """Return whether the allocations that the verdict about a job needs were read since the job last changed."""

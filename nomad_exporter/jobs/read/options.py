@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from nomad_exporter.jobs.read.model import JobKey
@@ -23,6 +24,8 @@ class JobOptions:
     """The IDs of the nodes on which Nomad places allocations, if they are known. No job is missing on another node."""
     nodes_age: float = 0.0
     """How many seconds ago the ``eligible_nodes`` were requested. Infinity if their first list is still expected."""
+    read_eligible_nodes: Callable[[], frozenset[str] | None] | None = None
+    """Reads the ``eligible_nodes`` anew, if a verdict cannot wait for their next list. Returns None after a failure."""
     allows_stale: bool = True
     """Whether the server may answer from its own copy of the state. Otherwise it asks its leader."""
     has_jobs_token: bool = False

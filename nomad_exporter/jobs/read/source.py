@@ -25,6 +25,7 @@ Nomad's ``/v1/jobs/statuses`` is not used, because it needs ``read-job`` and has
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from dataclasses import replace
 
@@ -134,7 +135,12 @@ def _read_rest(
     earlier_facts = before.facts if before else JobFacts()
     facts = read_job_facts(session, selected, run_lists, details, earlier_facts, is_at_rest=is_at_rest)
     nodes_read = session.began.wall - options.nodes_age
-    return Answers(job_list, run_lists, details, facts, options.eligible_nodes, nodes_read)
+    answers = Answers(job_list, run_lists, details, facts, options.eligible_nodes, nodes_read)
+    if options.read_eligible_nodes and answers.needs_nodes_now:
+        eligible = options.read_eligible_nodes()
+        if eligible is not None:
+            return Answers(job_list, run_lists, details, facts, eligible, nodes_read=math.inf)
+    return answers
 
 
 def _is_at_rest(run_lists: RunLists, details: RegionDetails, before: Answers) -> bool:

@@ -159,6 +159,14 @@ def test_deployment_is_no_excuse_if_only_its_canary_runs(server):
     assert verdict_of(server).condition == "degraded"
 
 
+@pytest.mark.parametrize(("fresh", "state"), [(frozenset(), "drained"), (BOTH_NODES, "not_running"), (None, "unread")])
+def test_nodes_are_read_at_once_if_a_system_job_is_either_drained_or_down(server, fresh, state):
+    server.put("web", Type="system", summary={"Complete": 1})
+    server.allocations["web"] = [allocation("complete", desired="stop", DesiredTransition={"Migrate": True})]
+
+    assert verdict_of(server, eligible_nodes=BOTH_NODES, nodes_age=31, read_eligible_nodes=lambda: fresh).state == state
+
+
 def test_restart_does_not_bring_back_a_failed_deployment_that_has_caught_up(server):
     server.put("web", summary={"Starting": 1})
     server.deploy("web", "failed", group={"DesiredTotal": 1})
