@@ -125,7 +125,7 @@ def _normal_work(provider: str) -> tuple[AlertIncident, ...]:
 
     def slow(name: str, count: int, *steps: Step) -> AlertIncident:
         before = (*_slow_jobs(provider, count, version=0), until_answering)
-        after = (pause(30), expect(check_jobs, "^exit 0 .*OK"))
+        after = (pause(30), expect(check_jobs, "^exit 2 .*starting: .*no allocation passes its checks yet"))
         return AlertIncident(name, Told(), before=before, steps=steps, after=after, never=_FAILING)
 
     return (
