@@ -27,7 +27,7 @@ class Answers:
     eligible_nodes: frozenset[str] | None
     """The IDs of the nodes that can get allocations. None if the nodes are not known."""
     nodes_read: float
-    """The Unix time at which the list of nodes was requested. Infinity if that was after all allocations."""
+    """The Unix time at which the nodes were requested. Infinity if they were read after the allocations."""
 
     def differs_from(self, old: Answers) -> bool:
         """Return whether any job may have changed since the previous read."""
@@ -55,7 +55,7 @@ class Answers:
 
     @property
     def needs_nodes_now(self) -> bool:
-        """Whether a task group of such a job runs nowhere, so that it is either drained or down."""
+        """Whether only a newer list of nodes can show if a system job is drained or down."""
         scales = (self.facts.scales.of(job) for job in self.facts.examined if self._awaits_nodes(job))
         return any(scale and scale.has_outage for scale in scales)
 

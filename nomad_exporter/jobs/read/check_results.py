@@ -48,7 +48,7 @@ class GroupChecks(Struct, frozen=True, kw_only=True, gc=False):
     name: str
     allocations: int
     is_defined: bool = True
-    """False while the group's definition has not been read, so that it may have no checks at all."""
+    """Whether the group's definition has been read. Until then, it is not known whether the group has checks."""
     passing: int = 0
     starting: int = 0
     """The allocations that start or restart, and do not pass their checks yet."""

@@ -178,7 +178,7 @@ def _newer_than(
 
 
 def _is_retried(failure: ListedDeployment, newest: ListedDeployment | None) -> bool:
-    """Return whether Nomad deploys the version of a failed deployment again, as it does once it has collected it."""
+    """Return whether a newer deployment has the same version of the job as the failed deployment."""
     if newest is None:
         return False
     return newest.job_spec_index == failure.job_spec_index and newest.create_index > failure.create_index

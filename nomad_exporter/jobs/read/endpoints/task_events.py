@@ -60,7 +60,7 @@ class FailureStreak(Struct, frozen=True, kw_only=True, gc=False):
     detail: str
     origin: Origin
     failures: int
-    """0 if the task has only ended after a real run. That still explains why it does not run."""
+    """0 if the task has exited with code 0 after a real run. The streak then only says why the task has ended."""
     first_failure: float
     """When the oldest of these failures happened that Nomad still knows."""
     last_failure: float
