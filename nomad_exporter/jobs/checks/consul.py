@@ -22,9 +22,10 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.jobs.checks.details import ConsulCheck, OnUpdate
+from nomad_exporter.jobs.checks.details import ConsulCheck
 from nomad_exporter.jobs.checks.results import Absence, FailedRun, Observation, Sighting, Target
 from nomad_exporter.jobs.read.endpoints.fields import escape, shown
+from nomad_exporter.jobs.read.endpoints.task_groups import OnUpdate
 from nomad_exporter.nomad.consul_failures import CONSUL_POLICY, consul_failure
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply

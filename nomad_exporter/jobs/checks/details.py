@@ -8,7 +8,6 @@ import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
-from enum import StrEnum
 from functools import partial
 from typing import Annotated
 
@@ -18,7 +17,13 @@ from msgspec.json import Decoder
 from nomad_exporter.jobs.checks.allocations import AllocationList, CheckedAllocation
 from nomad_exporter.jobs.read.check_results import Provider
 from nomad_exporter.jobs.read.endpoints.fields import Name, Nanoseconds, escape, shown, to_seconds
-from nomad_exporter.jobs.read.endpoints.specification import DEFAULT_HEALTHY_DEADLINE
+from nomad_exporter.jobs.read.endpoints.task_groups import (
+    DEFAULT_HEALTHY_DEADLINE,
+    CheckBlock,
+    GroupBlock,
+    Lifecycle,
+    ServiceBlock,
+)
 from nomad_exporter.jobs.read.model import Capability, JobKey
 from nomad_exporter.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.nomad.failures import Failure
@@ -28,14 +33,6 @@ _STARTS = frozenset({"Restart Signaled", "Restarting", "Started"})
 """The events of a start. A restart begins with the signal, after which the task may take long to stop."""
 
 _VARIABLE = re.compile(r"\$\{[^}]*\}")
-
-
-class OnUpdate(StrEnum):
-    """Which results of a check Nomad accepts as healthy."""
-
-    REQUIRE_HEALTHY = "require_healthy"
-    IGNORE_WARNINGS = "ignore_warnings"
-    IGNORE = "ignore"
 
 
 class ConsulCheck(Struct, frozen=True, kw_only=True, gc=False):
@@ -141,54 +138,8 @@ def _request(allocation: CheckedAllocation) -> JobRequest[AllocationDetails | No
     return JobRequest(path, partial(_decode, allocation), Capability.READ_JOB, statuses=(200, 404))
 
 
-class _CheckBlock(Struct, gc=False, rename="pascal"):
-    name: Name = ""
-    on_update: Name = ""
-    interval: Nanoseconds = 0
-    timeout: Nanoseconds = 0
-
-
-class _Service(Struct, gc=False, rename="pascal"):
-    name: Name = ""
-    provider: Name = ""
-    checks: list[_CheckBlock] | None = None
-
-
-class _Lifecycle(Struct, gc=False, rename="pascal"):
-    sidecar: bool = False
-
-
-class _TaskWithServices(Struct, gc=False, rename="pascal"):
-    name: Name = ""
-    services: list[_Service] | None = None
-    lifecycle: _Lifecycle | None = None
-
-    @property
-    def is_lasting(self) -> bool:
-        return self.lifecycle is None or self.lifecycle.sidecar
-
-
-class _Strategy(Struct, gc=False, rename="pascal"):
-    health_check: Name = "checks"
-    healthy_deadline: Nanoseconds = 0
-
-
-class _GroupWithServices(Struct, gc=False, rename="pascal"):
-    name: Name = ""
-    services: list[_Service] | None = None
-    tasks: list[_TaskWithServices] | None = None
-    update: _Strategy | None = None
-    migrate: _Strategy | None = None
-    shutdown_delay: Nanoseconds | None = None
-
-    @property
-    def strategies(self) -> list[_Strategy]:
-        """How Nomad judges the start of an allocation: by ``update`` in a deployment, and otherwise by ``migrate``."""
-        return [strategy for strategy in (self.update, self.migrate) if strategy]
-
-
 class _Job(Struct, gc=False, rename="pascal"):
-    task_groups: list[_GroupWithServices] | None = None
+    task_groups: list[GroupBlock] | None = None
 
 
 class _Event(Struct, gc=False, rename="pascal"):
@@ -252,30 +203,21 @@ def _is_judged_since(start: float, status: _DeploymentHealth | None, group: Grou
     return not status.healthy or group.is_health_by_checks
 
 
-def _definition(group: _GroupWithServices) -> GroupDefinition:
-    lasting_tasks = [task for task in group.tasks or () if task.is_lasting]
-    services = [*(group.services or ()), *(service for task in lasting_tasks for service in task.services or ())]
-    providers = set()
-    consul_checks = []
-    for service in services:
-        provider = Provider.NOMAD if service.provider == Provider.NOMAD else Provider.CONSUL
-        for check in service.checks or ():
-            if check.on_update != OnUpdate.IGNORE:
-                providers.add(provider)
-            if provider is Provider.CONSUL:
-                consul_checks.append(_consul_check(service, check))
+def _definition(group: GroupBlock) -> GroupDefinition:
+    in_consul = [service for service in group.lasting_services if service.check_provider is Provider.CONSUL]
+    consul_checks = [_consul_check(service, check) for service in in_consul for check in service.checks or ()]
     deadline = max((strategy.healthy_deadline for strategy in group.strategies), default=0)
     return GroupDefinition(
-        providers=frozenset(providers),
+        providers=group.check_providers,
         consul_checks=tuple(consul_checks),
         start_seconds=to_seconds(deadline) or DEFAULT_HEALTHY_DEADLINE,
         is_health_by_checks=all(strategy.health_check == "checks" for strategy in group.strategies),
         shutdown_delay=to_seconds(group.shutdown_delay or 0),
-        ending_tasks=frozenset(task.name for task in group.tasks or () if not task.is_lasting),
+        ending_tasks=frozenset(task.name for task in group.tasks or () if task.role is not Lifecycle.LASTING),
     )
 
 
-def _consul_check(service: _Service, check: _CheckBlock) -> ConsulCheck:
+def _consul_check(service: ServiceBlock, check: CheckBlock) -> ConsulCheck:
     return ConsulCheck(
         service=_as_pattern(service.name),
         name=_as_pattern(check.name),

@@ -10,7 +10,7 @@ from nomad_exporter.jobs.judge.causes import describe_trouble, placement_cause
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis
 from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.texts import format_time
-from nomad_exporter.jobs.read.endpoints.specification import DEFAULT_HEALTHY_DEADLINE
+from nomad_exporter.jobs.read.endpoints.task_groups import DEFAULT_HEALTHY_DEADLINE
 from nomad_exporter.jobs.read.evidence import PLANNING_GRACE
 from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job
 from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble

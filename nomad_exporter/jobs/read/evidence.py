@@ -8,7 +8,8 @@ from collections.abc import Mapping, Sequence
 from msgspec.structs import replace
 
 from nomad_exporter.jobs.read.endpoints.allocations import Allocation, Allocations, Task
-from nomad_exporter.jobs.read.endpoints.specification import Lifecycle, Specification
+from nomad_exporter.jobs.read.endpoints.specification import Specification
+from nomad_exporter.jobs.read.endpoints.task_groups import Lifecycle
 from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Group
 from nomad_exporter.jobs.read.troubles import Cause, Phase, Trouble
 

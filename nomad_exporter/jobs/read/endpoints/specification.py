@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from enum import Enum, auto
 from functools import partial
 from typing import Annotated
 
@@ -13,28 +12,15 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.text import printable
 from nomad_exporter.jobs.read.check_results import Provider
-from nomad_exporter.jobs.read.endpoints.fields import Count, Name, job_path, shown
+from nomad_exporter.jobs.read.endpoints.fields import Name, job_path, shown
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.jobs.read.endpoints.task_groups import GroupBlock, Lifecycle
 from nomad_exporter.jobs.read.model import Capability, Schedule
 from nomad_exporter.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
 
 CRONS_LIMIT = 100
 """The maximum number of cron expressions of a job."""
-
-DEFAULT_HEALTHY_DEADLINE = 300.0
-"""The seconds that Nomad gives an allocation to become healthy, unless the job sets a ``healthy_deadline``."""
-
-
-class Lifecycle(Enum):
-    """When a task is meant to run."""
-
-    LASTING = auto()
-    """A main task or a sidecar, without which the allocation does not work."""
-    PRESTART = auto()
-    """It must end before the main tasks start."""
-    LATER = auto()
-    """It runs once, after the main tasks have started or ended."""
 
 
 class Specification(Struct, frozen=True, gc=False):
@@ -65,43 +51,10 @@ class _Periodic(Struct, rename="pascal"):
     time_zone: Name = ""
 
 
-class _Hook(Struct, rename="pascal"):
-    hook: Name = ""
-    sidecar: bool = False
-
-
-class _Check(Struct, rename="pascal"):
-    on_update: Name = ""
-
-
-class _CheckedService(Struct, rename="pascal"):
-    provider: Name = ""
-    checks: list[_Check] | None = None
-
-
-class _Update(Struct, rename="pascal"):
-    health_check: Name = ""
-
-
-class _Task(Struct, rename="pascal"):
-    name: Name = ""
-    driver: Name = ""
-    lifecycle: _Hook | None = None
-    services: list[_CheckedService] | None = None
-
-
-class _Group(Struct, rename="pascal"):
-    name: Name = ""
-    count: Count = 1
-    tasks: list[_Task] | None = None
-    services: list[_CheckedService] | None = None
-    update: _Update | None = None
-
-
 class _SpecificationBody(Struct, rename="pascal"):
     id: Name = msgspec.field(name="ID", default="")
     periodic: _Periodic | None = None
-    task_groups: list[_Group] | None = None
+    task_groups: list[GroupBlock] | None = None
 
 
 _BODY = Decoder(_SpecificationBody)
@@ -127,36 +80,23 @@ def _decode(job_id: str, reply: Reply) -> Specification:
         schedule=_schedule(body.periodic),
         lifecycles={name: _lifecycles(group) for name, group in groups.items()},
         drivers={name: _drivers(group) for name, group in groups.items()},
-        check_providers={name: _check_providers(group) for name, group in groups.items()},
+        check_providers={name: group.check_providers for name, group in groups.items()},
         judged_by_tasks=frozenset(name for name, group in groups.items() if _is_judged_by_tasks(group)),
         is_scaled_to_zero={group.count for group in groups.values()} == {0},
     )
 
 
-def _is_judged_by_tasks(group: _Group) -> bool:
+def _is_judged_by_tasks(group: GroupBlock) -> bool:
     is_manual = group.update is not None and group.update.health_check == "manual"
-    return not is_manual and not _check_providers(group)
+    return not is_manual and not group.check_providers
 
 
-def _check_providers(group: _Group) -> frozenset[Provider]:
-    lasting = [task for task in group.tasks or () if _lifecycle(task.lifecycle) is Lifecycle.LASTING]
-    services = [*(group.services or ()), *(service for task in lasting for service in task.services or ())]
-    checked = [each for each in services if any(check.on_update != "ignore" for check in each.checks or ())]
-    return frozenset(Provider.NOMAD if each.provider == Provider.NOMAD else Provider.CONSUL for each in checked)
+def _lifecycles(group: GroupBlock) -> Mapping[str, Lifecycle]:
+    return {shown(task.name): task.role for task in group.tasks or ()}
 
 
-def _lifecycles(group: _Group) -> Mapping[str, Lifecycle]:
-    return {shown(task.name): _lifecycle(task.lifecycle) for task in group.tasks or ()}
-
-
-def _drivers(group: _Group) -> tuple[str, ...]:
+def _drivers(group: GroupBlock) -> tuple[str, ...]:
     return tuple(sorted({shown(task.driver) for task in group.tasks or () if task.driver}))
-
-
-def _lifecycle(hook: _Hook | None) -> Lifecycle:
-    if hook is None or (hook.sidecar and hook.hook != "poststop"):
-        return Lifecycle.LASTING
-    return Lifecycle.PRESTART if hook.hook == "prestart" else Lifecycle.LATER
 
 
 def _schedule(periodic: _Periodic | None) -> Schedule:

@@ -115,7 +115,10 @@ def test_no_service_passes_on_a_node_with_a_critical_check(server, web, status, 
     assert server.counts() == counts
 
 
-@pytest.mark.parametrize(("lifecycle", "unknown"), [(None, 1), ({"Sidecar": True}, 1), ({"Hook": "prestart"}, 0)])
+@pytest.mark.parametrize(
+    ("lifecycle", "unknown"),
+    [(None, 1), ({"Sidecar": True}, 1), ({"Hook": "prestart"}, 0), ({"Hook": "poststop", "Sidecar": True}, 0)],
+)
 def test_allocation_passes_only_if_all_its_lasting_services_are_listed(server, lifecycle, unknown):
     hidden = {"Lifecycle": lifecycle, "Services": [{"Name": "admin", "Checks": [check()]}]}
     server.run(count=1, provider="consul", other_tasks=[hidden])
