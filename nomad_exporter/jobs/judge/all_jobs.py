@@ -10,7 +10,7 @@ from fnmatch import fnmatchcase
 from functools import lru_cache
 from typing import NamedTuple
 
-from nomad_exporter.jobs.judge.awaited_checks import await_checks
+from nomad_exporter.jobs.judge.awaited_checks import await_checks, await_first_checks
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.patience import has_stayed_down
 from nomad_exporter.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
@@ -55,7 +55,8 @@ def judge_jobs(
     for key, job in jobs.by_key.items():
         old = previous.by_key.get(key)
         if old is None:
-            by_key[key] = _judge_new(patterns, jobs, key, now, is_first_read=False)
+            new = _judge_new(patterns, jobs, key, now, is_first_read=False)
+            by_key[key] = await_first_checks(new, jobs.checks.monitored, now)
         elif can_reuse and old.job is job and old.checks == _checks_of(jobs, key) and now < old.verdict.valid_until:
             by_key[key] = old
         else:

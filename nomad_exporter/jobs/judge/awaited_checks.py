@@ -1,6 +1,7 @@
 """Counts and checks are read at different moments, so an allocation can count as running and have no result.
 
-That must not end an outage, because the allocation may have just started, or just stopped.
+That must not end an outage, because the allocation may have just started, or just stopped. For the same reason, a task
+group that was stopped or did not exist is not ok before its first result.
 """
 
 from __future__ import annotations
@@ -18,24 +19,47 @@ AWAIT_SECONDS = 45.0
 """For how long results are awaited. If they do not come, the allocations have no monitored checks."""
 
 
+def await_first_checks(new: JudgedJob, monitored: frozenset[Provider], now: float) -> JudgedJob:
+    """Return a job that did not exist in the previous read, with a verdict that awaits the results of its checks."""
+    checked_groups = _groups_with_checks(new.job, monitored)
+    if not checked_groups:
+        return new
+    return _await_until(replace(new, checked_groups=checked_groups), now + AWAIT_SECONDS, now)
+
+
 def await_checks(old: JudgedJob, new: JudgedJob, monitored: frozenset[Provider], now: float) -> JudgedJob:
-    """Return ``new``, but with a verdict that continues the outage of ``old`` while results are missing."""
-    defined = {group.name for group in old.job.groups if group.check_providers & monitored}
-    checked_groups = old.checked_groups | defined | {group.name for group in old.checks.groups if group.is_defined}
+    """Return ``new``, but as starting if a task group ran nowhere in ``old`` and its results are still missing."""
+    begun = (_running_groups(new.job) - _running_groups(old.job)) & _groups_with_checks(new.job, monitored)
+    with_results = {group.name for group in old.checks.groups if group.is_defined}
+    checked_groups = old.checked_groups | _groups_with_checks(old.job, monitored) | with_results | begun
     if not checked_groups:
         return new
     new = replace(new, checked_groups=checked_groups)
     may_have_been_out = old.verdict.condition in RUNS_NOWHERE or any(map(_is_in_doubt, old.checks.groups))
-    if not may_have_been_out or new.verdict.condition in RUNS_NOWHERE:
+    if not may_have_been_out and not begun:
         return new
-    until = min(now + AWAIT_SECONDS, old.awaits_checks_until)
+    return _await_until(new, min(now + AWAIT_SECONDS, old.awaits_checks_until), now)
+
+
+def _await_until(new: JudgedJob, until: float, now: float) -> JudgedJob:
+    """Return the job as starting if one of its ``checked_groups`` lacks all results, but only before ``until``."""
+    if new.verdict.condition in RUNS_NOWHERE:
+        return new
     if now >= until:
         return replace(new, checked_groups=frozenset())
-    verdict = judge_job(new.job, now, _with_awaited(new.checks, new.job, checked_groups))
+    verdict = judge_job(new.job, now, _with_awaited(new.checks, new.job, new.checked_groups))
     if verdict.condition not in RUNS_NOWHERE:
         return new
     verdict = replace(verdict, valid_until=min(verdict.valid_until, until))
     return replace(new, verdict=verdict, awaits_checks_until=until)
+
+
+def _running_groups(job: Job) -> set[str]:
+    return {group.name for group in job.groups if group.running}
+
+
+def _groups_with_checks(job: Job, monitored: frozenset[Provider]) -> frozenset[str]:
+    return frozenset(group.name for group in job.groups if group.check_providers & monitored)
 
 
 def _is_in_doubt(group: GroupChecks) -> bool:

@@ -51,12 +51,8 @@ def with_evidence(group: Group, allocations: Sequence[Allocation], specification
         stalled += is_stalled and not allocation.is_canary
         canaries += allocation.is_canary and not is_stalled
         recovered += allocation.is_unhealthy and not allocation.is_canary and not is_stalled
-    if specification:
-        group = replace(
-            group,
-            recovered=recovered if group.name in specification.judged_by_tasks else 0,
-            check_providers=specification.check_providers.get(group.name, frozenset()),
-        )
+    if specification and group.name in specification.judged_by_tasks:
+        group = replace(group, recovered=recovered)
     running = None if group.running is None else max(0, group.running - stalled)
     starting = group.starting + stalled
     return replace(group, running=running, starting=starting, canaries=canaries, troubles=tuple(troubles))

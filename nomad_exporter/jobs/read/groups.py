@@ -84,6 +84,9 @@ def is_drain_in_doubt(job: ListedJob, groups: Iterable[Group], answers: Answers)
 def _counted_group(job: ListedJob, name: str, counts: GroupScale, answers: Answers) -> Group:
     group = _from_summary(job, name, answers)
     group = replace(group, wanted=counts.desired, running=counts.running, unhealthy=counts.unhealthy)
+    specification = answers.facts.specifications.of(job)
+    if specification:
+        group = replace(group, check_providers=specification.check_providers.get(group.name, frozenset()))
     if job.kind is JobKind.SYSTEM:
         group = _of_system_job(job, group, counts, answers)
     return _with_allocations(group, job, answers)

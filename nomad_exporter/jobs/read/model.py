@@ -87,7 +87,7 @@ class Group(Struct, frozen=True, kw_only=True, gc=False):
     recovered: int = 0
     """The ``unhealthy`` allocations whose tasks run by now, if nothing but the tasks decides the group's health."""
     check_providers: frozenset[Provider] = frozenset()
-    """Who runs the checks that the job's newest version defines. This is read while the group runs nowhere."""
+    """Who runs the checks of the job's newest version. This is read while the group runs nowhere, or begins to run."""
     placement_reason: PlacementReason | None = None
     """Why allocations are queued. None if none are queued, or if the reason was not read."""
     drivers: tuple[str, ...] = ()

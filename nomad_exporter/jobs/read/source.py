@@ -18,7 +18,8 @@ No single endpoint of Nomad says whether a job runs as it should, so a read join
 - ``/v1/job/ID/allocations`` gives the evidence for states and causes. It is read once for a batch job or a run that has
   ended, and after each change of a job in which any of the answers above shows a sign of trouble.
 - ``/v1/job/ID`` gives the schedule of a periodic job, the lifecycles of tasks if a running allocation has a pending
-  task, and the drivers of tasks if no client has them. It is read once for each version.
+  task, and the drivers of tasks if no client has them. It also says whether a task group has checks, if that group runs
+  nowhere or has just begun to run. It is read once for each version.
 
 Nomad's ``/v1/jobs/statuses`` is not used, because it needs ``read-job`` and has no index that shows every change.
 """
@@ -133,7 +134,10 @@ def _read_rest(
         return details
     is_at_rest = before is not None and _is_at_rest(run_lists, details, before)
     earlier_facts = before.facts if before else JobFacts()
-    facts = read_job_facts(session, selected, run_lists, details, earlier_facts, is_at_rest=is_at_rest)
+    previous_list = before.job_list if before else None
+    facts = read_job_facts(
+        session, selected, run_lists, details, earlier_facts, previous_list=previous_list, is_at_rest=is_at_rest
+    )
     nodes_read = session.began.wall - options.nodes_age
     answers = Answers(job_list, run_lists, details, facts, options.eligible_nodes, nodes_read)
     if options.read_eligible_nodes and answers.needs_nodes_now:

@@ -8,7 +8,7 @@ from functools import partial
 
 from nomad_exporter.jobs.read.details import RegionDetails
 from nomad_exporter.jobs.read.endpoints.allocations import Allocations, allocations_request
-from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.jobs.read.endpoints.job_list import JobList, ListedJob
 from nomad_exporter.jobs.read.endpoints.scale import Scale, scale_request
 from nomad_exporter.jobs.read.endpoints.specification import Specification, specification_request
 from nomad_exporter.jobs.read.evidence import needs_specification
@@ -108,11 +108,13 @@ def read_job_facts(
     details: RegionDetails,
     previous: JobFacts,
     *,
+    previous_list: JobList | None,
     is_at_rest: bool,
 ) -> JobFacts:
     """Return the facts that these ``jobs`` of the list need, as far as the session and the token allow.
 
-    ``is_at_rest`` says that the jobs, their runs and the details are those of the previous read.
+    ``previous_list`` is the list of the previous read, or None in the first read. ``is_at_rest`` says that the jobs,
+    their runs and the details are those of the previous read.
     """
     counted = [job for job in jobs if job.kind in _COUNTED_KINDS]
     scales_topic: Topic[Scale] = Topic(
@@ -143,6 +145,10 @@ def read_job_facts(
     without_driver = {key for (key, _), reason in details.placement_reasons.items() if reason is PlacementReason.DRIVER}
     specified = [job for job in examined if job.key in without_driver or _needs_more(job, scales, allocations)]
     specified += filter(_may_be_scaled_to_zero, detailed)
+    if previous_list and scales.has_changed:
+        already_specified = {job.key for job in specified}
+        others = (job for job in detailed if job.key not in already_specified)
+        specified += [job for job in others if _has_begun_to_run(job, scales, previous.scales, previous_list)]
     specifications = read_missing_facts(session, _SPECIFICATIONS, specified, previous.specifications)
 
     # Refreshes come last, so that no job stays unread in a busy region.
@@ -162,6 +168,18 @@ def _needs_more(job: ListedJob, scales: Facts[Scale], allocations: Facts[Allocat
         return False
     scale = scales.of(job)
     return (scale is not None and scale.has_outage) or needs_specification(known)
+
+
+def _has_begun_to_run(job: ListedJob, scales: Facts[Scale], previous: Facts[Scale], previous_list: JobList) -> bool:
+    """Return whether a task group runs, and ran nowhere in the previous read.
+
+    The read of checks may not know that group yet, so only the specification shows if results must be awaited.
+    """
+    scale = scales.of(job)
+    old_scale = previous.of(job) if job.key in previous_list.jobs else Scale({})
+    if scale is None or old_scale is None or old_scale is scale:
+        return False
+    return not scale.running_groups <= old_scale.running_groups
 
 
 def _may_be_scaled_to_zero(job: ListedJob) -> bool:

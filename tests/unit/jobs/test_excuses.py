@@ -7,7 +7,7 @@ import pytest
 
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.jobs.judge.one_job import judge_job
-from nomad_exporter.jobs.read.check_results import Provider, RegionChecks
+from nomad_exporter.jobs.read.check_results import GroupChecks, JobChecks, Provider, RegionChecks
 from tests.support.job_server import START, JobServer, allocation
 from tests.support.task_events import crash, event, running_since, task
 
@@ -135,20 +135,56 @@ def test_system_job_is_drained_even_if_it_stops_slowly_or_badly(server, status):
     assert verdict_of(server, eligible_nodes=frozenset()).state == "drained"
 
 
+BEFORE_A_START = {
+    "pending": {"summary": {"Starting": 1}},
+    "stopped": {"summary": {"Complete": 1}, "Stop": True, "Status": "dead"},
+    "scaled to 0": {"summary": {}, "wanted": 0},
+    "absent": None,
+}
+
+
+def start_web(server, before, provider="nomad", on_update=""):
+    """Return the verdicts after the first read in which the job runs. No result of its check has been read."""
+    checks = RegionChecks(monitored=frozenset({Provider.NOMAD}))
+    server.tasks["web"] = [{"Name": "app", "Services": [{"Provider": provider, "Checks": [{"OnUpdate": on_update}]}]}]
+    if BEFORE_A_START[before]:
+        server.put("web", **BEFORE_A_START[before])
+    server.allocations["web"] = [allocation("pending")] if before == "pending" else []
+    judged = judge_jobs((), replace(server.read(), checks=checks), None, server.now.wall)
+    server.put("web")
+    return judge_jobs((), replace(server.read(), checks=checks), judged, server.now.wall)
+
+
+@pytest.mark.parametrize("before", BEFORE_A_START)
 @pytest.mark.parametrize(
     ("provider", "on_update", "state"),
     [("nomad", "", "starting"), ("nomad", "ignore", "running"), ("consul", "", "running")],
 )
-def test_first_start_lasts_until_its_monitored_checks_are_read(server, provider, on_update, state):
-    checks = RegionChecks(monitored=frozenset({Provider.NOMAD}))
-    server.tasks["web"] = [{"Name": "app", "Services": [{"Provider": provider, "Checks": [{"OnUpdate": on_update}]}]}]
-    server.allocations["web"] = [allocation("pending")]
-    judged = None
-    for summary in ({"Starting": 1}, {"Running": 1}):
-        server.put("web", summary=summary)
-        judged = judge_jobs((), replace(server.read(), checks=checks), judged, server.now.wall)
+def test_first_start_lasts_until_its_monitored_checks_are_read(server, before, provider, on_update, state):
+    judged = start_web(server, before, provider, on_update)
 
     assert judged.by_key["default", "web"].verdict.state == state
+
+
+def test_new_job_runs_as_soon_as_its_check_passes(server):
+    judged = start_web(server, "absent")
+    passing = JobChecks((GroupChecks(name="app", allocations=1, passing=1),))
+    checks = replace(judged.jobs.checks, by_job={("default", "web"): passing})
+
+    judged = judge_jobs((), replace(judged.jobs, checks=checks), judged, server.now.wall + 1)
+
+    assert judged.by_key["default", "web"].verdict.state == "running"
+
+
+def test_specification_is_not_read_for_a_job_that_already_runs(server):
+    server.put("web")
+    server.read()
+    assert not server.paths_with("/v1/job/web?")
+
+    server.put("web", wanted=2)
+    server.read()
+
+    assert not server.paths_with("/v1/job/web?")
 
 
 def test_deployment_is_no_excuse_if_only_its_canary_runs(server):

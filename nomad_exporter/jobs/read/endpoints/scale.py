@@ -37,6 +37,11 @@ class Scale(Struct, frozen=True, gc=False):
         return any(group.placed > group.healthy + group.unhealthy for group in self.groups.values())
 
     @property
+    def running_groups(self) -> set[str]:
+        """The names of the task groups that have a running allocation."""
+        return {name for name, group in self.groups.items() if group.running}
+
+    @property
     def has_outage(self) -> bool:
         """Whether a task group should run, and runs nowhere."""
         return any(group.desired and not group.running for group in self.groups.values())
