@@ -28,7 +28,7 @@ def await_first_checks(new: JudgedJob, monitored: frozenset[Provider], now: floa
 
 
 def await_checks(old: JudgedJob, new: JudgedJob, monitored: frozenset[Provider], now: float) -> JudgedJob:
-    """Return ``new``, but as starting if a task group ran nowhere in ``old`` and its results are still missing."""
+    """Return ``new``. If a task group ran nowhere in ``old`` and still lacks results, return the job as starting."""
     begun = (_running_groups(new.job) - _running_groups(old.job)) & _groups_with_checks(new.job, monitored)
     with_results = {group.name for group in old.checks.groups if group.is_defined}
     checked_groups = old.checked_groups | _groups_with_checks(old.job, monitored) | with_results | begun
@@ -42,7 +42,7 @@ def await_checks(old: JudgedJob, new: JudgedJob, monitored: frozenset[Provider],
 
 
 def _await_until(new: JudgedJob, until: float, now: float) -> JudgedJob:
-    """Return the job as starting if one of its ``checked_groups`` lacks all results, but only before ``until``."""
+    """Return the job as starting if one of its ``checked_groups`` has no result, unless the time ``until`` has come."""
     if new.verdict.condition in RUNS_NOWHERE:
         return new
     if now >= until:
