@@ -917,7 +917,7 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, kind, driver) (
             (
-              nomad_problem_start_timestamp_seconds{confirmed="true", kind="driver_unhealthy", cause!="ended"}
+              nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"driver_unhealthy|node_failing", cause!="ended"}
               or nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"node_lost|node_disconnected", cause!="ended"}
                 unless on (job, nomad_cluster, nomad_region, agent) last_over_time(nomad:node_ephemeral:info[5m])
               or nomad_problem_start_timestamp_seconds and on (job, nomad_cluster, nomad_region, agent, kind, driver) nomad:node_problem:confirmed
@@ -1061,6 +1061,29 @@ groups:
           description: *node_remedy
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDisconnected'
 
+      # Nomad calls the client ready, but the allocations of several jobs fail or hang there.
+      - alert: NomadNodeFailing
+        expr: group by (job, nomad_cluster, nomad_region, agent) (nomad:node_problem:confirmed{kind="node_failing"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: clients
+        annotations:
+          summary: >-
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind="node_failing"`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent -}}
+            {{ with printf `{%[1]s, cause!="ended"} or on () {%[1]s}` $about | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
+            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} could not start
+            allocations when the jobs were last read.
+            {{- end }}
+          description: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind="node_failing", cause!="ended"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query }}{{ . | first | label "remedy" }}{{ end }}
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeFailing'
+
       # One alert for each driver, because a bad update breaks a driver on all clients at once.
       - alert: NomadDriverUnhealthy
         expr: count by (job, nomad_cluster, nomad_region, driver) (nomad:node_problem:confirmed{kind="driver_unhealthy"})
@@ -1079,10 +1102,16 @@ groups:
             {{- range $i, $each := sortByLabel "agent" $broken }}{{ if lt $i 3 }}{{ if $i }},{{ else }} on{{ end }}
             {{ .Labels.agent }}{{ end }}{{ end }}{{ if gt (len $broken) 3 }} and {{ len (slice $broken 3) }} more{{ end }}
             in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
+          # A driver that has gone has a remedy with a command for its client.
           description: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q, cause!="ended", summary=~".+no longer detects.+"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver | query -}}
+            {{ . | sortByLabel "agent" | first | label "remedy" }}
+            {{- else -}}
             Nomad places no allocation there that needs this driver. Repair what the driver depends on, such as
             the Docker daemon. Do not restart Nomad instead, because that can hide the fault.
             First look: `curl -s localhost:9441/` on the exporter's machine, which shows the driver's own message.
+            {{- end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDriverUnhealthy'
 
       # Evaluations are due and nobody processes them, as when the scheduler is paused.
@@ -1112,6 +1141,40 @@ groups:
             {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "remedy" }}{{ end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadSchedulingStalled'
+
+      # Jobs fail because of Vault or of a registry. The label nomad_fault says which, and comes from the problem.
+      # A restarted exporter waits again, so the alert stays while the problem is reported at all, or nobody can tell.
+      - alert: NomadDependencyFailing
+        expr: |
+          group by (job, nomad_cluster, nomad_region, nomad_fault) (
+            (
+              nomad_problem_start_timestamp_seconds{kind=~"vault_failing|registry_failing", confirmed="true", cause!="ended"}
+              or nomad_problem_start_timestamp_seconds{kind=~"vault_failing|registry_failing"}
+                and on (job, nomad_cluster, nomad_region, nomad_fault) ALERTS{alertname="NomadDependencyFailing"}
+            )
+            and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs
+            or ALERTS{alertname="NomadDependencyFailing", alertstate="firing"}
+              and on (job) (nomad:exporter_settled:bool == 0 or nomad_problem_start_timestamp_seconds{kind=~"jobs_unread|not_discovered"})
+              unless on (job, nomad_cluster, nomad_region) (nomad_cluster_jobs and on (job, instance) nomad:exporter_settled:bool == 1)
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, kind="%s_failing"`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_fault -}}
+            {{ with printf `{%[1]s, cause!="ended"} or on () {%[1]s}` $about | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
+            Jobs of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} had failed because of a dependency
+            ({{ $labels.nomad_fault }}) when they were last read.
+            {{- end }}
+          description: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="%s_failing", cause!="ended"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_fault | query }}{{ . | first | label "remedy" }}{{ end }}
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDependencyFailing'
 
       # The alerts about a job are warnings, or critical if --verdict.critical-jobs selects the job, so each has two rules.
       # They have the labels of nomad_job_meta, by which alertmanager.yml can route them to a team.

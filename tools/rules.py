@@ -49,12 +49,16 @@ def load_alerts(files: Sequence[Path] = FILES) -> Sequence[Rule]:
     return [rule for rule in load_rules(files) if "alert" in rule]
 
 
+SHARED_BY_JOBS = ("NomadSchedulingStalled", "NomadDependencyFailing")
+"""The alerts about a fault that only the jobs show, but that is no fault of a job."""
+
+
 def load_job_alerts() -> Sequence[Rule]:
     """Return the alerting rules that need an exporter which reads jobs."""
     with_causes = [
         alert
         for alert in load_alerts([RULES])
-        if "nomad:job_problem:confirmed" in alert["expr"] or alert["alert"] == "NomadSchedulingStalled"
+        if "nomad:job_problem:confirmed" in alert["expr"] or alert["alert"] in SHARED_BY_JOBS
     ]
     return [*with_causes, *load_alerts([JOB_RULES])]
 

@@ -11,7 +11,7 @@ from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import Backlog, PlacementReason
-from nomad_exporter.jobs.read.troubles import Cause
+from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, Cause
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.of_scheduler import last_backlog
@@ -171,6 +171,24 @@ def _unhealthy_driver(problem: Problem, suspects: _Suspects) -> Problem | None:
     return next(filter(None, candidates), None)
 
 
+def _driver_of_returned_client(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the driver on the client that a job has left. Nomad may not have looked at it since."""
+    groups = problem.about.job.job.groups if problem.about.job else ()
+    node_ids = (node_id for group in groups for node_id in group.former_nodes)
+    drivers = filter(None, (suspects.by_node.get((Kind.DRIVER_UNHEALTHY, node_id)) for node_id in node_ids))
+    return next((driver for driver in drivers if driver.about.node and driver.about.node.eligible), None)
+
+
+def _failing_client(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the client on which an allocation of a job has met that client's fault."""
+    client = suspects.by_node.get((Kind.NODE_FAILING, problem.arose_on))
+    trouble = problem.about.job.trouble if problem.about.job else None
+    if client is None or trouble is None or problem.about.job_key not in client.about.affected_jobs:
+        return None
+    is_other_fault = trouble.last_failure > 0 and trouble.error not in CLIENT_ERRORS
+    return None if is_other_fault else client
+
+
 def _stalled_scheduler(problem: Problem, suspects: _Suspects) -> Problem | None:
     """Return the problem of the scheduler for which a job waits, if that job has no other fault."""
     judged = problem.about.job
@@ -202,8 +220,8 @@ _BROKEN_JOBS = frozenset(
 )
 """The kinds in which the allocations of a job can show a fault outside the job."""
 
-_WITH_REMEDY_OF_CAUSE = (_unseen_server, _failed_discovery)
-"""The rules whose effects only say what cannot be seen. Advice of their own would lead away from the mistake."""
+_WITH_REMEDY_OF_CAUSE = (_unseen_server, _failed_discovery, _failing_client, _driver_of_returned_client)
+"""The rules whose effects have advice that would lead away from the cause, such as to raise a deadline."""
 
 _RULES: Sequence[tuple[frozenset[Kind], Callable[[Problem, _Suspects], Problem | None]]] = (
     (frozenset({*OUTAGES, Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED}), _broken_server),
@@ -212,7 +230,9 @@ _RULES: Sequence[tuple[frozenset[Kind], Callable[[Problem, _Suspects], Problem |
     (frozenset({Kind.JOBS_UNREAD}), _failed_discovery),
     (frozenset({Kind.CLIENT_SILENT}), _missing_node),
     (_BROKEN_JOBS, _node_of_lost_allocation),
+    (_BROKEN_JOBS | {Kind.JOB_ROLLED_BACK}, _failing_client),
     (_BROKEN_JOBS, _unhealthy_driver),
+    (_BROKEN_JOBS, _driver_of_returned_client),
     (_BROKEN_JOBS | {Kind.PERIODIC_JOB_OVERDUE}, _stalled_scheduler),
 )
 """Kinds of effects, and what finds their cause. A kind gets its own cause before a later rule makes it a cause."""

@@ -11,6 +11,7 @@ from collections import defaultdict
 from collections.abc import Container, Sequence
 from dataclasses import replace
 
+from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, Phase
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import Kind
@@ -38,10 +39,24 @@ def confirm(problems: Sequence[Problem], now: float, before: Container[ProblemKe
     # The confirmed problem of a job confirms its cause. It no longer matters then whether the client only reboots.
     confirmed |= {each.cause.key for each in audible if each.cause and each.about.job and each.key in confirmed}
     confirmed |= _begun_together(audible, confirmed)
-    return [
-        _decided(problem, is_confirmed=any(each.key in confirmed for each in problem.with_causes()))
-        for problem in problems
-    ]
+    return [_decided(problem, is_confirmed=_is_among(confirmed, problem)) for problem in problems]
+
+
+def _is_among(confirmed: Container[ProblemKey], problem: Problem) -> bool:
+    if _may_recover_elsewhere(problem):
+        return problem.key in confirmed
+    return any(each.key in confirmed for each in problem.with_causes())
+
+
+def _may_recover_elsewhere(problem: Problem) -> bool:
+    """Return whether Nomad may be moving a job off a failing client, so that the job gets its usual patience.
+
+    Such a client attracts every placement. Each deployment would otherwise add an alert, and end it a minute later.
+    """
+    trouble = problem.about.job.trouble if problem.about.job else None
+    if trouble is None or trouble.error not in CLIENT_ERRORS or trouble.phase is Phase.GONE:
+        return False
+    return trouble.phase is Phase.RUNNING or not trouble.has_failed_in_replacement
 
 
 def _is_broken_job(problem: Problem) -> bool:
@@ -85,7 +100,7 @@ def _begun_together(problems: Sequence[Problem], confirmed: set[ProblemKey]) -> 
 
 
 def _can_share_incident(problem: Problem) -> bool:
-    if problem.severity is Severity.NOTICE:
+    if problem.severity is Severity.NOTICE or _may_recover_elsewhere(problem):
         return False
     if problem.about.node or problem.about.job:
         return fault_of(problem) in _SHARED_FAULTS

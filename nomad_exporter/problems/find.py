@@ -12,7 +12,9 @@ from nomad_exporter.problems.of_checks import problems_of_checks
 from nomad_exporter.problems.of_clusters import problems_of_clusters
 from nomad_exporter.problems.of_coverage import problems_of_coverage
 from nomad_exporter.problems.of_critical_jobs import problems_of_critical_jobs
+from nomad_exporter.problems.of_dependencies import with_dependencies
 from nomad_exporter.problems.of_exporter import problems_of_exporter
+from nomad_exporter.problems.of_failing_clients import problems_of_failing_clients
 from nomad_exporter.problems.of_jobs import problems_of_jobs
 from nomad_exporter.problems.of_nodes import problems_of_nodes
 from nomad_exporter.problems.of_scheduler import problems_of_scheduler
@@ -27,6 +29,7 @@ _FINDERS: Sequence[Callable[[Situation], Iterable[Problem]]] = (
     problems_of_agents,
     problems_of_access,
     problems_of_nodes,
+    problems_of_failing_clients,
     problems_of_scheduler,
     problems_of_critical_jobs,
     problems_of_jobs,
@@ -41,7 +44,7 @@ _SEVERITY_RANKS = {severity: rank for rank, severity in enumerate(Severity)}
 def find_problems(situation: Situation) -> list[Problem]:
     """Return all problems, the worst first. Problems of one severity and kind keep the order of their finder."""
     problems = [problem for finder in _FINDERS for problem in finder(situation)]
-    return worst_first(connect_causes(_without_repeats(problems), situation))
+    return worst_first(connect_causes(with_dependencies(_without_repeats(problems)), situation))
 
 
 def worst_first(problems: Iterable[Problem]) -> list[Problem]:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from nomad_exporter.base.text import format_list, printable, truncate
 from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.problems.faults import fault_of
-from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.kinds import DEPENDENCIES, Kind
 from nomad_exporter.problems.problem import MAX_NAME_LENGTH, Problem, ProblemKey
 from nomad_exporter.problems.recurrence import AGAIN, tell_returns
 from nomad_exporter.problems.traits import Fault, Severity
@@ -99,7 +99,8 @@ def _summarize(problem: Problem, jobs: Sequence[Problem]) -> str:
     impaired = [_name(job) for job in jobs if job.kind is not Kind.JOB_DOWN]
     if impaired:
         sentences.append(f"Jobs that are impaired by this: {format_list(impaired, limit=MAX_JOBS)}.")
-    if problem.cause and problem.about.job:
+    # The details of a job already name the error of its dependency.
+    if problem.cause and problem.about.job and problem.cause.kind not in DEPENDENCIES:
         driver = problem.cause.about.driver
         which = f" ({driver})" if driver else ""
         sentences.append(f"The cause: {title_of(problem.cause, is_first=False)}{which}.")

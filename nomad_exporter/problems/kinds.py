@@ -93,6 +93,12 @@ class Kind(Enum):
         of_one="client {names} has an unhealthy driver{place}",
         of_several="{count} clients have an unhealthy driver{place}",
     )
+    # After this wait, Nomad has replaced the failed allocations once, so it shows which jobs stay broken.
+    NODE_FAILING = KindRow(
+        Severity.WARNING, Fault.CLIENTS, _CLIENTS, Topic.ALONE, wait=85, normal_starts=2,
+        of_one="client {names} cannot start allocations{place}",
+        of_several="{count} clients cannot start allocations{place}",
+    )
     CLIENT_UNREACHABLE = KindRow(
         Severity.WARNING, Fault.MONITORING, _CLIENTS, Topic.AGENT, wait=600, normal_starts=ANY_NUMBER,
         of_one="the exporter cannot reach client {names}{place}",
@@ -111,6 +117,14 @@ class Kind(Enum):
     SCHEDULING_STALLED = KindRow(
         Severity.WARNING, Fault.SCHEDULER, _JOBS, Topic.ALONE, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
         of_one="work waits for the scheduler of {regions}", of_several="",
+    )
+    VAULT_FAILING = KindRow(
+        Severity.WARNING, Fault.VAULT, _JOBS, Topic.ALONE, wait=BY_EVIDENCE, normal_starts=2,
+        of_one="jobs{place} fail because of Vault", of_several="",
+    )
+    REGISTRY_FAILING = KindRow(
+        Severity.WARNING, Fault.REGISTRY, _JOBS, Topic.ALONE, wait=BY_EVIDENCE, normal_starts=2,
+        of_one="jobs{place} fail because of their image registry", of_several="",
     )
 
     CRITICAL_JOB_STOPPED = KindRow(
@@ -313,6 +327,9 @@ _RANKS = {kind: rank for rank, kind in enumerate(Kind)}
 
 OUTAGES = (Kind.QUORUM_LOST, Kind.LEADER_HANGS, Kind.NO_LEADER)
 """The kinds in which a region has no leader that works."""
+
+DEPENDENCIES = (Kind.VAULT_FAILING, Kind.REGISTRY_FAILING)
+"""The kinds about a service outside Nomad, of which only the errors of jobs are known."""
 
 BLIND = (Kind.PROBLEMS_UNKNOWN, Kind.NOT_DISCOVERED, Kind.NODES_UNREAD, Kind.JOBS_UNREAD)
 """The kinds in which the exporter sees nothing of a whole area, so that any fault there would go unnoticed."""

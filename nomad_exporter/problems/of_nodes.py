@@ -38,6 +38,9 @@ REBOOT_SECONDS = 180.0
 REPLACEMENT_SECONDS = 600.0
 """How long a node may be missing if others of its group were replaced. An autoscaler needs longer than a reboot."""
 
+GONE_DRIVER_SECONDS = 90.0
+"""How long a ready node may lack a driver. After a boot, Nomad looks for Docker again every 30 seconds."""
+
 _DETAILS: Mapping[NodeCondition, str] = {
     NodeCondition.LOST: "it is down, and was neither drained nor replaced.",
     NodeCondition.DISCONNECTED: "Nomad does not know whether its allocations still run.",
@@ -97,15 +100,19 @@ def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situatio
             own_severity=escalation.severity if escalation else None,
         )
     for judged in nodes.with_unhealthy_drivers:
+        gone_since = {driver.name: max(driver.since, judged.since) for driver in judged.gone_drivers}
         for driver in judged.unhealthy_drivers:
+            since = gone_since.get(driver.name)
+            finding = "Nomad reports an unhealthy driver" if since is None else "A driver has gone"
             yield Problem(
                 kind=Kind.DRIVER_UNHEALTHY,
                 region=region,
                 name=judged.node.name,
                 about=About(node=judged.node, driver=driver.name),
-                message=_with_placement(f"Nomad reports an unhealthy driver ({describe_driver(driver)}).", judged.node),
-                details=f"{driver.name}.",
+                message=_with_placement(f"{finding} ({describe_driver(driver)}).", judged.node),
+                details=f"{driver.name}." if since is None else f"{driver.name}, which Nomad no longer detects.",
                 remedy=driver_remedy(judged, region.name),
+                is_confirmed=True if since is not None and read_at + skew - since >= GONE_DRIVER_SECONDS else None,
             )
 
 

@@ -56,6 +56,9 @@ class About(NamedTuple):
     is_only_client: bool = False
     node: Node | None = None
     driver: str = ""
+    affected_jobs: frozenset[JobKey] = frozenset()
+    """The jobs whose allocations show the fault of a node."""
+
     job_key: JobKey | None = None
     job: JudgedJob | None = None
     """None if the problem is about no job, or about a job that is missing."""
@@ -151,6 +154,12 @@ class Problem:
     def repeats_its_cause(self) -> bool:
         """Whether the problem is only another view of its cause, as the silence of a client whose node is lost."""
         return self.kind is Kind.CLIENT_SILENT and self.cause is not None
+
+    @property
+    def arose_on(self) -> str:
+        """The ID of the node whose allocation shows why a job is broken. Empty if there is no such allocation."""
+        trouble = self.about.job.trouble if self.about.job else None
+        return trouble.origin.node_id if trouble else ""
 
     @property
     def is_urgent(self) -> bool:

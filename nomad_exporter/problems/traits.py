@@ -31,6 +31,8 @@ class Fault(StrEnum):
     CAPACITY = auto()
     """The clients work, but have no room."""
     SCHEDULER = auto()
+    REGISTRY = auto()
+    VAULT = auto()
     JOB = auto()
     """Nothing shows a fault outside the job."""
     MONITORING = auto()

@@ -50,6 +50,7 @@ class MachineStatus(Status):
     NOT_RESPONDING = "not responding", Tone.BAD
     NOT_READY = "not ready", Tone.WARN
     UNHEALTHY_DRIVER = "unhealthy driver", Tone.WARN
+    FAILING = "failing", Tone.WARN
     UNREACHABLE = "unreachable", Tone.WARN
     UNKNOWN = "unknown", Tone.UNKNOWN
     DRAINING = "draining", None

@@ -85,6 +85,8 @@ OF_SEVERAL_EXPORTERS = {"NomadClientsNotPolled"}
 """Alerts that need more exporters than the demo has. tests/contract/test_divided_clients.py raises them."""
 
 NOT_SIMULATED = {
+    "NomadNodeFailing",
+    "NomadDependencyFailing",
     "NomadAllocationsPending",
     "NomadAllocationsLost",
     "NomadAllocationsUnknown",

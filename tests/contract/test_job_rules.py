@@ -128,6 +128,13 @@ RUN_FAILED = broken("periodic_job_failed").lasting(2)
 FAILED_DEPLOYMENT = f'nomad_job_deployment_status{{{JOB},status="failed"}}'
 STALLED = Phase((problem(REGION, "scheduling_stalled"),))
 STALLED_AND_DOWN_WHEN_LAST_READ = Phase((problem(REGION, "jobs_unread"), *STALLED.series, IS_DOWN.series[-1]))
+DEPENDENCY = one("DependencyFailing")
+
+
+def vault(**labels):
+    return Phase((JOBS_READ, problem(REGION, "vault_failing", nomad_fault="vault", **labels)))
+
+
 CHECKS_FAIL = state("checks_failing", "down", IS_DOWN.series[-1]).lasting(2)
 CHECKS_UNKNOWN = problem(REGION, "checks_unknown", cause="refused")
 UNKNOWN_CHECKS = f'nomad_job_allocations_unknown_checks{{{JOB},task_group="app"}}'
@@ -264,6 +271,18 @@ COURSES = [
         "exporter that sees no fault does not hide it",
         course(IS_DOWN) | of_second_exporter(course(RUNNING)),
         {5: DOWN},
+    ),
+    case(
+        "sealed Vault is one alert for a pair, and ends with its series",
+        as_pair(
+            course(vault(is_confirmed=False).lasting(2), vault().lasting(2), vault(cause="ended").lasting(1), RUNNING)
+        ),
+        {6.5: {}, 7: DEPENDENCY, 9.5: DEPENDENCY, 10: {}},
+    ),
+    case(
+        "sealed Vault outlasts a restart of the exporter",
+        course(vault().lasting(2), NO_EXPORTER.lasting(3), JOBS_UNREAD.lasting(5), vault(is_confirmed=False)),
+        always(DEPENDENCY, 5),
     ),
     case("waiting work is one alert", as_pair(course(STALLED)), {4.5: {}, 5: one("SchedulingStalled")}),
 ]

@@ -472,6 +472,7 @@ def test_restart_of_prometheus_outlasts_no_wait() -> None:
 def test_causes_are_evaluated_together_with_their_effects() -> None:
     """Alertmanager could otherwise send a group in the moment between the end of the cause and that of its effects."""
     causes = {"NomadNodeDown", "NomadNodeDisconnected", "NomadDriverUnhealthy", "NomadSchedulingStalled"}
+    causes |= {"NomadNodeFailing", "NomadDependencyFailing"}
     effects = {"NomadJobDown", "NomadJobNotStarting", "NomadJobDegraded", "NomadJobUnplaceable"}
 
     groups = {

@@ -83,6 +83,8 @@ class JobServer:
         self.allocations = {}
         self.allocations_index = 1
         self.restless = []
+        self.on_clients = []
+        """The allocations that a filter for nodes finds."""
         self.deployments = []
         self.evaluations = []
         self.evaluations_index = 1
@@ -217,6 +219,9 @@ class JobServer:
             return json_reply(found, self.evaluations_index)
         if url.path.startswith("/v1/job/"):
             return self._about_job(query["namespace"], url.path.removeprefix("/v1/job/"))
+        if query.get("filter", "").startswith("NodeID =="):
+            expression = query["filter"].encode().decode("unicode_escape")
+            return json_reply([each for each in self.on_clients if f'"{each["NodeID"]}"' in expression])
         if query.get("filter", "").startswith("JobID =="):
             job_id = query["filter"].split('"')[1].encode().decode("unicode_escape")
             return json_reply(self.allocations[job_id])

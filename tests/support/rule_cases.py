@@ -158,6 +158,7 @@ CASES = [
         [("nomad_cluster_nodes.*true", [(1, 200)]), ("nomad_cluster_nodes.*false", [(3, 200)])],
     ),
     Case("NomadClientsUnreachable", WARNING, [flat("nomad_agent_live.*agent=.c1", 0)], delay=8, has_better_view=True),
+    Case("NomadNodeFailing", WARNING, [flat("nomad_problem.*agent=.c1.*node_failing", 1)]),
     Case("NomadDriverUnhealthy", WARNING, [flat("nomad_problem.*agent=.c1.*driver_unhealthy", 1)]),
     Case(
         "NomadAgentNotLive",
@@ -239,6 +240,7 @@ ABSENT_AT_FIRST = (
     *(problem(_about(f"c{number}"), "node_lost") for number in "123"),
     problem('ABOUT,nomad_region="global"', "leader_flapping"),
     problem(_about("c1"), "node_disconnected"),
+    problem(_about("c1"), "node_failing"),
     problem(_about("c1"), "driver_unhealthy", driver="docker"),
     problem(_about("s2"), "agent_not_ready", member="s2", cause="leader_contact_lost"),
     problem(_about("s2"), "agent_not_ready", member="s2", cause="raft_apply_lag"),

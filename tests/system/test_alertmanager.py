@@ -15,7 +15,7 @@ import yaml
 from tests.support.alertmanager import CONFIG, TEMPLATE, Alertmanager, Labels, receiver_of, running_alertmanager
 from tests.support.real_tools import require_tool
 from tests.support.waiting import eventually, eventually_equal
-from tools.rules import load_alerts, load_job_alerts
+from tools.rules import SHARED_BY_JOBS, load_alerts, load_job_alerts
 
 DOCS = CONFIG.parents[1] / "docs"
 GUIDE = (DOCS / "alerts.md").read_text()
@@ -168,7 +168,7 @@ KEPT = {
 ABOUT_A_JOB = [
     (rule["alert"], rule["labels"]["severity"])
     for rule in load_job_alerts()
-    if rule["alert"] not in ("NomadJobsUnread", "NomadJobsIncomplete", "NomadSchedulingStalled")
+    if rule["alert"] not in ("NomadJobsUnread", "NomadJobsIncomplete", *SHARED_BY_JOBS)
 ]
 """The name and the severity of each alert about the state of one job."""
 
@@ -259,6 +259,7 @@ def twenty_jobs(fault: str) -> list[Labels]:
 
 
 BROKEN_DRIVER = alert("NomadDriverUnhealthy", nomad_fault="drivers", driver="docker")
+SEALED_VAULT = alert("NomadDependencyFailing", nomad_fault="vault")
 SLOW_SYMPTOMS = [NO_TOLERANCE, of_servers("NomadVotersMissing"), of_servers("NomadServersNotConverging")]
 FOR_PAGER_AND_TEAM = [("pager", 4), ("shop", 3)]
 
@@ -266,6 +267,15 @@ NOTIFICATIONS = {
     "dead client": ([NODE_DOWN, SOME_CLIENTS, *twenty_jobs("clients")], [*FOR_PAGER_AND_TEAM, ("tickets", 15)]),
     "broken driver": ([BROKEN_DRIVER, *twenty_jobs("drivers")], [*FOR_PAGER_AND_TEAM, ("tickets", 15)]),
     "paused scheduler": ([STALLED, *twenty_jobs("scheduler")], [*FOR_PAGER_AND_TEAM, ("tickets", 15)]),
+    "sealed Vault": ([SEALED_VAULT, *twenty_jobs("vault")], [*FOR_PAGER_AND_TEAM, ("tickets", 15)]),
+    "sealed Vault and dead registry": (
+        [
+            SEALED_VAULT,
+            alert("NomadDependencyFailing", nomad_fault="registry"),
+            {**JOB_DOWN, "nomad_fault": "registry"},
+        ],
+        [("tickets", 1), ("tickets", 2)],
+    ),
     "full cluster": (twenty_jobs("capacity"), [*FOR_PAGER_AND_TEAM, ("tickets", 14)]),
     "dead server": ([DEAD_SERVER, FAILED_SERVER, *SLOW_SYMPTOMS], [("tickets", 1)]),
     "server that has left": (SLOW_SYMPTOMS, [("tickets", 3)]),

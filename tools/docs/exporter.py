@@ -12,7 +12,7 @@ from nomad_exporter.base import durations
 from nomad_exporter.cli import entry
 from nomad_exporter.config.intervals import LONG_INTERVALS
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
-from nomad_exporter.jobs.judge.causes import CAUSES
+from nomad_exporter.jobs.judge.causes import CAUSES, ERRORS
 from nomad_exporter.jobs.judge.states import JOB_STATES
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.family import Family
@@ -194,6 +194,11 @@ def job_causes() -> str:
         text = row.text.format(task="task TASK", detail="…", node="NODE")
         rows.append((f"`{cause}`", text, mark_code(row.advice or "Follow the advice that comes with the job's state.")))
     return format_table(("Cause", "What the message says", "What to do"), rows)
+
+
+def task_errors() -> str:
+    """Return a table of the errors that add to a cause."""
+    return format_table(("Because", "What to do"), [(row.text, mark_code(row.advice)) for row in ERRORS.values()])
 
 
 def paths() -> str:

@@ -31,6 +31,7 @@ from tools.docs.exporter import (
     paths,
     problem_kinds,
     settings,
+    task_errors,
     verdict_reasons,
 )
 from tools.docs.markdown import format_table
@@ -74,7 +75,7 @@ PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "benchmarks.md": {"internal limits": internal_limits},
     "metrics.md": {"essential metrics": essential_metrics, "metrics": metrics},
     "problems.md": {"waits": waits, "kinds": problem_kinds},
-    "jobs.md": {"states": job_states, "causes": job_causes},
+    "jobs.md": {"states": job_states, "causes": job_causes, "errors": task_errors},
     "troubleshooting.md": {
         "mistakes": mistakes,
         "failure reasons": failure_reasons,

@@ -8,12 +8,12 @@ from typing import NamedTuple
 
 from nomad_exporter.base import durations
 from nomad_exporter.jobs.checks.summary import LASTING_SECONDS
-from nomad_exporter.jobs.judge import patience
+from nomad_exporter.jobs.judge import clients, patience
 from nomad_exporter.jobs.judge.periodic import LAUNCH_GRACE
 from nomad_exporter.jobs.judge.troubles import START_PATIENCE
 from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.problems import of_jobs, of_nodes, of_scheduler
-from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.kinds import DEPENDENCIES, Kind
 from nomad_exporter.problems.traits import BY_EVIDENCE, NEVER
 from tools.docs.markdown import code_list, format_table
 
@@ -64,6 +64,15 @@ EVIDENCE = (
         "All allocations of a task group wait for the end of the allocations that they replace.",
     ),
     Evidence(LAUNCH_GRACE + patience.REPLACEMENT, [Kind.PERIODIC_JOB_OVERDUE], "A periodic job has missed its launch."),
+    Evidence(
+        patience.REPLACEMENT,
+        DEPENDENCIES,
+        "The problem of a job that has failed [because of a registry or Vault](#faults-that-jobs-share) is confirmed.",
+    ),
+    Evidence(
+        of_nodes.GONE_DRIVER_SECONDS, [Kind.DRIVER_UNHEALTHY], "Nomad no longer detects a driver that was healthy."
+    ),
+    Evidence(clients.LONG_WAIT, [Kind.NODE_FAILING], "The starts of allocations hang on a client."),
     Evidence(of_nodes.REBOOT_SECONDS, _MISSING, "The servers list a client as down or disconnected."),
     Evidence(
         patience.REPAIR,

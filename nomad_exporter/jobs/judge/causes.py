@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
+from typing import NamedTuple
 
 from nomad_exporter.base.text import printable
 from nomad_exporter.jobs.read.model import Group, PlacementReason
-from nomad_exporter.jobs.read.troubles import Cause, Origin, Trouble
+from nomad_exporter.jobs.read.troubles import Cause, Origin, TaskError, Trouble
 
 
 class Look(Enum):
@@ -25,20 +26,28 @@ class CauseRow:
     """How a cause is told, and what to do about it."""
 
     text: str
-    """A fragment, in which ``{task}``, ``{detail}`` and ``{node}`` stand for the values of a ``Trouble``."""
+    """A fragment, in which ``{task}``, ``{detail}`` and ``{node}`` stand for the values of a ``Trouble``.
+
+    A cause that concerns the start of a task names the client, because the fault may lie there.
+    """
     advice: str = ""
     """Replaces the advice of the job's state. It names no task, so that equal faults can share it."""
     look: Look = Look.ALLOCATION
     """It applies if an allocation shows the cause. Otherwise the first look is at the job."""
 
 
+_READ_LOGS = "Read the task's stderr and stdout."
+_KILLED_FOR_MEMORY = "often comes from the kernel, when the task or the client has run out of memory."
+
+SIGKILL_CODE = "137"
+"""The exit code with which Docker reports signal 9."""
+
+SIGKILL_ADVICE = f"{_READ_LOGS} Code {SIGKILL_CODE} stands for signal 9, which {_KILLED_FOR_MEMORY}"
+
 CAUSES: Mapping[Cause, CauseRow] = {
-    Cause.EXITED: CauseRow("{task} exited with code {detail}", "Read the log of the task.", Look.LOGS),
+    Cause.EXITED: CauseRow("{task} exited with code {detail}", _READ_LOGS, Look.LOGS),
     Cause.KILLED: CauseRow(
-        "{task} was ended by signal {detail}",
-        "Read the log of the task. Signal 9 often comes from the kernel, when the task or the client has run out of "
-        "memory.",
-        Look.LOGS,
+        "{task} was ended by signal {detail}", f"{_READ_LOGS} Signal 9 {_KILLED_FOR_MEMORY}", Look.LOGS
     ),
     Cause.OUT_OF_MEMORY: CauseRow(
         "{task} ran out of memory",
@@ -46,12 +55,13 @@ CAUSES: Mapping[Cause, CauseRow] = {
     ),
     Cause.CHECK_RESTART: CauseRow(
         "{task} was restarted because a check failed",
-        "Read the log of the task. If the task only starts slowly, raise the grace in its check_restart.",
+        f"{_READ_LOGS} If the task only starts slowly, raise the grace in its check_restart.",
         Look.LOGS,
     ),
     Cause.UNHEALTHY: CauseRow(
-        "an allocation did not become healthy in time",
-        "Read the checks and the events of the allocation. If it only starts slowly, raise its healthy_deadline.",
+        "an allocation on {node} did not become healthy in time",
+        "Read the checks and the events of the allocation. If no task has started, check whether Docker responds on "
+        "the client. If the allocation only starts slowly, raise its healthy_deadline.",
     ),
     Cause.NOMAD_CHECK: CauseRow(
         "a service check that Nomad runs keeps failing",
@@ -64,47 +74,47 @@ CAUSES: Mapping[Cause, CauseRow] = {
         "what the service depends on.",
     ),
     Cause.DRIVER: CauseRow(
-        "the driver could not start {task}",
+        "the driver could not start {task} on {node}",
         "Check the command and the rest of the task's config. The events of the allocation have the driver's error.",
     ),
     Cause.IMAGE: CauseRow(
-        "the image of {task} could not be pulled",
+        "the image of {task} could not be pulled on {node}",
         "Check the name and the tag of the image, and the client's access to the registry.",
     ),
     Cause.ARTIFACT: CauseRow(
-        "an artifact of {task} could not be downloaded",
+        "an artifact of {task} could not be downloaded on {node}",
         "Check the source and the checksum of the artifact, and whether the client can reach the source.",
     ),
     Cause.INVALID_CONFIG: CauseRow(
-        "the driver rejected the config of {task}",
+        "the driver rejected the config of {task} on {node}",
         "Correct the config of the task. The events of the allocation name the mistake.",
     ),
     Cause.SETUP: CauseRow(
-        "the client could not prepare {task}",
+        "{task} could not be set up on {node}",
         "Read the events of the allocation. They name the step that failed, such as a volume or the network.",
     ),
     Cause.VAULT: CauseRow(
-        "{task} got no token from Vault",
+        "{task} on {node} got no token from Vault",
         "Check that the client can reach Vault, and that the role or the policies of the task exist there.",
     ),
     Cause.TEMPLATE_ERROR: CauseRow(
-        "a template of {task} failed",
+        "a template of {task} failed on {node}",
         "Correct the template, or let the task read what the template needs. The events of the allocation have the "
         "error.",
     ),
     Cause.TEMPLATE_WAITING: CauseRow(
-        "a template of {task} waits for {detail}",
+        "a template of {task} on {node} waits for {detail}",
         "Create what the template waits for, or let the task read it. The events of the allocation name it.",
     ),
     Cause.PRESTART_WAITING: CauseRow(
-        "the prestart {task} has not ended",
+        "the prestart {task} on {node} has not ended",
         "The main tasks start when the prestart task has ended. Read its log to see what it waits for.",
         Look.LOGS,
     ),
     Cause.PREVIOUS_ALLOCATION: CauseRow(
-        "{task} of the previous allocation has not ended",
-        "The new allocation starts when the previous one has ended. Look there for a poststop task that hangs, or for "
-        "a long shutdown_delay or kill_timeout.",
+        "{task} of the previous allocation on {node} has not ended",
+        "The new allocation starts when the previous one has ended. Look there for a poststop task or a Docker that "
+        "hangs, or for a long shutdown_delay or kill_timeout.",
     ),
     Cause.TIMED_OUT: CauseRow(
         "an allocation was killed at its max_run_duration",
@@ -139,7 +149,8 @@ CAUSES: Mapping[Cause, CauseRow] = {
     ),
     Cause.NO_NETWORK: CauseRow(
         "no suitable client has the network or the free ports",
-        "Free the static ports of the job or use dynamic ports, and check that a client has the job's network.",
+        "Check that a client has the job's network, which in the mode bridge needs the CNI plugins. If static ports of "
+        "the job are taken, free them or use dynamic ports.",
     ),
     Cause.NO_DEVICE: CauseRow(
         "no suitable client has the devices available", "Add a client with the devices, or free them."
@@ -153,6 +164,11 @@ CAUSES: Mapping[Cause, CauseRow] = {
     Cause.NO_VOLUME: CauseRow(
         "no client can provide the volumes", "Create the volumes, or free them if another allocation has claimed them."
     ),
+    Cause.NO_FEATURE: CauseRow(
+        "no suitable client has the Vault, Consul or Nomad feature that the job uses",
+        "Connect a client to the Vault or the Consul that the job uses, or upgrade the client. The job's placement "
+        "failure names the attribute that the clients lack.",
+    ),
     Cause.CONSTRAINT: CauseRow(
         "no available client meets the constraints",
         "Correct the constraints, or make a client that meets them ready and eligible.",
@@ -163,12 +179,76 @@ CAUSES: Mapping[Cause, CauseRow] = {
     ),
     Cause.NO_MATCH: CauseRow(
         "no available client matches the job",
-        "Compare the job's datacenters, node pool and constraints with the clients that are ready and eligible.",
+        "Compare the clients that are ready and eligible with the job's datacenters, node pool, task drivers and "
+        "network, and with any constraints that it has.",
     ),
     Cause.BLOCKING_RUN: CauseRow("an earlier run has not ended"),
     Cause.UNKNOWN: CauseRow("the reason is not known"),
 }
 """The row of every cause. The documentation's table of causes is generated from it."""
+
+
+class ErrorRow(NamedTuple):
+    """How an error is told, and what to do about it."""
+
+    text: str
+    """A clause in the past tense. The error may be repaired already, while the job still waits for its next attempt."""
+    advice: str
+    """Replaces the advice of the cause."""
+
+
+_RETRY = "After the repair, `nomad job eval -force-reschedule JOB` spares a job the wait for its next attempt."
+
+_OTHER_JOBS = "Tasks that still run can fail within minutes, when their templates give up."
+
+ERRORS: Mapping[TaskError, ErrorRow] = {
+    TaskError.IMAGE_MISSING: ErrorRow(
+        "the registry did not have it", "Correct the name or the tag of the image, or push the image."
+    ),
+    TaskError.LOGIN_REFUSED: ErrorRow(
+        "the registry refused the login",
+        "Correct or renew the credentials for the registry, in the task's auth block or in the client's Docker "
+        f"configuration. {_RETRY}",
+    ),
+    TaskError.PULLS_LIMITED: ErrorRow(
+        "the registry's rate limit was reached",
+        f"Log in to the registry or use a mirror, or wait until the limit is reset. {_RETRY}",
+    ),
+    TaskError.REGISTRY_UNREACHABLE: ErrorRow(
+        "the registry could not be reached",
+        "Check that the registry runs, and that the client can resolve its address, reach it and trust its "
+        f"certificate. {_RETRY}",
+    ),
+    TaskError.SECRET_MISSING: ErrorRow(
+        "the secret did not exist in Vault", "Create the secret in Vault, or correct its path in the template."
+    ),
+    TaskError.ROLE_MISSING: ErrorRow(
+        "its role did not exist in Vault", "Create the role in Vault, or correct the role in the task's vault block."
+    ),
+    TaskError.VAULT_DENIED: ErrorRow(
+        "Vault denied the request",
+        "Let the task's role in Vault accept the job and read its secrets, or correct the role or the path in the job.",
+    ),
+    TaskError.VAULT_SEALED: ErrorRow(
+        "Vault was sealed", f"Unseal Vault (vault status, vault operator unseal). {_OTHER_JOBS} {_RETRY}"
+    ),
+    TaskError.VAULT_UNREACHABLE: ErrorRow(
+        "Vault could not be reached",
+        f"Check that Vault runs (vault status), and that the client can reach it. {_OTHER_JOBS} {_RETRY}",
+    ),
+    TaskError.DISK_FULL: ErrorRow(
+        "the client's disk was full",
+        "Free space on the client's disks for Nomad's data_dir and for Docker (df -h, df -i).",
+    ),
+    TaskError.CNI_PLUGIN_MISSING: ErrorRow(
+        "a CNI plugin was missing", "Install the CNI plugins again in the client's cni_path, by default /opt/cni/bin."
+    ),
+    TaskError.STATE_NOT_SAVED: ErrorRow(
+        "the client could not save its state",
+        "Check whether the disk with the client's data_dir is full or read-only (df -h), and read the client's log.",
+    ),
+}
+"""The row of every error. The documentation's table of errors is generated from it."""
 
 PLACEMENT_CAUSES: Mapping[PlacementReason, Cause] = {
     PlacementReason.CPU: Cause.NO_CPU,
@@ -179,6 +259,7 @@ PLACEMENT_CAUSES: Mapping[PlacementReason, Cause] = {
     PlacementReason.QUOTA: Cause.NO_QUOTA,
     PlacementReason.DRIVER: Cause.NO_DRIVER,
     PlacementReason.VOLUME: Cause.NO_VOLUME,
+    PlacementReason.FEATURE: Cause.NO_FEATURE,
     PlacementReason.CONSTRAINT: Cause.CONSTRAINT,
     PlacementReason.NO_NODES: Cause.NO_NODES,
     PlacementReason.UNKNOWN: Cause.UNKNOWN,
@@ -194,5 +275,17 @@ def describe_trouble(trouble: Trouble | None) -> str:
     """Return a fragment such as ``task app exited with code 1``, or an empty text if no allocation shows a cause."""
     if trouble is None or trouble.cause is Cause.UNKNOWN or trouble.origin == Origin():
         return ""
-    text = CAUSES[trouble.cause].text
-    return printable(text.format(task=f"task {trouble.task}", detail=trouble.detail, node=trouble.origin.node_name))
+    task = f"task {trouble.task}" if trouble.task else "an allocation"
+    text = CAUSES[trouble.cause].text.format(task=task, detail=trouble.detail, node=trouble.origin.node_name)
+    if trouble.error:
+        text += f", because {ERRORS[trouble.error].text}"
+    return printable(text)
+
+
+def advice_about(trouble: Trouble) -> str:
+    """Return what to do about a trouble, or an empty text if its cause has no advice."""
+    if trouble.error:
+        return ERRORS[trouble.error].advice
+    if (trouble.cause, trouble.detail) == (Cause.EXITED, SIGKILL_CODE):
+        return SIGKILL_ADVICE
+    return CAUSES[trouble.cause].advice

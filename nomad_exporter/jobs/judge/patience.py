@@ -104,8 +104,7 @@ def _last_evidence(loop: Trouble, read_at: float) -> float:
 
 
 def _awaits_first_replacement(loop: Trouble, read_at: float) -> bool:
-    has_failed_in_replacement = loop.origin.created > loop.began
-    if has_failed_in_replacement or read_at - loop.last_failure >= REPLACEMENT_START:
+    if loop.has_failed_in_replacement or read_at - loop.last_failure >= REPLACEMENT_START:
         return False
     has_new_allocation = loop.phase is Phase.STARTING and loop.last_change > loop.last_failure
     return loop.phase is Phase.AWAITING_REPLACEMENT or has_new_allocation

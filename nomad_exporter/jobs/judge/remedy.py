@@ -6,10 +6,10 @@ from collections.abc import Mapping
 from functools import partial
 from typing import NamedTuple
 
-from nomad_exporter.jobs.judge.causes import CAUSES, Look
+from nomad_exporter.jobs.judge.causes import CAUSES, Look, advice_about
 from nomad_exporter.jobs.judge.states import JOB_STATES, JobState
 from nomad_exporter.jobs.read.model import JobKey
-from nomad_exporter.jobs.read.troubles import Trouble
+from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, VAULT_ERRORS, TaskError, Trouble
 from nomad_exporter.reports.remedy import Remedy, nomad_command
 
 _ACTIONS: Mapping[JobState, str] = {
@@ -18,9 +18,18 @@ _ACTIONS: Mapping[JobState, str] = {
 }
 """The command that carries out the advice of a state. For any other state, the command shows more about the cause."""
 
-_COLLECTED = "Nomad's garbage collection has removed the allocation, with its events and its logs."
+_COLLECTED = (
+    "Nomad's garbage collection has removed the allocation. To get new events and logs, launch another run, and look "
+    "at its allocation."
+)
 
-_SHORT_ID = 8
+_LOGS_REMOVED = (
+    "If Nomad has removed the allocation or its logs, take a newer one from `nomad job status`, or run the job again."
+)
+
+_OUTSIDE_THE_JOB = frozenset({*CLIENT_ERRORS, *VAULT_ERRORS, TaskError.REGISTRY_UNREACHABLE, TaskError.PULLS_LIMITED})
+
+SHORT_ID = 8
 """How many characters of an allocation's or a node's ID Nomad's own output shows."""
 
 
@@ -53,15 +62,17 @@ class JobRemedy(NamedTuple):
         options = {"namespace": self.key.namespace}
         if trouble is None or not trouble.origin.allocation_id:
             return nomad_command("job status", self.key.id, region=region, options=options)
-        allocation = trouble.origin.allocation_id[:_SHORT_ID]
+        allocation = trouble.origin.allocation_id[:SHORT_ID]
         match CAUSES[trouble.cause].look:
             case Look.LOGS:
                 options["task"] = trouble.task
-                return nomad_command("alloc logs -stderr", allocation, region=region, options=options)
+                # Nomad prints only one of the two logs at a time, and many containers log to stdout.
+                logs = ("alloc logs -stderr", "alloc logs")
+                return "; ".join(nomad_command(each, allocation, region=region, options=options) for each in logs)
             case Look.CHECKS:
                 return nomad_command("alloc checks", allocation, region=region, options=options)
             case Look.NODE:
-                return nomad_command("node status", trouble.origin.node_id[:_SHORT_ID], region=region)
+                return nomad_command("node status", trouble.origin.node_id[:SHORT_ID], region=region)
             case Look.ALLOCATION:
                 return nomad_command("alloc status", allocation, region=region, options=options)
 
@@ -69,9 +80,19 @@ class JobRemedy(NamedTuple):
 def advice_for(state: JobState, trouble: Trouble | None) -> str:
     """Return the advice about a cause and what the state adds to it, or else the general advice of the state."""
     row = JOB_STATES[state]
-    about_cause = CAUSES[trouble.cause].advice if trouble else ""
-    if trouble and trouble.origin.created and not trouble.origin.allocation_id:
-        about_cause = _COLLECTED
+    about_cause = _about_cause(trouble) if trouble else ""
     if not about_cause:
         return row.advice
-    return f"{about_cause} {row.sequel}".rstrip()
+    # A new version that meets a dead registry or a full disk is not to blame.
+    is_outside_job = trouble is not None and trouble.error in _OUTSIDE_THE_JOB
+    sequel = "" if is_outside_job and state is JobState.CRASH_LOOPING else row.sequel
+    return f"{about_cause} {sequel}".rstrip()
+
+
+def _about_cause(trouble: Trouble) -> str:
+    advice = advice_about(trouble)
+    if trouble.origin.created and not trouble.origin.allocation_id:
+        return f"{_COLLECTED} {advice}".rstrip()
+    if CAUSES[trouble.cause].look is Look.LOGS and trouble.last_failure:
+        return f"{advice} {_LOGS_REMOVED}"
+    return advice

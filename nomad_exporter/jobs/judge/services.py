@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 
 from nomad_exporter.base.text import format_count, format_list, printable
 from nomad_exporter.jobs.judge import deployments
-from nomad_exporter.jobs.judge.causes import CAUSES, describe_trouble
+from nomad_exporter.jobs.judge.causes import CAUSES, advice_about, describe_trouble
 from nomad_exporter.jobs.judge.deployments import describe_deployment, is_stuck, progress_expected_by
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.jobs.judge.remedy import JobRemedy
@@ -51,7 +51,7 @@ _NOT_MONITORED: Mapping[JobKind, str] = {
 
 _SYSTEM_JOB_ADVICE = (
     "Nomad does not reschedule system jobs. If allocations have failed, fix the cause and run the job again. "
-    "Otherwise, compare the job's datacenters, node pool and constraints with the clients."
+    "Otherwise, compare the clients with the job's datacenters, node pool, task drivers and any constraints."
 )
 
 _STOPPED_ADVICE = (
@@ -167,7 +167,7 @@ def _not_starting(case: _Case) -> Diagnosis | None:
     trouble = most_telling(troubles)
     if trouble is None:
         return None
-    explanation = describe_trouble(trouble) or "an allocation does not start"
+    explanation = describe_trouble(trouble) or printable(f"an allocation on {trouble.origin.node_name} does not start")
     return Diagnosis(JobState.NOT_STARTING, explanation, trouble).adding(mention_restart(trouble))
 
 
@@ -200,8 +200,8 @@ def _system_job_runs_nowhere(case: _Case) -> Diagnosis:
     trouble = diagnosis.trouble
     if trouble and trouble.cause in EVICTIONS:
         return diagnosis
-    if trouble and CAUSES[trouble.cause].advice:
-        return diagnosis._replace(advice=f"{CAUSES[trouble.cause].advice} {SYSTEM_JOB_SEQUEL}")
+    if trouble and advice_about(trouble):
+        return diagnosis._replace(advice=f"{advice_about(trouble)} {SYSTEM_JOB_SEQUEL}")
     if job.is_read and job.has_details and not job.has_failures and not job.missing_nodes:
         no_match = Trouble(cause=Cause.NO_MATCH, group=case.shortage.groups[0].name)
         return Diagnosis(JobState.NOT_RUNNING, CAUSES[Cause.NO_MATCH].text, no_match)

@@ -103,6 +103,13 @@ class JudgedJob:
     """If an outage lasts only because results of checks are missing, the Unix timestamp at which that wait ends."""
 
     @property
+    def trouble(self) -> Trouble | None:
+        """Why the job is broken, or why the version from which it was rolled back has failed."""
+        if self.verdict.state is JobState.ROLLED_BACK and self.job.deployment:
+            return self.job.deployment.trouble
+        return self.verdict.trouble
+
+    @property
     def is_stopped_by_mistake(self) -> bool:
         """Whether the job is meant to run, but is stopped or scaled to 0."""
         return self.is_required and self.verdict.state in (JobState.STOPPED, JobState.SCALED_TO_ZERO)
@@ -125,6 +132,8 @@ class Tally:
     """The jobs whose condition is not ``OK``, in the order of ``Condition`` and then of their keys."""
     with_deployment: tuple[JudgedJob, ...]
     """The jobs that should run, and have a deployment that has not succeeded."""
+    with_setbacks: tuple[Job, ...] = ()
+    """The jobs whose allocations have had setbacks on their clients."""
     kinds_without_details: frozenset[JobKind]
     """The kinds of the jobs that should run, and were judged without the facts that need ``read-job``."""
     can_have_checks: bool = False
@@ -182,6 +191,7 @@ def tally_jobs(jobs: Collection[JudgedJob]) -> Tally:
         idle=len(jobs) - len(active),
         not_ok=tuple(not_ok),
         with_deployment=tuple(judged for judged in active if judged.job.deployment),
+        with_setbacks=tuple(judged.job for judged in active if judged.job.setbacks),
         kinds_without_details=frozenset(judged.job.kind for judged in active if not judged.job.has_details),
         can_have_checks=any(judged.job.kind in LASTING_KINDS for judged in active),
         with_unknown_checks=tuple(with_unknown_checks),

@@ -13,7 +13,8 @@ from msgspec.structs import replace
 
 from nomad_exporter.jobs.read.answers import Answers
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
-from nomad_exporter.jobs.read.evidence import with_outcome
+from nomad_exporter.jobs.read.endpoints.starts import Starts
+from nomad_exporter.jobs.read.evidence import setbacks_of, with_outcome
 from nomad_exporter.jobs.read.groups import (
     batch_groups,
     counted_groups,
@@ -22,7 +23,9 @@ from nomad_exporter.jobs.read.groups import (
     uncounted_groups,
 )
 from nomad_exporter.jobs.read.model import Job, JobKey, JobKind, Runs
+from nomad_exporter.jobs.read.run_lists import KINDS_WITH_RUNS
 from nomad_exporter.jobs.read.runs import Earlier, ending_by_facts, sum_up_runs
+from nomad_exporter.jobs.read.setbacks import Setback, newest_setbacks
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,6 +34,7 @@ class Memory:
 
     answers: Answers | None = None
     jobs: Mapping[JobKey, Job] = field(default_factory=dict)
+    starts: Starts = field(default_factory=Starts)
 
 
 def assemble(answers: Answers, before: Memory, now: float) -> Mapping[JobKey, Job]:
@@ -71,6 +75,7 @@ def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: floa
         # Until the access to its namespace is checked, the job may have a failed deployment that was not read.
         is_read=namespace in answers.details.access and not lacks_evidence,
         has_details=has_details,
+        setbacks=_setbacks(listed, answers),
     )
     match listed.kind:
         case JobKind.SERVICE | JobKind.SYSTEM:
@@ -81,6 +86,16 @@ def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: floa
             return _with_scheduled_runs(job, listed, answers, _earlier(listed, answers, before), now)
         case JobKind.PARAMETERIZED:
             return _with_dispatched_runs(job, listed, answers, _earlier(listed, answers, before))
+
+
+def _setbacks(listed: ListedJob, answers: Answers) -> tuple[Setback, ...]:
+    facts = answers.facts
+    setbacks: list[Setback] = []
+    for owner in answers.run_lists.of(listed) if listed.kind in KINDS_WITH_RUNS else (listed,):
+        allocations = facts.allocations.last_known(owner)
+        if allocations:
+            setbacks += setbacks_of(allocations, facts.specifications.of(owner))
+    return newest_setbacks(setbacks) if setbacks else ()
 
 
 def _is_scaled_to_zero(listed: ListedJob, answers: Answers) -> bool:

@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
 from nomad_exporter.jobs.read.endpoints.allocations import Allocation, Allocations, Task
 from nomad_exporter.jobs.read.endpoints.specification import Specification
 from nomad_exporter.jobs.read.endpoints.task_groups import Lifecycle
-from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Group
-from nomad_exporter.jobs.read.troubles import Cause, Phase, Trouble
+from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Group, PlacementReason
+from nomad_exporter.jobs.read.setbacks import Setback, Wait
+from nomad_exporter.jobs.read.troubles import Cause, Phase, TaskError, Trouble
 
 LOOP_FAILURES = 2
 """So many failures of a task, between which it has not run well, are a crash loop."""
 
 PLANNING_GRACE = 30.0
 """The seconds for which a loop outlasts the failure of its allocation. Nomad takes a moment to plan the replacement."""
+
+_ERRORS_OF_SECRETS = (TaskError.SECRET_MISSING, TaskError.VAULT_DENIED)
 
 _STATUS_CAUSES: Mapping[str, Cause] = {"lost": Cause.NODE_LOST, "unknown": Cause.NODE_DISCONNECTED}
 
@@ -29,6 +32,28 @@ def needs_specification(allocations: Allocations) -> bool:
         return True
     several_tasks = (task for allocation in running if len(allocation.tasks) > 1 for task in allocation.tasks)
     return any(task.state == "pending" or _is_looping(task) for task in several_tasks)
+
+
+def has_silent_wait(allocations: Allocations) -> bool:
+    """Return whether an allocation waits for its start or its end, and only the specification can explain that."""
+    setbacks = (setback for allocation in allocations for setback in allocation.setbacks)
+    return any(setback.symptom in (Wait.START, Wait.STOP) for setback in setbacks)
+
+
+def setbacks_of(allocations: Allocations, specification: Specification | None) -> Iterator[Setback]:
+    """Yield the setbacks of the allocations of a job or a run. A wait that the job may explain is no clear sign."""
+    for allocation in allocations:
+        for setback in allocation.setbacks:
+            if setback.symptom not in (Wait.START, Wait.STOP):
+                yield setback
+            elif specification:
+                yield _as_specified(setback, specification)
+
+
+def _as_specified(wait: Setback, specification: Specification) -> Setback:
+    if wait.symptom is Wait.STOP:
+        return replace(wait, time=wait.time + specification.longest_shutdown_delay)
+    return wait if wait.group in specification.self_contained else replace(wait, symptom=Wait.START_OR_OTHER)
 
 
 def with_evidence(group: Group, allocations: Sequence[Allocation], specification: Specification | None) -> Group:
@@ -53,6 +78,8 @@ def with_evidence(group: Group, allocations: Sequence[Allocation], specification
         recovered += allocation.is_unhealthy and not allocation.is_canary and not is_stalled
     if specification and group.name in specification.judged_by_tasks:
         group = replace(group, recovered=recovered)
+    if group.placement_reason is PlacementReason.NO_NODES:
+        group = replace(group, former_nodes=tuple(each.origin.node_id for each in allocations if not each.is_live))
     running = None if group.running is None else max(0, group.running - stalled)
     starting = group.starting + stalled
     return replace(group, running=running, starting=starting, canaries=canaries, troubles=tuple(troubles))
@@ -83,8 +110,14 @@ def _why_unhealthy(allocation: Allocation) -> Trouble:
     trouble = of_whole_allocation(allocation, Cause.UNHEALTHY)
     for task in allocation.tasks:
         if task.waits_for:
-            return replace(trouble, cause=Cause.TEMPLATE_WAITING, task=task.name, detail=task.waits_for)
+            return _with_template(trouble, task)
     return _with_failures(trouble, allocation, allocation.tasks, {})
+
+
+def _with_template(trouble: Trouble, task: Task) -> Trouble:
+    """Return the trouble of a task whose template waits. Only an attempt that has given up shows why it waits."""
+    error = task.streak.error if task.streak and task.streak.error in _ERRORS_OF_SECRETS else None
+    return replace(trouble, cause=Cause.TEMPLATE_WAITING, task=task.name, detail=task.waits_for, error=error)
 
 
 def without_loops(group: Group, loops: Sequence[Trouble]) -> Group:
@@ -159,7 +192,11 @@ def _of_failed_allocation(allocation: Allocation) -> Trouble:
     trouble = of_whole_allocation(allocation, Cause.UNKNOWN)
     if allocation.is_replacement_planned and not allocation.is_outdated:
         trouble = replace(trouble, phase=Phase.AWAITING_REPLACEMENT)
-    return _with_failures(trouble, allocation, allocation.tasks, {})
+    trouble = _with_failures(trouble, allocation, allocation.tasks, {})
+    if allocation.error:
+        # The tasks have no events, so their failures are those of earlier allocations.
+        return replace(trouble, cause=Cause.SETUP, task="", detail="", error=allocation.error, origin=allocation.origin)
+    return trouble
 
 
 def _of_live_allocation(allocation: Allocation, specification: Specification | None) -> Trouble | None:
@@ -176,7 +213,7 @@ def _of_live_allocation(allocation: Allocation, specification: Specification | N
         return replace(trouble, cause=Cause.PREVIOUS_ALLOCATION, task=blocker.task, origin=blocker.origin)
     for task in allocation.tasks:
         if task.waits_for and is_stalled:
-            return replace(trouble, cause=Cause.TEMPLATE_WAITING, task=task.name, detail=task.waits_for)
+            return _with_template(trouble, task)
     suspects = [task for task in allocation.tasks if task.streak and not _has_healed(task, allocation)]
     if not is_stalled:
         # A poststop task can inherit failures, and then has no chance to recover from them.
@@ -250,6 +287,8 @@ def _with_failures(
         cause=task.streak.cause,
         task=task.name,
         detail=task.streak.detail,
+        error=task.streak.error,
+        registry=task.streak.registry,
         origin=task.streak.origin,
         is_vital=is_vital(task),
         began=began,

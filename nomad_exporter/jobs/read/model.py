@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 from msgspec import Struct
 
 from nomad_exporter.jobs.read.check_results import Provider, RegionChecks
+from nomad_exporter.jobs.read.setbacks import Setback, StartsByNode
 from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.nomad.failures import Failure
 
@@ -61,6 +62,7 @@ class PlacementReason(StrEnum):
     QUOTA = "quota"
     DRIVER = "driver"
     VOLUME = "volume"
+    FEATURE = "feature"
     CONSTRAINT = "constraint"
     NO_NODES = "no_nodes"
     UNKNOWN = "unknown"
@@ -92,6 +94,8 @@ class Group(Struct, frozen=True, kw_only=True, gc=False):
     """Why allocations are queued. None if none are queued, or if the reason was not read."""
     drivers: tuple[str, ...] = ()
     """The drivers of the group's tasks. They are read only while allocations are queued for lack of a driver."""
+    former_nodes: tuple[str, ...] = ()
+    """The IDs of the nodes on which the queued allocations ran before. They are kept while no node is available."""
     troubles: tuple[Trouble, ...] = ()
     """Why allocations do not work. An allocation that has ended stays here until something takes its place."""
     is_drained: bool = False
@@ -238,6 +242,8 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     runs: Runs | None = None
     """The runs of a periodic or parameterized job."""
     schedule: Schedule | None = None
+    setbacks: tuple[Setback, ...] = ()
+    """What the allocations of the job or of its runs have met on their clients, even if they were replaced since."""
 
 
 class Obstacle(StrEnum):
@@ -277,6 +283,8 @@ class Jobs:
     """The namespaces in which jobs were seen, each with the capabilities that were denied there."""
     backlog: Backlog | None = None
     """None if no work has waited for long, or if the token lacks ``read-job``."""
+    starts: StartsByNode = field(default_factory=dict)
+    """The last starts on the clients on which several jobs have failed, by the ID of the node."""
     checks: RegionChecks = field(default_factory=RegionChecks)
     """The results of service checks. They are a subject of their own, and are added after the read of jobs."""
     obstacle: Obstacle | None = None

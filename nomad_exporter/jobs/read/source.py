@@ -17,9 +17,11 @@ No single endpoint of Nomad says whether a job runs as it should, so a read join
 - ``/v1/allocations`` gives the allocations whose tasks wait or have failed. It is read if its index has moved.
 - ``/v1/job/ID/allocations`` gives the evidence for states and causes. It is read once for a batch job or a run that has
   ended, and after each change of a job in which any of the answers above shows a sign of trouble.
+- ``/v1/allocations`` also gives the last starts on the clients on which several jobs have failed. It is read while
+  there is such a client, if its index has moved.
 - ``/v1/job/ID`` gives the schedule of a periodic job, the lifecycles of tasks if a running allocation has a pending
   task, and the drivers of tasks if no client has them. It also says whether a task group has checks, if that group runs
-  nowhere or has just begun to run. It is read once for each version.
+  nowhere or has just begun to run, and what a silent allocation can wait for. It is read once for each version.
 
 Nomad's ``/v1/jobs/statuses`` is not used, because it needs ``read-job`` and has no index that shows every change.
 """
@@ -35,10 +37,12 @@ from nomad_exporter.jobs.read.assembly import Memory, assemble
 from nomad_exporter.jobs.read.details import RegionDetails, read_details
 from nomad_exporter.jobs.read.endpoints.dispatched import REVERSE_VERSION
 from nomad_exporter.jobs.read.endpoints.job_list import JobList, read_job_list
+from nomad_exporter.jobs.read.endpoints.starts import read_starts
 from nomad_exporter.jobs.read.model import Capability, Jobs, Obstacle
 from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.jobs.read.run_lists import RunLists, read_run_lists
 from nomad_exporter.jobs.read.session import JobSession, is_denied
+from nomad_exporter.jobs.read.setbacks import suspected_clients
 from nomad_exporter.jobs.read.topics import JobFacts, read_job_facts
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import RUN_INIT
@@ -97,13 +101,17 @@ def read_jobs(session: Session, options: JobOptions, previous: Jobs | None) -> J
     if options.is_required and answers.facts.scales.denied:
         job_session.report(_SCALING_DENIED)
     jobs = assemble(answers, before, job_session.began.wall)
+    suspects = suspected_clients((job.setbacks for job in jobs.values() if job.setbacks), job_session.began.wall)
+    suspects = [node_id for node_id in suspects if node_id in (answers.eligible_nodes or ())]
+    starts = read_starts(job_session, suspects, answers.details.restless.index, before.starts)
     return Jobs(
         by_key=jobs,
         namespaces=_denied_capabilities(answers),
         backlog=answers.details.queue.backlog,
+        starts=starts.by_node,
         failure=job_session.failure,
         omitted={"jobs": job_list.invalid_entries},
-        memory=Memory(answers, jobs),
+        memory=Memory(answers, jobs, starts),
     )
 
 

@@ -43,6 +43,7 @@ class Cause(StrEnum):
     NO_QUOTA = "no_quota"
     NO_DRIVER = "no_driver"
     NO_VOLUME = "no_volume"
+    NO_FEATURE = "no_feature"
     CONSTRAINT = "constraint"
     NO_NODES = "no_nodes"
     NO_MATCH = "no_match"
@@ -53,6 +54,35 @@ class Cause(StrEnum):
 
 EVICTIONS = frozenset({Cause.PREEMPTED, Cause.STOPPED, Cause.NODE_LOST})
 """The causes that end an allocation from outside, although its tasks have worked."""
+
+
+class TaskError(StrEnum):
+    """What Nomad's error adds to a cause. Errors that need different remedies are different values."""
+
+    IMAGE_MISSING = auto()
+    LOGIN_REFUSED = auto()
+    PULLS_LIMITED = auto()
+    REGISTRY_UNREACHABLE = auto()
+
+    SECRET_MISSING = auto()
+    ROLE_MISSING = auto()
+    VAULT_DENIED = auto()
+    VAULT_SEALED = auto()
+    VAULT_UNREACHABLE = auto()
+
+    DISK_FULL = auto()
+    CNI_PLUGIN_MISSING = auto()
+    STATE_NOT_SAVED = auto()
+
+
+REGISTRY_ERRORS = frozenset({TaskError.LOGIN_REFUSED, TaskError.PULLS_LIMITED, TaskError.REGISTRY_UNREACHABLE})
+"""The errors that point to a registry if several jobs have them. In a single job, a typo can look the same."""
+
+VAULT_ERRORS = frozenset({TaskError.VAULT_SEALED, TaskError.VAULT_UNREACHABLE})
+"""The errors that no job can cause."""
+
+CLIENT_ERRORS = frozenset({TaskError.DISK_FULL, TaskError.CNI_PLUGIN_MISSING, TaskError.STATE_NOT_SAVED})
+"""The errors that point to the machine on which they happen."""
 
 
 class Origin(Struct, frozen=True, kw_only=True, gc=False):
@@ -87,6 +117,9 @@ class Trouble(Struct, frozen=True, kw_only=True, gc=False):
     """Empty if the cause concerns the whole allocation."""
     detail: str = ""
     """The exit code, the signal, or the kind of thing for which a template waits."""
+    error: TaskError | None = None
+    registry: int = 0
+    """After a failed pull, a checksum that only tells one registry from another."""
     origin: Origin = Origin()
     """After a failure and a replacement, this is the allocation that has failed, because it has the logs."""
     phase: Phase = Phase.GONE
@@ -108,6 +141,11 @@ class Trouble(Struct, frozen=True, kw_only=True, gc=False):
     def is_held_back(self) -> bool:
         """Whether Nomad does not even try to start the allocation at present."""
         return self.cause is Cause.PREVIOUS_ALLOCATION or self.postponed_until > 0
+
+    @property
+    def has_failed_in_replacement(self) -> bool:
+        """Whether the failures began in an earlier allocation than the one that has failed last."""
+        return self.origin.created > self.began
 
     @property
     def costs_an_allocation(self) -> bool:

@@ -108,14 +108,14 @@ _OF_EACH_NODE: tuple[Family[InRegion[JudgedNode]], ...] = (
     ),
     _of_node(
         "driver_healthy",
-        "Whether a detected task driver is healthy; absent while the node is down or disconnected.",
+        "Whether a detected or recently gone task driver is healthy; absent while the node is down or disconnected.",
         "Drivers",
         _driver_health,
         ("driver",),
     ),
     _of_node(
         "driver_failing",
-        "Present only while a detected task driver is unhealthy; always 1.",
+        "Present only while a task driver is unhealthy or has gone; always 1.",
         "Drivers",
         _failing_drivers,
         ("driver",),

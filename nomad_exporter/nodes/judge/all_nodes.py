@@ -6,6 +6,7 @@ from collections.abc import Container
 from dataclasses import replace
 
 from nomad_exporter.nodes.judge.conditions import GONE, MISSING, NodeCondition, own_condition
+from nomad_exporter.nodes.judge.drivers import follow_drivers
 from nomad_exporter.nodes.judge.recall import recall
 from nomad_exporter.nodes.judge.replacement import find_successors
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
@@ -16,7 +17,7 @@ from nomad_exporter.nodes.read.node import Node
 def judge_nodes(nodes: Nodes, previous: JudgedNodes | None, now: float) -> JudgedNodes:
     """Return the condition of each node at the Unix time ``now``. Return ``previous`` itself if no node has changed."""
     has_new_history = nodes.history.has_result and not (previous and previous.answer.history.has_result)
-    if previous and _has_same_nodes(previous.answer, nodes) and not has_new_history:
+    if previous and _has_same_nodes(previous.answer, nodes) and not has_new_history and now < previous.valid_until:
         return previous
 
     known = {judged.node.id: judged for judged in previous.nodes} if previous else {}
@@ -38,8 +39,12 @@ def judge_nodes(nodes: Nodes, previous: JudgedNodes | None, now: float) -> Judge
 
 def shift_nodes(known: JudgedNodes, seconds: float) -> JudgedNodes:
     """Return the nodes with their times on a clock that has been set forward by so many ``seconds``."""
-    nodes = (replace(each, since=each.since + seconds, first_seen=each.first_seen + seconds) for each in known.nodes)
-    return replace(known, nodes=tuple(nodes))
+    return replace(known, nodes=tuple(_shift(judged, seconds) for judged in known.nodes))
+
+
+def _shift(judged: JudgedNode, seconds: float) -> JudgedNode:
+    lost = tuple(driver._replace(since=driver.since + seconds) for driver in judged.lost_drivers)
+    return replace(judged, since=judged.since + seconds, first_seen=judged.first_seen + seconds, lost_drivers=lost)
 
 
 def _has_same_nodes(one: Nodes, other: Nodes) -> bool:
@@ -61,12 +66,20 @@ def _judge_new_node(node: Node, now: float, *, is_first_list: bool) -> JudgedNod
 
 def _judge_known_node(node: Node, before: JudgedNode, now: float) -> JudgedNode:
     """Return a node with its own condition, which is never ``REPLACED``."""
-    if node == before.node and before.condition is not NodeCondition.REPLACED:
+    is_forgetting = any(now >= driver.forgotten_at for driver in before.lost_drivers)
+    if node == before.node and before.condition is not NodeCondition.REPLACED and not is_forgetting:
         return before
     outdated_drain = node.last_drain if node.eligible else before.outdated_drain
     condition = own_condition(node, outdated_drain)
     loss_index = before.loss_index if before.condition in GONE else node.modify_index
-    judged = replace(before, node=node, condition=condition, loss_index=loss_index, outdated_drain=outdated_drain)
+    judged = replace(
+        before,
+        node=node,
+        condition=condition,
+        loss_index=loss_index,
+        outdated_drain=outdated_drain,
+        lost_drivers=follow_drivers(node, before.node, before.lost_drivers, now),
+    )
     if condition is own_condition(before.node, before.outdated_drain):
         return judged
     return replace(judged, since=now, is_since_exact=True)

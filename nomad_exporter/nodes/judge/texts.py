@@ -8,7 +8,7 @@ from typing import NamedTuple
 from nomad_exporter.agents.judge.live import DISCONNECTED_REMEDY
 from nomad_exporter.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nodes.judge.verdict import JudgedNode
-from nomad_exporter.nodes.read.node import Driver
+from nomad_exporter.nodes.read.node import Driver, Node
 from nomad_exporter.reports.remedy import Remedy, nomad_command
 
 NO_REPAIR = "The client needs no repair."
@@ -51,6 +51,11 @@ _DRIVER_ADVICE = (
     "the Docker daemon."
 )
 
+_GONE_DRIVER_ADVICE = (
+    "Start the service behind the driver, such as the Docker daemon, and let it start at boot. The client's system "
+    "jobs that need the driver are missing until then."
+)
+
 
 def describe_node(judged: JudgedNode) -> str:
     """Return sentences that say how the servers list a client, and what the exporter concludes from that."""
@@ -74,4 +79,12 @@ def describe_driver(driver: Driver) -> str:
 
 def driver_remedy(judged: JudgedNode, region: str) -> Remedy:
     """Return what to do about the unhealthy drivers of a node."""
-    return Remedy(_DRIVER_ADVICE, nomad_command("node status -verbose", judged.node.id, region=region))
+    advice = exclusion_advice(judged.node, region, _GONE_DRIVER_ADVICE) if judged.gone_drivers else _DRIVER_ADVICE
+    return Remedy(advice, nomad_command("node status -verbose", judged.node.id, region=region))
+
+
+def exclusion_advice(node: Node, region: str, repair: str) -> str:
+    """Return the advice to keep new allocations off a node during its ``repair``, which is whole sentences."""
+    command = nomad_command("node eligibility -disable", node.id, region=region)
+    exclusion = f"`{command}` keeps new allocations off this client, so run that first."
+    return f"{exclusion} {repair} After the repair, run the first command with -enable."

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field
 from functools import cached_property
 
 from nomad_exporter.nodes.judge.conditions import GONE, NodeCondition
+from nomad_exporter.nodes.judge.drivers import LostDriver
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Drain, Driver, Node
+
+_UNDETECTED = "it was healthy before, and Nomad no longer detects it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,11 +38,25 @@ class JudgedNode:
     """
     outdated_drain: Drain | None = None
     """The last drain that the node had while it was seen eligible."""
+    lost_drivers: tuple[LostDriver, ...] = ()
+
+    @property
+    def gone_drivers(self) -> tuple[LostDriver, ...]:
+        """The lost drivers that Nomad no longer detects. They are missed only while the node gets new allocations."""
+        if not self.lost_drivers or self.condition is not NodeCondition.READY:
+            return ()
+        detected = {driver.name for driver in self.node.drivers}
+        return tuple(driver for driver in self.lost_drivers if driver.name not in detected)
 
     @property
     def drivers(self) -> tuple[Driver, ...]:
-        """The detected task drivers. A node without heartbeats has none, because their health is not known."""
-        return () if self.condition in GONE else self.node.drivers
+        """The detected task drivers, and the ``gone_drivers``. Their health is not known without heartbeats."""
+        if self.condition in GONE:
+            return ()
+        if not self.lost_drivers:
+            return self.node.drivers
+        gone = (Driver(driver.name, is_healthy=False, description=_UNDETECTED) for driver in self.gone_drivers)
+        return (*self.node.drivers, *gone)
 
     @property
     def unhealthy_drivers(self) -> tuple[Driver, ...]:
@@ -72,6 +90,11 @@ class JudgedNodes:
     def with_unhealthy_drivers(self) -> tuple[JudgedNode, ...]:
         """The nodes that send heartbeats and have an unhealthy task driver."""
         return tuple(judged for judged in self.nodes if judged.unhealthy_drivers)
+
+    @cached_property
+    def valid_until(self) -> float:
+        """The Unix time at which the same list leads to another judgement."""
+        return min((driver.forgotten_at for each in self.nodes for driver in each.lost_drivers), default=math.inf)
 
     @cached_property
     def autoscaled_groups(self) -> frozenset[tuple[str, str, str]]:

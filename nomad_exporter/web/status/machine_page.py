@@ -1,4 +1,4 @@
-"""The content of the page of one machine: its problems with their effects, its facts and its past."""
+"""The content of the page of one machine: its problems, those of the jobs on it, its facts and its past."""
 
 from __future__ import annotations
 
@@ -67,9 +67,13 @@ def build_machine_page(site: Site, machine: Machine, situation: Situation, *, ha
         is_about_agent = machine.agent is not None and problem.about.job_key is None
         return is_about_agent and (problem.region.cluster, problem.name) == (machine.region.cluster, machine.name)
 
+    def is_shown(problem: Problem) -> bool:
+        arose_here = machine.node is not None and problem.arose_on == machine.node.judged.node.id
+        return arose_here or is_about_machine(problem)
+
     record = site.record(now)
-    problems = with_causes_and_effects(record.problems, is_about_machine)
-    ended = [each for each in record.ended if any(map(is_about_machine, each.problem.with_causes()))]
+    problems = with_causes_and_effects(record.problems, is_shown)
+    ended = [each for each in record.ended if any(map(is_shown, each.problem.with_causes()))]
     options = {"has_several_regions": situation.has_several_regions, "has_all_rows": has_all_rows}
     faults, notices = faults_and_notices(problems, now, **options)
     names = Names(entry.snapshot for entry in site.store.entries())

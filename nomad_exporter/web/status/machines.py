@@ -11,6 +11,7 @@ from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.situation.failing_clients import find_failing_clients
 from nomad_exporter.situation.silent_clients import node_id_of
 from nomad_exporter.situation.situation import Situation
 from nomad_exporter.situation.statuses import MachineStatus, agent_status, node_status
@@ -27,11 +28,14 @@ class ListedNode(NamedTuple):
     region: RegionKey
     judged: JudgedNode
     is_outdated: bool
+    is_failing: bool = False
+    """Whether the node is ready, although allocations cannot start on it."""
 
     @property
     def status(self) -> MachineStatus:
         """The status of the machine, as far as its node tells."""
-        return node_status(self.judged, is_outdated=self.is_outdated)
+        status = node_status(self.judged, is_outdated=self.is_outdated)
+        return MachineStatus.FAILING if self.is_failing and not status.is_fault else status
 
 
 class Machine(NamedTuple):
@@ -87,10 +91,11 @@ def find_machines(situation: Situation) -> list[Machine]:
 
 
 def _listed_nodes(situation: Situation) -> Iterator[ListedNode]:
+    failing = {client.judged.node.id for client in find_failing_clients(situation)}
     for region, known in situation.nodes.items():
         newest = known if isinstance(known, JudgedNodes) else known.outdated
         for judged in filter(situation.has_node, newest.nodes if newest else ()):
-            yield ListedNode(region, judged, is_outdated=newest is not known)
+            yield ListedNode(region, judged, is_outdated=newest is not known, is_failing=judged.node.id in failing)
 
 
 def _keys_by_name(nodes: Mapping[tuple[str, str], ListedNode]) -> Mapping[tuple[str, str], tuple[str, str]]:

@@ -46,7 +46,7 @@ def test_replacement_names_the_old_allocation_for_which_it_waits(server, status,
     verdict = verdict_of(server, after=1)
 
     assert (verdict.state, verdict.condition, verdict.cause) == ("not_starting", "down", "previous_allocation")
-    assert verdict.explanation == f"task {name} of the previous allocation has not ended"
+    assert verdict.explanation == f"task {name} of the previous allocation on c1 has not ended"
     assert verdict.remedy_in("").command.endswith(old["ID"][:8])
 
 

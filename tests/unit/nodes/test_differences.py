@@ -19,6 +19,8 @@ from tests.support.schedules import recorded_log
 from tests.support.watches import Watched
 
 DRAINED = down("a", eligible=False, last_drain=Drain(is_complete=True))
+DOCKER = Driver("docker", True)
+EXEC = Driver("exec", True)
 LOST = down("a", modify_index=5)
 
 
@@ -32,9 +34,10 @@ LOST = down("a", modify_index=5)
         ([LOST], [LOST, node("b", create_index=6)], [NodeChange.REPLACED]),
         ([LOST], [LOST, node("a", id="new", create_index=6)], [NodeChange.REPLACED]),
         ([node("a")], [with_docker_down("a")], [NodeChange.DRIVER_UNHEALTHY]),
-        ([with_docker_down("a")], [node("a", drivers=(Driver("docker", True),))], [NodeChange.DRIVER_HEALTHY]),
+        ([with_docker_down("a")], [node("a", drivers=(DOCKER, EXEC))], [NodeChange.DRIVER_HEALTHY]),
+        ([node("a", drivers=(DOCKER, EXEC))], [node("a", drivers=(EXEC,))], [NodeChange.DRIVER_UNHEALTHY]),
         ([with_docker_down("a")], [with_docker_down("a", eligible=False)], []),
-        ([with_docker_down("a")], [node("a")], []),
+        ([with_docker_down("a")], [node("a", drivers=(EXEC,))], []),
         ([node("a")], [DRAINED], []),
         ([LOST], [DRAINED], []),
         ([LOST], [node("a", status="")], []),

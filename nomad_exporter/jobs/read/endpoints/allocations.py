@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
-from typing import Annotated, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 from msgspec import Struct
@@ -21,26 +22,27 @@ from nomad_exporter.jobs.read.endpoints.fields import (
     to_seconds,
 )
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.jobs.read.endpoints.task_errors import classify_error
 from nomad_exporter.jobs.read.endpoints.task_events import (
     FailureStreak,
     Past,
-    TaskEvent,
+    TaskState,
     has_exited,
+    is_only_received,
     missing_dependency,
     postponed_restart,
+    present_wait,
     read_history,
     was_killed,
 )
 from nomad_exporter.jobs.read.model import Capability
 from nomad_exporter.jobs.read.session import JobRequest
-from nomad_exporter.jobs.read.troubles import Origin
+from nomad_exporter.jobs.read.setbacks import Setback, Wait, newest_setbacks
+from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, Origin, TaskError
 from nomad_exporter.nomad.reply import Reply
 
 DETAILED_LIMIT = 5000
 """The tasks of a job are read if the job has at most so many live allocations. Tasks are four fifths of the answer."""
-
-EVENTS_LIMIT = 100
-"""The maximum number of events of a task. Nomad keeps ten."""
 
 
 class Task(Struct, frozen=True, kw_only=True, gc=False):
@@ -92,12 +94,16 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     """Whether the allocation has completed without being stopped."""
     has_timed_out: bool
     """Whether the allocation was killed at its ``max_run_duration``."""
+    error: TaskError | None = None
+    """Why the client could not take the allocation at all."""
     changed: float
     tasks: tuple[Task, ...]
     unhealthy_predecessor: Allocation | None = None
     """The newest earlier allocation in the same place that did not become healthy. It can explain a rollback."""
     blocker: Blocker | None = None
     """The earlier allocation in the same place for whose end this allocation waits."""
+    setbacks: tuple[Setback, ...] = ()
+    """The setbacks of this allocation and of the earlier allocations in the same place."""
 
     @property
     def is_live(self) -> bool:
@@ -111,18 +117,15 @@ Allocations = tuple[Allocation, ...]
 def allocations_request(job: ListedJob) -> JobRequest[Allocations]:
     """Return the request for the allocations of a job or a run."""
     path = job_path(job.namespace, job.id, "/allocations")
-    if sum(summary.running + summary.starting for summary in job.summaries.values()) > DETAILED_LIMIT:
+    if not _has_tasks(job):
         # Only this list can leave out the tasks. It scans the namespace, which few jobs are large enough to need.
         expression = f'JobID == "{filter_text(job.id)}"'
         path = f"/v1/allocations?namespace={escape(job.namespace)}&task_states=false&filter={escape(expression)}"
     return JobRequest(path, partial(_decode, job), Capability.READ_JOB, accepts_gzip=True)
 
 
-class _TaskState(Struct, gc=False, rename="pascal"):
-    state: Name = ""
-    failed: bool = False
-    restarts: int = 0
-    events: Annotated[list[TaskEvent], msgspec.Meta(max_length=EVENTS_LIMIT)] | None = None
+def _has_tasks(job: ListedJob) -> bool:
+    return sum(summary.running + summary.starting for summary in job.summaries.values()) <= DETAILED_LIMIT
 
 
 class _Transition(Struct, gc=False, rename="pascal"):
@@ -136,12 +139,27 @@ class _EntryWithTasks(AllocationEntry, kw_only=True):
     client_description: str = ""
     desired_transition: _Transition | None = None
     followup_eval_id: str = msgspec.field(name="FollowupEvalID", default="")
-    task_states: dict[Name, _TaskState] | None = None
+    task_states: dict[Name, TaskState] | None = None
     create_index: int = 0
 
     @property
     def is_unhealthy(self) -> bool:
         return self.is_healthy is False
+
+    @property
+    def has_ended(self) -> bool:
+        return self.client_status in ("complete", "failed", "lost")
+
+    @property
+    def is_untouched(self) -> bool:
+        """Whether the client has not reported yet, as until the previous allocation has ended and the network is up."""
+        return self.client_status == "pending" and not self.task_states
+
+    @property
+    def is_unprepared(self) -> bool:
+        """Whether the client has begun with no task. At its ``healthy_deadline``, it reports tasks without any step."""
+        states = (self.task_states or {}).values()
+        return self.client_status == "pending" and all(is_only_received(state.events or ()) for state in states)
 
     @property
     def has_timed_out(self) -> bool:
@@ -153,6 +171,8 @@ class _Context(NamedTuple):
 
     newest_version: int
     is_batch: bool
+    has_tasks: bool
+    """Whether the tasks were requested. If not, their absence says nothing."""
 
 
 _BODY = Decoder(list[_EntryWithTasks])
@@ -169,7 +189,7 @@ def _decode(job: ListedJob, reply: Reply) -> Allocations:
         # A replacement has the name of the allocation that it replaces, such as "web.app[0]". So does a canary.
         slot = entry.node_id if is_on_each_node else entry.name
         by_place.setdefault((entry.task_group, slot, entry.is_canary), []).append(entry)
-    context = _Context(newest_version, is_batch=job.type in ("batch", "sysbatch"))
+    context = _Context(newest_version, is_batch=job.type in ("batch", "sysbatch"), has_tasks=_has_tasks(job))
     return tuple(allocation for chain in by_place.values() for allocation in _current(chain, context))
 
 
@@ -179,15 +199,22 @@ def _current(chain: Sequence[_EntryWithTasks], context: _Context) -> Iterator[Al
     failed_tasks: Mapping[str, FailureStreak] = {}
     previous_version = None
     unhealthy = None
-    blocker = None
+    blocker: Blocker | None = None
+    setbacks: tuple[Setback, ...] = ()
+    free_since = 0.0
     for entry in chain:
         # A new version may be the fix, so it starts without a past.
         inherited: Mapping[str, FailureStreak] = failed_tasks if entry.job_version == previous_version else {}
         allocation = _allocation(entry, inherited, context)
+        own_setbacks = list(_failures(allocation, is_last=entry is last))
+        if context.has_tasks:
+            own_setbacks += _waits(entry, free_since)
+        if own_setbacks:
+            setbacks = newest_setbacks([*setbacks, *own_setbacks])
         if allocation.is_live or entry is last:
-            # A client reports no task of a replacement until the previous allocation has ended.
-            is_untouched = entry.client_status == "pending" and not entry.task_states
-            yield replace(allocation, unhealthy_predecessor=unhealthy, blocker=blocker if is_untouched else None)
+            own_blocker = blocker if entry.is_untouched else None
+            yield replace(allocation, unhealthy_predecessor=unhealthy, blocker=own_blocker, setbacks=setbacks)
+        free_since = max(free_since, allocation.changed if entry.has_ended else math.inf)
         blocker = _as_blocker(allocation) or blocker
         if allocation.is_unhealthy:
             unhealthy = allocation
@@ -196,6 +223,32 @@ def _current(chain: Sequence[_EntryWithTasks], context: _Context) -> Iterator[Al
         # An allocation that was told to leave can still fail in its poststop task.
         if allocation.status == "failed" and not allocation.is_migrated:
             failed_tasks = {task.name: task.streak for task in allocation.tasks if task.streak}
+
+
+def _failures(allocation: Allocation, *, is_last: bool) -> Iterator[Setback]:
+    """Yield the failures of an allocation whose errors point to its client."""
+    origin = allocation.origin
+    streaks = [task.streak for task in allocation.tasks if task.streak and task.streak.origin == origin]
+    # The client's clock dates a task's failure, and may be ahead.
+    failures = [(streak.error, min(streak.last_failure, allocation.changed)) for streak in streaks]
+    is_retried = is_last and allocation.status == "failed" and allocation.is_replacement_planned
+    for error, time in [*failures, (allocation.error, origin.created)]:
+        if error and error in CLIENT_ERRORS:
+            yield Setback(symptom=error, group=allocation.group, origin=origin, time=time, is_retried=is_retried)
+
+
+def _waits(entry: _EntryWithTasks, free_since: float) -> Iterator[Setback]:
+    """Yield what an allocation waits for. ``free_since`` is when the earlier allocations in its place had all ended."""
+    if entry.client_status not in ("pending", "running"):
+        return
+    origin = entry.origin
+    waits = list(filter(None, map(present_wait, (entry.task_states or {}).values())))
+    if entry.is_unprepared and entry.desired_status == "run" and free_since < math.inf:
+        waits.append((Wait.START, free_since))
+    for wait, since in waits:
+        # The client's clock may be behind. The servers' clock dates the allocation, and the order to stop it.
+        earliest = to_seconds(entry.modify_time) if wait is Wait.STOP else origin.created
+        yield Setback(symptom=wait, group=shown(entry.task_group), origin=origin, time=max(since, earliest))
 
 
 def _as_blocker(allocation: Allocation) -> Blocker | None:
@@ -219,7 +272,7 @@ def _allocation(entry: _EntryWithTasks, inherited: Mapping[str, FailureStreak], 
     origin = entry.origin
     states = {shown(name): state for name, state in (entry.task_states or {}).items()}
     if not states and entry.client_status == "pending":
-        states = dict.fromkeys(inherited, _TaskState("pending"))  # The client has not reported yet.
+        states = dict.fromkeys(inherited, TaskState("pending"))  # The client has not reported yet.
     changed = to_seconds(entry.modify_time)
     tasks = []
     for name, state in sorted(states.items(), key=lambda item: item[0]):
@@ -241,6 +294,7 @@ def _allocation(entry: _EntryWithTasks, inherited: Mapping[str, FailureStreak], 
         is_replacement_planned=entry.desired_status == "run" and bool(entry.followup_eval_id),
         has_finished=_has_finished(entry),
         has_timed_out=entry.has_timed_out,
+        error=classify_error(entry.client_description).error if entry.client_status == "failed" else None,
         changed=changed,
         tasks=tuple(tasks),
     )
@@ -256,7 +310,7 @@ def _has_finished(entry: _EntryWithTasks) -> bool:
     return has_terminated or entry.desired_status == "run"
 
 
-def _task(name: str, state: _TaskState, past: Past, entry: _EntryWithTasks) -> Task:
+def _task(name: str, state: TaskState, past: Past, entry: _EntryWithTasks) -> Task:
     events = state.events or ()
     streak, last_step = read_history(events, past)
     # Such a task has finished its work, or was killed together with the task that has failed.

@@ -39,6 +39,14 @@ _FILTERED = {
     "missing CSI": PlacementReason.VOLUME,
     "CSI ": PlacementReason.VOLUME,
     "did not meet topology": PlacementReason.VOLUME,
+    # Nomad adds these constraints by itself, for a bridge network, Vault, services, and the signals of tasks.
+    "${attr.plugins.cni.": PlacementReason.NETWORK,
+    "${attr.plugins.secrets.": PlacementReason.FEATURE,
+    "${attr.vault.": PlacementReason.FEATURE,
+    "${attr.consul.": PlacementReason.FEATURE,
+    "${attr.nomad.service_discovery}": PlacementReason.FEATURE,
+    "${attr.nomad.version}": PlacementReason.FEATURE,
+    "${attr.os.signals}": PlacementReason.FEATURE,
 }
 """The reason by the beginning of Nomad's text for why a node is not suitable. Any other text is a constraint."""
 

@@ -12,7 +12,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.text import printable
 from nomad_exporter.jobs.read.check_results import Provider
-from nomad_exporter.jobs.read.endpoints.fields import Name, job_path, shown
+from nomad_exporter.jobs.read.endpoints.fields import Name, job_path, shown, to_seconds
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.endpoints.task_groups import GroupBlock, Lifecycle
 from nomad_exporter.jobs.read.model import Capability, Schedule
@@ -35,6 +35,10 @@ class Specification(Struct, frozen=True, gc=False):
     """Who runs the checks whose failure counts, by the name of the task group."""
     judged_by_tasks: frozenset[str] = frozenset()
     """The task groups whose health depends on nothing but their tasks: on no check, and on no operator."""
+    self_contained: frozenset[str] = frozenset()
+    """The task groups that can wait without any event only for their own client."""
+    longest_shutdown_delay: float = 0.0
+    """The seconds for which Nomad may let a task run after the event that says that it kills the task."""
     is_scaled_to_zero: bool = False
 
 
@@ -76,12 +80,15 @@ def _decode(job_id: str, reply: Reply) -> Specification:
     if body.id != job_id:
         return _UNKNOWN
     groups = {shown(group.name): group for group in body.task_groups or ()}
+    shutdown_delays = (task.shutdown_delay for group in groups.values() for task in group.tasks or ())
     return Specification(
         schedule=_schedule(body.periodic),
         lifecycles={name: _lifecycles(group) for name, group in groups.items()},
         drivers={name: _drivers(group) for name, group in groups.items()},
         check_providers={name: group.check_providers for name, group in groups.items()},
         judged_by_tasks=frozenset(name for name, group in groups.items() if _is_judged_by_tasks(group)),
+        self_contained=frozenset(name for name, group in groups.items() if not group.needs_other_machines),
+        longest_shutdown_delay=to_seconds(max(shutdown_delays, default=0)),
         is_scaled_to_zero={group.count for group in groups.values()} == {0},
     )
 

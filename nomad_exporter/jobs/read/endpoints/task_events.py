@@ -1,7 +1,7 @@
 """The events of a task, classified: why and how often the task has failed, and what it waits for.
 
 The texts of events can hold secrets, such as the URL of an artifact. This module compares them with fixed prefixes,
-and nothing that it returns contains them.
+``task_errors.py`` with fixed phrases, and nothing that they return contains them.
 
 Nomad keeps the ten newest events of a task, which is enough for two failures. An exit alone proves no failure, because
 ``nomad job restart`` and a changed template end a task, too. A failure is an event that fails the task for good, or a
@@ -17,8 +17,13 @@ from typing import Annotated, NamedTuple
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from nomad_exporter.jobs.read.endpoints.fields import Count, Nanoseconds, to_seconds
-from nomad_exporter.jobs.read.troubles import Cause, Origin
+from nomad_exporter.jobs.read.endpoints.fields import Count, Name, Nanoseconds, to_seconds
+from nomad_exporter.jobs.read.endpoints.task_errors import Classified, classify_error
+from nomad_exporter.jobs.read.setbacks import Wait
+from nomad_exporter.jobs.read.troubles import Cause, Origin, TaskError
+
+EVENTS_LIMIT = 100
+"""The maximum number of events of a task. Nomad keeps ten."""
 
 MIN_RECOVERY = 60.0
 """The seconds for which a task must run at least to end its crash loop."""
@@ -49,8 +54,19 @@ class TaskEvent(Struct, gc=False, kw_only=True, rename="pascal"):
     restart_reason: str = ""
     start_delay: Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)] = 0
     """The nanoseconds until the restart."""
+    kill_timeout: Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)] = 0
+    """The nanoseconds for which the task may take to end by itself."""
     display_message: str = ""
     details: _Details | None = None
+
+
+class TaskState(Struct, gc=False, rename="pascal"):
+    """A task as Nomad sends it. It must not outlive the decoding."""
+
+    state: Name = ""
+    failed: bool = False
+    restarts: int = 0
+    events: Annotated[list[TaskEvent], Meta(max_length=EVENTS_LIMIT)] | None = None
 
 
 class FailureStreak(Struct, frozen=True, kw_only=True, gc=False):
@@ -58,6 +74,8 @@ class FailureStreak(Struct, frozen=True, kw_only=True, gc=False):
 
     cause: Cause
     detail: str
+    error: TaskError | None
+    registry: int
     origin: Origin
     failures: int
     """0 if the task has exited with code 0 after a real run. The streak then only says why the task has ended."""
@@ -103,6 +121,8 @@ _SIGNS = (
     _Sign("Failed Validation", "", Cause.INVALID_CONFIG),
     _Sign("Driver Failure", "Failed to pull", Cause.IMAGE),
     _Sign("Driver Failure", "Failed to find docker auth", Cause.IMAGE),
+    _Sign("Driver Failure", "rpc error: code = Unknown desc = failed to create image", Cause.IMAGE),
+    _Sign("Driver Failure", "failed to create image", Cause.IMAGE),
     _Sign("Driver Failure", "", Cause.DRIVER),
     _Sign("Failed Artifact Download", "", Cause.ARTIFACT),
     _Sign("Killing", "Template", Cause.TEMPLATE_ERROR),
@@ -120,6 +140,12 @@ _DEPENDENCIES: Mapping[str, str] = {
     "Missing:": "a service or a file",
 }
 """What a template waits for, by the beginning of its event."""
+
+_FAILURE_WITHOUT_REASON = ["Received", "Task Setup", "Not Restarting"]
+"""The events of a task whose client cannot write its own database. Any other failed step leaves an event."""
+
+_WAITS: Mapping[str, Wait] = {"Task Setup": Wait.START, "Driver": Wait.DOWNLOAD}
+"""What a pending task waits for, by the type of its last event."""
 
 _GIVING_UP = ("Alloc Unhealthy", "Killing", "Killed")
 
@@ -190,10 +216,12 @@ def _after_failure(
 
     ``follows_restart`` says that the task was restarted before this attempt, and that Nomad has dropped that event.
     """
-    cause, detail = _classify(attempt.events)
+    cause, detail, classified = _classify(attempt.events)
     first = FailureStreak(
         cause=cause,
         detail=detail,
+        error=classified.error,
+        registry=classified.registry,
         origin=past.origin,
         failures=1,
         first_failure=attempt.ended or 0.0,
@@ -217,23 +245,34 @@ def _after_failure(
     )
 
 
-def _classify(attempt: Sequence[TaskEvent]) -> tuple[Cause, str]:
-    """Return why an attempt has failed, and its exit code or signal if that is the cause."""
+class _Failure(NamedTuple):
+    """Why an attempt has failed."""
+
+    cause: Cause
+    detail: str = ""
+    """The exit code or the signal, if that is the cause."""
+    classified: Classified = Classified()
+
+
+def _classify(attempt: Sequence[TaskEvent]) -> _Failure:
     # A task that runs survives the failure of a hook, such as a template's change_script.
     if any(event.type in ("Started", "Terminated") for event in attempt):
         attempt = [event for event in attempt if event.type != "Task hook failed" or event.fails_task]
     for sign in _SIGNS:
-        if any(_shows(event, sign) for event in attempt):
-            return sign.cause, ""
+        for event in attempt:
+            if _shows(event, sign):
+                return _Failure(sign.cause, classified=classify_error(event.display_message))
     for event in reversed(attempt):
         if event.type != "Terminated":
             continue
         if event.details and event.details.oom_killed == "true":
-            return Cause.OUT_OF_MEMORY, ""
+            return _Failure(Cause.OUT_OF_MEMORY)
         if event.signal:
-            return Cause.KILLED, str(event.signal)
-        return Cause.EXITED, str(event.exit_code)
-    return Cause.UNKNOWN, ""
+            return _Failure(Cause.KILLED, str(event.signal))
+        return _Failure(Cause.EXITED, str(event.exit_code))
+    if [event.type for event in attempt] == _FAILURE_WITHOUT_REASON:
+        return _Failure(Cause.SETUP, classified=Classified(TaskError.STATE_NOT_SAVED))
+    return _Failure(Cause.UNKNOWN)
 
 
 def _shows(event: TaskEvent, sign: _Sign) -> bool:
@@ -256,6 +295,34 @@ def postponed_restart(events: Sequence[TaskEvent]) -> float:
     if not own_events or to_seconds(own_events[-1].start_delay) <= LONG_DELAY:
         return 0.0
     return to_seconds(own_events[-1].time + own_events[-1].start_delay)
+
+
+def present_wait(task: TaskState) -> tuple[Wait, float] | None:
+    """Return for which step of its client a task waits, and since when by the client's clock."""
+    events = task.events or []
+    types = [event.type for event in events]
+    is_killed = task.state == "running" and types[-1:] == ["Killing"]
+    # During its shutdown_delay, a task is pending.
+    is_killed_later = task.state == "pending" and types[-2:] == ["Killing", "Waiting for shutdown delay"]
+    if is_killed or is_killed_later:
+        killing = events[-1] if is_killed else events[-2]
+        return Wait.STOP, to_seconds(killing.time + killing.kill_timeout)
+    own_events = [event for event in events if event.type not in _GIVING_UP]
+    if task.state != "pending" or not own_events or own_events[-1].type not in _WAITS:
+        return None
+    return _WAITS[own_events[-1].type], to_seconds(own_events[-1].time)
+
+
+def is_only_received(events: Sequence[TaskEvent]) -> bool:
+    """Return whether the client has made no step toward the start of a task."""
+    return all(event.type == "Received" or event.type in _GIVING_UP for event in events)
+
+
+def first_start(events: Sequence[TaskEvent]) -> float:
+    """Return when a task first started, or 0 if it has not started or Nomad has dropped its first events."""
+    if not events or events[0].type != "Received":
+        return 0.0
+    return next((to_seconds(event.time) for event in events if event.type == "Started"), 0.0)
 
 
 def was_killed(events: Sequence[TaskEvent]) -> bool:

@@ -64,12 +64,18 @@ class _LifecycleBlock(Struct, gc=False, rename="pascal"):
     sidecar: bool = False
 
 
+class _VaultBlock(Struct, gc=False):
+    """A ``vault`` block, of which only the presence matters."""
+
+
 class TaskBlock(Struct, gc=False, rename="pascal"):
     """A ``task`` block."""
 
     name: Name = ""
     driver: Name = ""
     lifecycle: _LifecycleBlock | None = None
+    vault: _VaultBlock | None = None
+    shutdown_delay: Nanoseconds = 0
     services: list[ServiceBlock] | None = None
 
     @property
@@ -88,6 +94,14 @@ class StrategyBlock(Struct, gc=False, rename="pascal"):
     healthy_deadline: Nanoseconds = 0
 
 
+class _VolumeBlock(Struct, gc=False, rename="pascal"):
+    type: Name = ""
+
+
+class _DiskBlock(Struct, gc=False, rename="pascal"):
+    migrate: bool = False
+
+
 class GroupBlock(Struct, gc=False, rename="pascal"):
     """A ``group`` block."""
 
@@ -98,6 +112,15 @@ class GroupBlock(Struct, gc=False, rename="pascal"):
     update: StrategyBlock | None = None
     migrate: StrategyBlock | None = None
     shutdown_delay: Nanoseconds | None = None
+    volumes: dict[Name, _VolumeBlock] | None = None
+    ephemeral_disk: _DiskBlock | None = None
+
+    @property
+    def needs_other_machines(self) -> bool:
+        """Whether an allocation can wait without any event for Vault, for a CSI volume, or for its migrated data."""
+        has_csi_volume = any(volume.type == "csi" for volume in (self.volumes or {}).values())
+        migrates_data = self.ephemeral_disk is not None and self.ephemeral_disk.migrate
+        return has_csi_volume or migrates_data or any(task.vault is not None for task in self.tasks or ())
 
     @property
     def strategies(self) -> list[StrategyBlock]:

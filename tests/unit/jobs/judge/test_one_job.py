@@ -45,7 +45,7 @@ DISCONNECTED = "1 allocation is on a disconnected client"
 NEXT = "the next launch is due at 2026-12-26 13:00 UTC"
 EXITED = "task web exited with code 1"
 LOOP = f"crash loop: {EXITED}"
-TEMPLATE = "a template of task web waits for a Vault secret"
+TEMPLATE = "a template of task web on c1 waits for a Vault secret"
 STOPPED = "an allocation on c1 was stopped by a drain or by a user"
 
 OUT_OF_MEMORY = trouble("out_of_memory")
@@ -247,7 +247,7 @@ TROUBLES = {
     ),
     "is a first failure": (
         service(group(0, 1, troubles=(trouble("driver", Phase.AWAITING_REPLACEMENT),))),
-        "not_running down: 0 of 1 running; no allocation is starting; the driver could not start task web",
+        "not_running down: 0 of 1 running; no allocation is starting; the driver could not start task web on c1",
     ),
     "has made Nomad give up": (
         service(group(0, 1, troubles=(OUT_OF_MEMORY,)), status="dead"),
@@ -270,7 +270,7 @@ TROUBLES = {
     ),
     "is a prestart task that hangs": (
         service(group(0, 1, starting=1, troubles=(WAITING_PRESTART,)), deployment=deployment("running")),
-        f"not_starting starting: 0 of 1 running; the prestart task web has not ended; {DEPLOYING}",
+        f"not_starting starting: 0 of 1 running; the prestart task web on c1 has not ended; {DEPLOYING}",
     ),
     "is a long prestart task in a rolling update": (
         service(group(1, 2, starting=1, troubles=(WAITING_PRESTART,)), deployment=deployment("running")),
@@ -583,9 +583,13 @@ def test_due_time(situation, due):
     [
         ("service is dead", f"run the job again. {BEFORE_COMMAND}nomad job status -namespace=shop pay"),
         ("deployment waits for promotion", "promote them. To do that: nomad job promote -namespace=shop pay"),
-        ("system job has failed everywhere", f"with the clients. {BEFORE_COMMAND}nomad job status -namespace=shop pay"),
+        ("system job has failed everywhere", f"any constraints. {BEFORE_COMMAND}nomad job status -namespace=shop pay"),
         ("periodic job is overdue", "launch it now. To do that: nomad job periodic force -namespace=shop pay"),
-        ("trouble is a loop of a canary", "nomad alloc logs -stderr -namespace=shop -task=web 0a1b2c3d"),
+        (
+            "trouble is a loop of a canary",
+            "nomad alloc logs -stderr -namespace=shop -task=web 0a1b2c3d; "
+            "nomad alloc logs -namespace=shop -task=web 0a1b2c3d",
+        ),
         ("trouble has made Nomad give up", f"by itself. {BEFORE_COMMAND}nomad alloc status -namespace=shop 0a1b2c3d"),
         ("trouble has left only a canary", "promote them. To do that: nomad job promote -namespace=shop pay"),
         ("batch job was killed by a drain", f"Nomad does not. {BEFORE_COMMAND}nomad node status 9f8e7d6c"),

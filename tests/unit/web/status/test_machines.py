@@ -7,10 +7,12 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nodes.read.node import Drain
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.situation.region_nodes import NodesGap
+from nomad_exporter.web.status.machine_page import build_machine_page
 from nomad_exporter.web.status.machines import find_machines
 from nomad_sim.options import Options
 from tests.simulation.incidents.demo import SimulatedDemo
@@ -22,6 +24,7 @@ from tests.support.node_lists import REGION, down, judged, node, site_with_nodes
 from tests.support.pages import fleet, site_of
 from tests.support.region_jobs import gap, read, service
 from tests.support.situations import overview_of, situation_of, with_dead
+from tests.support.stack import Stack
 
 UI = {RegionKey("default", ""): "https://nomad.example.org"}
 
@@ -163,6 +166,17 @@ def test_page_of_a_machine_shows_what_its_fault_causes():
 
     assert "As a result: ▲ Cluster default/global cannot lose another server" in text
     assert "c2" not in text
+
+
+def test_page_of_a_machine_lists_the_problems_of_jobs_that_arose_there_and_keeps_its_tone():
+    stack = Stack().add("here", "bad-entrypoint", on="c1").add("elsewhere", "bad-entrypoint", on="c2")
+    stack.look()
+    site = replace(site_of(fleet()), record_of=lambda *_: stack.record)
+
+    page = build_machine_page(site, find_machines(stack.situation)[0], stack.situation, has_all_rows=False)
+
+    assert [row.name for group in page.problems.groups for row in group.rows] == ["default/here"]
+    assert (page.row.machine.name, page.tone) == ("c1", Tone.OK)
 
 
 @pytest.mark.parametrize("name", ["c1", "C1"])
