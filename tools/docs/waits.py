@@ -79,6 +79,9 @@ EVIDENCE = (
         [Kind.JOB_DEGRADED],
         "A job lacks allocations that Nomad may still replace, or has recovered only in part from failing checks.",
     ),
+    Evidence(
+        patience.REPAIR, [Kind.DEPLOYMENT_FAILING], "A job was down and runs again, but its deployment has failed."
+    ),
     Evidence(_not_starting(Cause.PRESTART_WAITING), _WAITS, "A prestart task does not end."),
     Evidence(LAUNCH_GRACE + patience.REPAIR, [Kind.PERIODIC_JOB_OVERDUE], "A run blocks the next launch."),
     Evidence(patience.SLOW_START, _WAITS, "An allocation starts slowly, or a batch job or a run is retried."),

@@ -62,6 +62,9 @@ def is_confirmed(judged: JudgedJob, read_at: float, *, is_autoscaled: bool = Fal
     is_recovering = judged.was_down and read_at - judged.since < REPAIR
     if verdict.is_proven_by_checks and not is_recovering:
         return True
+    # A deployment that has failed during the outage may catch up as soon as Nomad has judged the new allocations.
+    if is_recovering and (verdict.state, verdict.condition) == (JobState.DEPLOYMENT_FAILED, Condition.FAULTY):
+        return False
     if _is_looping_service(judged):
         return _is_lasting_loop(judged, read_at)
     if verdict.condition is Condition.DOWN and read_at - judged.since >= REPLACEMENT:

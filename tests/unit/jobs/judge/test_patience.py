@@ -69,6 +69,12 @@ def test_autoscaler_gets_time_to_add_a_client_while_the_job_runs():
     assert confirmations((service(group(0, 1, **NO_ROOM)), 2), is_autoscaled=True) == [30]
 
 
+def test_deployment_that_has_failed_during_an_outage_gets_time_to_catch_up():
+    failed, _ = WAITS["failed deployment"]
+
+    assert confirmations((DOWN, 1), (failed, 10)) == [300]
+
+
 def running_in_loop(until):
     return service(group(1, 1, troubles=(loop(Phase.RUNNING, loop_until=NOON + until),)))
 
