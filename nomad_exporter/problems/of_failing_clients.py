@@ -23,7 +23,7 @@ _HANG = ErrorRow(
 
 def problems_of_failing_clients(situation: Situation) -> Iterator[Problem]:
     """Yield a problem for each failing client."""
-    for client in find_failing_clients(situation):
+    for client in find_failing_clients(situation.jobs, situation.nodes, situation.now):
         yield from as_read(_problem(client), [client.evidence], situation.now)
 
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.judge.clients import ClientFault, judge_client
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.judge.verdict import JudgedJobs
@@ -14,7 +15,7 @@ from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.jobs.read.setbacks import LastStarts, Setback
 from nomad_exporter.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
-from nomad_exporter.situation.situation import Situation
+from nomad_exporter.situation.region_nodes import RegionNodes
 
 
 class FailingClient(NamedTuple):
@@ -25,14 +26,21 @@ class FailingClient(NamedTuple):
     evidence: RegionJobs
 
 
-def find_failing_clients(situation: Situation) -> Iterator[FailingClient]:
+def find_failing_clients(
+    regions: Iterable[RegionJobs], region_nodes: RegionNodes, now: Instant
+) -> Iterator[FailingClient]:
     """Yield the failing clients of all regions whose jobs and nodes are known, even if a read is out of date."""
-    for entry in situation.jobs:
+    for entry in regions:
         jobs = entry.last_known
-        known = situation.nodes.get(entry.region)
+        known = region_nodes.get(entry.region)
         nodes = known if known is None or isinstance(known, JudgedNodes) else known.outdated
         if jobs and nodes:
-            yield from _of_region(entry, jobs, nodes, entry.read_at(situation.now) + entry.skew)
+            yield from _of_region(entry, jobs, nodes, entry.read_at(now) + entry.skew)
+
+
+def failing_node_ids(regions: Iterable[RegionJobs], region_nodes: RegionNodes, now: Instant) -> frozenset[str]:
+    """Return the node IDs of the failing clients."""
+    return frozenset(client.judged.node.id for client in find_failing_clients(regions, region_nodes, now))
 
 
 def _of_region(entry: RegionJobs, jobs: JudgedJobs, nodes: JudgedNodes, read_at: float) -> Iterator[FailingClient]:

@@ -70,13 +70,22 @@ KnownClusters = Mapping[tuple[str, str], KnownCluster]
 """The clusters that have a status, by their labels ``nomad_cluster`` and ``nomad_region``."""
 
 
+class Circumstances(NamedTuple):
+    """What the status of a node or a job depends on, beside its own judgement."""
+
+    is_outdated: bool
+    """Whether the newest read is out of date."""
+    failing_nodes: frozenset[str]
+    """The IDs of the nodes on which allocations cannot start."""
+
+
 class Timelines(NamedTuple):
     """The timelines of the nodes of a region by their IDs, or of its jobs by their keys."""
 
     by_key: Mapping[Hashable, Timeline]
     members: object
     """The judged nodes or jobs that the timelines have seen last."""
-    is_outdated: bool
+    circumstances: Circumstances
 
 
 RegionTimelines = Mapping[tuple[RegionKey, RegionSource[Any, Any]], Timelines]

@@ -114,13 +114,15 @@ def agent_status(evaluation: Evaluation, silence: Silence | None) -> MachineStat
     return _BY_AGENT_STATE[evaluation.state]
 
 
-def node_status(judged: JudgedNode, *, is_outdated: bool) -> MachineStatus:
-    """Return the status of a machine by its node.
+def node_status(judged: JudgedNode, *, is_outdated: bool, is_failing: bool = False) -> MachineStatus:
+    """Return the status of a machine by its node. ``is_failing`` says that allocations cannot start on it.
 
     If the list of nodes is out of date, a fault stays, but a node that was working becomes unknown.
     """
     if judged.condition in RUNNING and judged.unhealthy_drivers:
         return MachineStatus.UNHEALTHY_DRIVER
+    if is_failing:
+        return MachineStatus.FAILING
     status = _BY_NODE_CONDITION[judged.condition]
     if is_outdated and status.is_in_service and not status.is_fault:
         return MachineStatus.UNKNOWN

@@ -197,7 +197,7 @@ class ErrorRow(NamedTuple):
     """Replaces the advice of the cause."""
 
 
-_RETRY = "After the repair, `nomad job eval -force-reschedule JOB` spares a job the wait for its next attempt."
+_RETRY = "After the repair, you can retry each job at once (nomad job eval -force-reschedule JOB)."
 
 _OTHER_JOBS = "Tasks that still run can fail within minutes, when their templates give up."
 
@@ -230,7 +230,8 @@ ERRORS: Mapping[TaskError, ErrorRow] = {
         "Let the task's role in Vault accept the job and read its secrets, or correct the role or the path in the job.",
     ),
     TaskError.VAULT_SEALED: ErrorRow(
-        "Vault was sealed", f"Unseal Vault (vault status, vault operator unseal). {_OTHER_JOBS} {_RETRY}"
+        "Vault was sealed",
+        f"Unseal Vault if it is still sealed (vault status, vault operator unseal). {_OTHER_JOBS} {_RETRY}",
     ),
     TaskError.VAULT_UNREACHABLE: ErrorRow(
         "Vault could not be reached",

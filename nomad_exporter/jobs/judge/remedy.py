@@ -24,7 +24,7 @@ _COLLECTED = (
 )
 
 _LOGS_REMOVED = (
-    "If Nomad has removed the allocation or its logs, take a newer one from `nomad job status`, or run the job again."
+    "If Nomad has removed the allocation or its logs, take a newer one (nomad job status), or run the job again."
 )
 
 _OUTSIDE_THE_JOB = frozenset({*CLIENT_ERRORS, *VAULT_ERRORS, TaskError.REGISTRY_UNREACHABLE, TaskError.PULLS_LIMITED})

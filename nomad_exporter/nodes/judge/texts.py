@@ -86,5 +86,5 @@ def driver_remedy(judged: JudgedNode, region: str) -> Remedy:
 def exclusion_advice(node: Node, region: str, repair: str) -> str:
     """Return the advice to keep new allocations off a node during its ``repair``, which is whole sentences."""
     command = nomad_command("node eligibility -disable", node.id, region=region)
-    exclusion = f"`{command}` keeps new allocations off this client, so run that first."
-    return f"{exclusion} {repair} After the repair, run the first command with -enable."
+    exclusion = f"Make the client ineligible first ({command}), so that Nomad places nothing more there."
+    return f"{exclusion} {repair} After the repair, repeat the first command with -enable."

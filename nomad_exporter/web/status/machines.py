@@ -11,7 +11,7 @@ from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.situation.failing_clients import find_failing_clients
+from nomad_exporter.situation.failing_clients import failing_node_ids
 from nomad_exporter.situation.silent_clients import node_id_of
 from nomad_exporter.situation.situation import Situation
 from nomad_exporter.situation.statuses import MachineStatus, agent_status, node_status
@@ -34,8 +34,7 @@ class ListedNode(NamedTuple):
     @property
     def status(self) -> MachineStatus:
         """The status of the machine, as far as its node tells."""
-        status = node_status(self.judged, is_outdated=self.is_outdated)
-        return MachineStatus.FAILING if self.is_failing and not status.is_fault else status
+        return node_status(self.judged, is_outdated=self.is_outdated, is_failing=self.is_failing)
 
 
 class Machine(NamedTuple):
@@ -91,7 +90,7 @@ def find_machines(situation: Situation) -> list[Machine]:
 
 
 def _listed_nodes(situation: Situation) -> Iterator[ListedNode]:
-    failing = {client.judged.node.id for client in find_failing_clients(situation)}
+    failing = failing_node_ids(situation.jobs, situation.nodes, situation.now)
     for region, known in situation.nodes.items():
         newest = known if isinstance(known, JudgedNodes) else known.outdated
         for judged in filter(situation.has_node, newest.nodes if newest else ()):

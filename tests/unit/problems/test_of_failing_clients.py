@@ -1,6 +1,7 @@
 """A ready client is the problem if the allocations of several jobs fail or hang there, and point to that machine."""
 
 import re
+from types import SimpleNamespace
 
 import pytest
 
@@ -8,18 +9,20 @@ from nomad_exporter.jobs.judge.clients import LONG_WAIT
 from nomad_exporter.jobs.read.setbacks import FAILURE_SECONDS, RETRY_SECONDS
 from nomad_exporter.nodes.judge.drivers import MEMORY_SECONDS
 from nomad_exporter.nodes.read.node import Driver
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.of_nodes import GONE_DRIVER_SECONDS
+from nomad_exporter.situation.region_timelines import next_timelines
 from nomad_exporter.web.status.machines import find_machines
 from tests.support.job_server import START, allocation
-from tests.support.node_lists import node
+from tests.support.node_lists import REGION, node
 from tests.support.stack import Stack, recordings
 from tests.support.task_events import event, running_since
 from tools.rules import load_alerts
 
 BOTH = {"node_failing c1": ["a", "b"]}
 WITHOUT_EFFECTS = {"node_failing c1": []}
-EXCLUDE = "`nomad node eligibility -disable -region=global id-c1`"
+EXCLUDE = "Make the client ineligible first (nomad node eligibility -disable -region=global id-c1)"
 
 
 def on_one_client(*names):
@@ -135,6 +138,25 @@ def test_client_is_named_with_its_disk_although_the_jobs_have_recovered_elsewher
         "c1": "failing",
         "good": "ready",
     }
+
+
+def test_timeline_of_a_client_shows_its_fault_although_the_list_of_nodes_stays_the_same():
+    stack = moved_away()
+    timelines = {}
+    states = []
+    for seconds in (0, FAILURE_SECONDS):
+        stack.look(seconds)
+        listing = SimpleNamespace(judgement=stack.judged_nodes, is_fresh=lambda _: True)
+        known = SimpleNamespace(
+            store=SimpleNamespace(regions=lambda: [REGION]),
+            regions=SimpleNamespace(get=lambda _, source, listing=listing: listing if source is NODES else None),
+            jobs=lambda _: stack.situation.jobs,
+            nodes=lambda _: stack.situation.nodes,
+        )
+        timelines = next_timelines(timelines, known, stack.situation.now)
+        states.append(timelines[REGION, NODES].by_key["id-c1"].state)
+
+    assert states == ["failing", "ready"]
 
 
 def test_job_that_nomad_may_still_move_is_not_confirmed_with_the_client():
