@@ -120,11 +120,11 @@ class Kind(Enum):
     )
     VAULT_FAILING = KindRow(
         Severity.WARNING, Fault.VAULT, _JOBS, Topic.ALONE, wait=BY_EVIDENCE, normal_starts=2,
-        of_one="jobs{place} fail because of Vault", of_several="",
+        of_one="jobs{place} have failed because of Vault", of_several="",
     )
     REGISTRY_FAILING = KindRow(
         Severity.WARNING, Fault.REGISTRY, _JOBS, Topic.ALONE, wait=BY_EVIDENCE, normal_starts=2,
-        of_one="jobs{place} fail because of their image registry", of_several="",
+        of_one="jobs{place} have failed because of their registry", of_several="",
     )
 
     CRITICAL_JOB_STOPPED = KindRow(

@@ -80,7 +80,7 @@ def _problem(region: RegionKey, kind: Kind, victims: Sequence[_Victim]) -> Probl
         kind=kind,
         region=region,
         message=f"At the last attempt of {format_list(names)}, {reasons}.",
-        details=f"{reasons}.",
+        details=f"{reasons} at their last attempt.",
         remedy=Remedy(ERRORS[newest.error].advice, example.remedy.command if example.remedy else ""),
         is_confirmed=False,  # A confirmed effect confirms it.
         is_excused=all(victim.problem.is_excused for victim in victims),

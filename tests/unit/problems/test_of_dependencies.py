@@ -55,7 +55,7 @@ def test_shared_fault_is_confirmed_with_its_first_job_and_names_the_reason_and_t
 
     vault = stack.finding(Kind.VAULT_FAILING)
     assert vault.summary == (
-        "Jobs in default/global fail because of Vault: Vault was sealed. "
+        "Jobs in default/global have failed because of Vault: Vault was sealed at their last attempt. "
         "Jobs that are down because of this: default/b, default/a."
     )
     assert vault.remedy.advice.startswith("Unseal Vault")
