@@ -49,6 +49,25 @@ groups:
           alert_source: nomad-exporter
         annotations: *periodic-job-failed
 
+      - alert: NomadPeriodicJobOverdue
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_overdue", severity="critical"})
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &periodic-job-overdue
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPeriodicJobOverdue'
+
+      - alert: NomadPeriodicJobOverdue
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_overdue", severity="warning"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations: *periodic-job-overdue
+
       # The alert lasts until the job is run again, stopped, or collected as garbage. For a parameterized job, it lasts
       # until a run succeeds.
       - alert: NomadBatchJobFailed

@@ -1163,7 +1163,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, kind="%s_failing"`
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"vault_failing|registry_failing", nomad_fault=%q`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_fault -}}
             {{ with printf `{%[1]s, cause!="ended"} or on () {%[1]s}` $about | query -}}
             {{ . | first | label "summary" }}
@@ -1172,7 +1172,7 @@ groups:
             ({{ $labels.nomad_fault }}) when they were last read.
             {{- end }}
           description: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="%s_failing", cause!="ended"}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"vault_failing|registry_failing", nomad_fault=%q, cause!="ended"}`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_fault | query }}{{ . | first | label "remedy" }}{{ end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDependencyFailing'
 
@@ -1306,25 +1306,6 @@ groups:
           severity: warning
           alert_source: nomad-exporter
         annotations: *deployment-failed
-
-      - alert: NomadPeriodicJobOverdue
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_overdue", severity="critical"})
-        for: 0s
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations: &periodic-job-overdue
-          summary: *summary
-          description: *remedy
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPeriodicJobOverdue'
-
-      - alert: NomadPeriodicJobOverdue
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_overdue", severity="warning"})
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations: *periodic-job-overdue
 
   - name: nomad-agents
     rules:

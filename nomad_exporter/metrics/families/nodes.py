@@ -108,7 +108,7 @@ _OF_EACH_NODE: tuple[Family[InRegion[JudgedNode]], ...] = (
     ),
     _of_node(
         "driver_healthy",
-        "Whether a detected or recently gone task driver is healthy; absent while the node is down or disconnected.",
+        "Whether a task driver is healthy; 0 if it has gone, absent if the node has no heartbeats.",
         "Drivers",
         _driver_health,
         ("driver",),
