@@ -59,7 +59,7 @@ CAUSES: Mapping[Cause, CauseRow] = {
         Look.LOGS,
     ),
     Cause.UNHEALTHY: CauseRow(
-        "an allocation on {node} did not become healthy in time",
+        "an allocation on {node} was not healthy in time",
         "Read the checks and the events of the allocation. If no task has started, check whether Docker responds on "
         "the client. If the allocation only starts slowly, raise its healthy_deadline.",
     ),
@@ -82,7 +82,7 @@ CAUSES: Mapping[Cause, CauseRow] = {
         "Check the name and the tag of the image, and the client's access to the registry.",
     ),
     Cause.ARTIFACT: CauseRow(
-        "an artifact of {task} could not be downloaded on {node}",
+        "{task} could not download an artifact on {node}",
         "Check the source and the checksum of the artifact, and whether the client can reach the source.",
     ),
     Cause.INVALID_CONFIG: CauseRow(
@@ -103,7 +103,7 @@ CAUSES: Mapping[Cause, CauseRow] = {
         "error.",
     ),
     Cause.TEMPLATE_WAITING: CauseRow(
-        "a template of {task} on {node} waits for {detail}",
+        "{task}'s template on {node} waits for {detail}",
         "Create what the template waits for, or let the task read it. The events of the allocation name it.",
     ),
     Cause.PRESTART_WAITING: CauseRow(

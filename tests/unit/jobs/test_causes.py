@@ -373,10 +373,10 @@ def test_failed_deployment_has_the_cause_of_the_canary_that_it_has_stopped(serve
     ("events", "cause"),
     [
         (crash(0, 5), "task app exited with code 1"),
-        ([event("Started", 0)], "an allocation on c1 did not become healthy in time"),
+        ([event("Started", 0)], "an allocation on c1 was not healthy in time"),
         (
             [event("Template", 0, DisplayMessage="Missing: vault")],
-            "a template of task app on c1 waits for a Vault secret",
+            "task app's template on c1 waits for a Vault secret",
         ),
     ],
 )

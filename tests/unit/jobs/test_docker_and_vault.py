@@ -9,7 +9,7 @@ from tests.support.stack import Stack, recordings
 
 PULL = "the image of task app could not be pulled on"
 NO_TOKEN = "task app on c1 got no token from Vault, because"
-WAITS = "a template of task app on c1 waits for a Vault secret"
+WAITS = "task app's template on c1 waits for a Vault secret"
 
 TOLD = {
     "bad-entrypoint": ("driver", "the driver could not start task app on c1 ", "Check the command"),
@@ -20,8 +20,8 @@ TOLD = {
     "disk-full-nomad": ("setup", "an allocation could not be set up on full, because the client's disk", "Free space"),
     "docker-absent-service": ("no_nodes", "no client is available", "ready and eligible"),
     "docker-hung-bridge": ("unknown", "1 starting", "read the events"),
-    "docker-hung-bridge-after-deadline": ("unhealthy", "an allocation on hung did not become healthy", "the events"),
-    "docker-hung-new-job": ("unhealthy", "an allocation on hung did not become healthy", "the events"),
+    "docker-hung-bridge-after-deadline": ("unhealthy", "an allocation on hung was not healthy", "the events"),
+    "docker-hung-new-job": ("unhealthy", "an allocation on hung was not healthy", "the events"),
     "docker-hung-update": ("previous_allocation", "task app of the previous allocation on hung has", "has ended"),
     "docker-killed": ("no_driver", "no client has a healthy task driver", "repair the driver"),
     "image-registry-down": ("image", f"{PULL} c1, because the registry could not be reached", "the registry runs"),

@@ -110,7 +110,7 @@ JOBS = Scenario(
         _of_job("crash-every-40s", _EXITS, pause(40)),
         _of_job("crash-every-40s-in-place", _EXITS, pause(40), repair=(mend_job,)),
         _of_job("port-in-use", _EXITS),
-        _of_job("artifact-missing", "could not be downloaded"),
+        _of_job("artifact-missing", "could not download an artifact"),
         _of_job("one-of-two-groups", _EXITS, repair=(submit(job("service", group(name="web"), group(name="worker"))),)),
         _of_job("leader-ends", "code 0"),
         _of_job("sidecar-crashes", "proxy"),
@@ -122,7 +122,9 @@ JOBS = Scenario(
                 {TICKETS: ("system-fails-on-one-node", "second")}, subject="system-fails-on-one-node", cause=_EXITS
             ),
         ),
-        _of_job("variable-missing", "template of task app waits", repair=(change_variable, submit(_NEEDS_VARIABLE))),
+        _of_job(
+            "variable-missing", "task app's template on shared waits", repair=(change_variable, submit(_NEEDS_VARIABLE))
+        ),
         _of_job("prestart-hangs", "migrate", within=SLOW_OR_STUCK_SECONDS),
         _of_job("volume-missing", "provide the volumes"),
         _of_job("node-pool-empty", "node pool"),
