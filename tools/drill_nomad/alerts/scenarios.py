@@ -128,7 +128,7 @@ JOBS = Scenario(
         _of_job("prestart-hangs", "migrate", within=SLOW_OR_STUCK_SECONDS),
         _of_job("volume-missing", "provide the volumes"),
         _of_job("node-pool-empty", "node pool"),
-        _of_job("canary-never-healthy", "did not become healthy"),
+        _of_job("canary-never-healthy", "was not healthy in time"),
         _of_job("batch-fails", _EXITS, until_ended, repair=(submit(_FIXED_BATCH),)),
         _of_job(
             "run-hangs",
