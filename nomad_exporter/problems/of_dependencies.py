@@ -36,9 +36,10 @@ class _Victim(NamedTuple):
 
 
 def with_dependencies(problems: Sequence[Problem]) -> list[Problem]:
-    """Return the ``problems``, and as their causes the faults of dependencies: at most one of each kind in a region.
+    """Return the ``problems``, together with a problem for Vault or for a registry if jobs have failed because of it.
 
-    Such a fault lasts as long as its effects, because only the next attempt of a job can show a repair.
+    A region gets at most one problem of each kind, which becomes the cause of these jobs' problems.
+    That problem lasts as long as its effects, because only the next attempt of a job can show a repair.
     """
     victims = list(_find_victims(problems))
     jobs_by_reason = Counter(victim.reason for victim in victims)
@@ -46,8 +47,6 @@ def with_dependencies(problems: Sequence[Problem]) -> list[Problem]:
     for victim in victims:
         if victim.error in VAULT_ERRORS or jobs_by_reason[victim.reason] >= SEVERAL_JOBS:
             by_fault[victim.problem.region, _KINDS[victim.error]].append(victim)
-    if not by_fault:
-        return list(problems)
 
     faults = []
     cause_by_effect: dict[ProblemKey, Problem] = {}

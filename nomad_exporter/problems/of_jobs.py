@@ -14,13 +14,13 @@ from nomad_exporter.jobs.judge.texts import name_namespaces
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.model import Capability, Deployment, DeploymentStatus, JobKind, Jobs
 from nomad_exporter.jobs.read.troubles import Cause
-from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason, failure_remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem, Since, as_last_seen
 from nomad_exporter.problems.traits import Severity
 from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.situation.region_nodes import last_known_nodes
 from nomad_exporter.situation.situation import Situation
 
 PROMOTION_SECONDS = 3600.0
@@ -127,8 +127,7 @@ def problems_of_jobs(situation: Situation) -> Iterator[Problem]:
 
 def _describe_read(entry: RegionJobs, situation: Situation) -> _Read:
     read_at = entry.read_at(situation.now)
-    nodes = situation.nodes.get(entry.region)
-    last_nodes = nodes if nodes is None or isinstance(nodes, JudgedNodes) else nodes.outdated
+    last_nodes = last_known_nodes(situation.nodes.get(entry.region))
     groups = last_nodes.autoscaled_groups if last_nodes else ()
     pools = frozenset(pool for _datacenter, pool, _class in groups)
     return _Read(entry.region, read_at + entry.skew, entry.skew, pools)

@@ -15,7 +15,7 @@ from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.jobs.read.setbacks import LastStarts, Setback
 from nomad_exporter.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
-from nomad_exporter.situation.region_nodes import RegionNodes
+from nomad_exporter.situation.region_nodes import RegionNodes, last_known_nodes
 
 
 class FailingClient(NamedTuple):
@@ -32,8 +32,7 @@ def find_failing_clients(
     """Yield the failing clients of all regions whose jobs and nodes are known, even if a read is out of date."""
     for entry in regions:
         jobs = entry.last_known
-        known = region_nodes.get(entry.region)
-        nodes = known if known is None or isinstance(known, JudgedNodes) else known.outdated
+        nodes = last_known_nodes(region_nodes.get(entry.region))
         if jobs and nodes:
             yield from _of_region(entry, jobs, nodes, entry.read_at(now) + entry.skew)
 

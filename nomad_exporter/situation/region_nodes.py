@@ -34,6 +34,11 @@ RegionNodes = Mapping[RegionKey, JudgedNodes | NodesGap]
 """The judged nodes of each region, or why there are none."""
 
 
+def last_known_nodes(known: JudgedNodes | NodesGap | None) -> JudgedNodes | None:
+    """Return the newest judged nodes of a region, even if they are out of date."""
+    return known.outdated if isinstance(known, NodesGap) else known
+
+
 def find_region_nodes(known: Knowledge, clusters: Iterable[ClusterState], now: Instant) -> RegionNodes:
     """Return what is known about the nodes of each of the ``clusters`` in which a server is monitored."""
     fresh = known.nodes(now)

@@ -10,7 +10,7 @@ from nomad_exporter.jobs.read.setbacks import SEVERAL_JOBS, LastStarts, Setback,
 from nomad_exporter.jobs.read.troubles import Origin, TaskError
 
 LEAST_WAIT = 75.0
-"""A shorter wait says nothing about a client. It ends before the patience of any job that waits for its start."""
+"""The seconds after which a wait counts against a client. A job that waits for the same reason is confirmed later."""
 
 LONG_WAIT = 240.0
 """After how long a start that makes no step shows that the client hangs. A busy client can need minutes."""

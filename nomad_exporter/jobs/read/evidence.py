@@ -20,6 +20,9 @@ LOOP_FAILURES = 2
 PLANNING_GRACE = 30.0
 """The seconds for which a loop outlasts the failure of its allocation. Nomad takes a moment to plan the replacement."""
 
+_SILENT_WAITS = (Wait.START, Wait.STOP)
+"""The waits that the events do not explain. They count only after the job's specification has been read."""
+
 _ERRORS_OF_SECRETS = (TaskError.SECRET_MISSING, TaskError.VAULT_DENIED)
 
 _STATUS_CAUSES: Mapping[str, Cause] = {"lost": Cause.NODE_LOST, "unknown": Cause.NODE_DISCONNECTED}
@@ -37,14 +40,14 @@ def needs_specification(allocations: Allocations) -> bool:
 def has_silent_wait(allocations: Allocations) -> bool:
     """Return whether an allocation waits for its start or its end, and only the specification can explain that."""
     setbacks = (setback for allocation in allocations for setback in allocation.setbacks)
-    return any(setback.symptom in (Wait.START, Wait.STOP) for setback in setbacks)
+    return any(setback.symptom in _SILENT_WAITS for setback in setbacks)
 
 
 def setbacks_of(allocations: Allocations, specification: Specification | None) -> Iterator[Setback]:
-    """Yield the setbacks of the allocations of a job or a run. A wait that the job may explain is no clear sign."""
+    """Yield the setbacks of the allocations of a job or a run, adjusted for the waits that its specification allows."""
     for allocation in allocations:
         for setback in allocation.setbacks:
-            if setback.symptom not in (Wait.START, Wait.STOP):
+            if setback.symptom not in _SILENT_WAITS:
                 yield setback
             elif specification:
                 yield _as_specified(setback, specification)

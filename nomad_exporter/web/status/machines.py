@@ -8,10 +8,11 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.agents.judge.tone import Tone
-from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nodes.judge.verdict import JudgedNode
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.situation.failing_clients import failing_node_ids
+from nomad_exporter.situation.region_nodes import last_known_nodes
 from nomad_exporter.situation.silent_clients import node_id_of
 from nomad_exporter.situation.situation import Situation
 from nomad_exporter.situation.statuses import MachineStatus, agent_status, node_status
@@ -92,7 +93,7 @@ def find_machines(situation: Situation) -> list[Machine]:
 def _listed_nodes(situation: Situation) -> Iterator[ListedNode]:
     failing = failing_node_ids(situation.jobs, situation.nodes, situation.now)
     for region, known in situation.nodes.items():
-        newest = known if isinstance(known, JudgedNodes) else known.outdated
+        newest = last_known_nodes(known)
         for judged in filter(situation.has_node, newest.nodes if newest else ()):
             yield ListedNode(region, judged, is_outdated=newest is not known, is_failing=judged.node.id in failing)
 

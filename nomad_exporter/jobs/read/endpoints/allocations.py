@@ -152,12 +152,18 @@ class _EntryWithTasks(AllocationEntry, kw_only=True):
 
     @property
     def is_untouched(self) -> bool:
-        """Whether the client has not reported yet, as until the previous allocation has ended and the network is up."""
+        """Whether the client has reported no task yet.
+
+        A client reports the tasks only after the previous allocation has ended and the network is set up.
+        """
         return self.client_status == "pending" and not self.task_states
 
     @property
     def is_unprepared(self) -> bool:
-        """Whether the client has begun with no task. At its ``healthy_deadline``, it reports tasks without any step."""
+        """Whether the client has not begun to prepare any task.
+
+        Unlike ``is_untouched``, this still holds after the ``healthy_deadline``, when the client reports the tasks.
+        """
         states = (self.task_states or {}).values()
         return self.client_status == "pending" and all(is_only_received(state.events or ()) for state in states)
 

@@ -36,9 +36,9 @@ class Specification(Struct, frozen=True, gc=False):
     judged_by_tasks: frozenset[str] = frozenset()
     """The task groups whose health depends on nothing but their tasks: on no check, and on no operator."""
     self_contained: frozenset[str] = frozenset()
-    """The task groups that can wait without any event only for their own client."""
+    """The task groups that need neither Vault, nor a CSI volume, nor migrated data in order to start."""
     longest_shutdown_delay: float = 0.0
-    """The seconds for which Nomad may let a task run after the event that says that it kills the task."""
+    """The longest ``shutdown_delay`` of its tasks, in seconds. A task runs for so long after the event ``Killing``."""
     is_scaled_to_zero: bool = False
 
 

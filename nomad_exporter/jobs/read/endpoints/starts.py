@@ -22,7 +22,7 @@ from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 
 MAX_CLIENTS = 20
-"""About how many clients a read asks. The list has the task events of all their allocations."""
+"""The maximum number of clients in one request. The response has the task events of all their allocations."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +37,10 @@ class Starts:
 
 
 def read_starts(session: JobSession, suspects: Sequence[str], index: int | None, previous: Starts) -> Starts:
-    """Return the last starts on the nodes with these IDs. Return ``previous`` if nothing has changed or was read."""
+    """Return the last starts on the nodes with these IDs.
+
+    Return ``previous`` if no allocation has changed, if the read has no time left, or if the request fails.
+    """
     node_ids = frozenset(suspects[:MAX_CLIENTS])
     if not node_ids:
         return Starts()

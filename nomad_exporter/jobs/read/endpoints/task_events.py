@@ -289,16 +289,20 @@ def missing_dependency(events: Sequence[TaskEvent]) -> str:
     return next((kind for beginning, kind in _DEPENDENCIES.items() if text.startswith(beginning)), "")
 
 
+def _without_giving_up(events: Sequence[TaskEvent]) -> list[TaskEvent]:
+    return [event for event in events if event.type not in _GIVING_UP]
+
+
 def postponed_restart(events: Sequence[TaskEvent]) -> float:
     """Return when Nomad will restart a pending task, if it waits longer than ``LONG_DELAY``. Otherwise return 0."""
-    own_events = [event for event in events if event.type not in _GIVING_UP]
+    own_events = _without_giving_up(events)
     if not own_events or to_seconds(own_events[-1].start_delay) <= LONG_DELAY:
         return 0.0
     return to_seconds(own_events[-1].time + own_events[-1].start_delay)
 
 
 def present_wait(task: TaskState) -> tuple[Wait, float] | None:
-    """Return for which step of its client a task waits, and since when by the client's clock."""
+    """Return what a task waits for, and when that wait began according to the client's clock."""
     events = task.events or []
     types = [event.type for event in events]
     is_killed = task.state == "running" and types[-1:] == ["Killing"]
@@ -307,7 +311,7 @@ def present_wait(task: TaskState) -> tuple[Wait, float] | None:
     if is_killed or is_killed_later:
         killing = events[-1] if is_killed else events[-2]
         return Wait.STOP, to_seconds(killing.time + killing.kill_timeout)
-    own_events = [event for event in events if event.type not in _GIVING_UP]
+    own_events = _without_giving_up(events)
     if task.state != "pending" or not own_events or own_events[-1].type not in _WAITS:
         return None
     return _WAITS[own_events[-1].type], to_seconds(own_events[-1].time)
@@ -315,7 +319,7 @@ def present_wait(task: TaskState) -> tuple[Wait, float] | None:
 
 def is_only_received(events: Sequence[TaskEvent]) -> bool:
     """Return whether the client has made no step toward the start of a task."""
-    return all(event.type == "Received" or event.type in _GIVING_UP for event in events)
+    return all(event.type == "Received" for event in _without_giving_up(events))
 
 
 def first_start(events: Sequence[TaskEvent]) -> float:
