@@ -1,17 +1,15 @@
-"""The script of docs/maintenance.md upgrades the leader last, waits for each server, and stops at the first doubt."""
+"""examples/upgrade-servers.sh upgrades the leader last, waits for each server, and stops at the first doubt."""
 
 from __future__ import annotations
 
 import os
-import re
 import subprocess
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 
-PAGE = (Path(__file__).parents[2] / "docs/maintenance.md").read_text()
-[SCRIPT] = re.findall(r"^```sh\n(#!/bin/sh\n# Upgrade the Nomad servers.*?)^```$", PAGE, re.DOTALL | re.MULTILINE)
+SCRIPT = Path(__file__).parents[2] / "examples/upgrade-servers.sh"
 
 MEMBERS = """\
 Name       Address   Port  Status  Leader  Raft Version  Build  Datacenter  Region
@@ -70,7 +68,7 @@ def upgrade(folder: Path, fault: str = "") -> Result:
     (folder / "steps").touch()
     environment = {"PATH": f"{folder}:{os.defpath}", "NOMAD_ADDR": "http://127.0.0.1:1", "FAULT": fault}
 
-    command = ["sh", "-c", SCRIPT, "upgrade-servers.sh", "1.10.5", "upgrade"]
+    command = ["sh", str(SCRIPT), "1.10.5", "upgrade"]
     process = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
     return Result(process.returncode, (folder / "steps").read_text().splitlines(), process.stderr)
 

@@ -1,0 +1,68 @@
+#!/bin/sh
+# Upgrade the Nomad servers in the region of NOMAD_ADDR, one at a time, and the leader last.
+#
+#   sh upgrade-servers.sh VERSION COMMAND [ARGUMENT...]
+#
+# VERSION is the new version, as "nomad server members" will show it in the column Build.
+# COMMAND gets the name of a server as its last argument. It must install VERSION there, and restart Nomad once.
+# "Upgrade all servers" in docs/maintenance.md has the steps before, and an example of COMMAND.
+set -eu
+
+stop() {
+  echo "Stopped: $*" >&2
+  exit 1
+}
+
+check() {
+  nomad-exporter check --nomad.address "$NOMAD_ADDR" --nomad.discover --nomad.discover-servers-only "$@"
+}
+
+# Set $servers to one line for each server of the region: NAME.REGION STATUS IS_LEADER VERSION
+read_servers() {
+  members=$(nomad server members) || return 1
+  servers=$(echo "$members" | awk -v region="$region" '$9 == region { print $1, $4, $5, $7 }')
+}
+
+all_are_healthy_voters() {
+  check ready || return 1
+  answer=$(check quorum) || return 1
+  echo "$answer" | grep -q " voters=$count healthy=$count "
+}
+
+# Only the new version proves the restart. Until the server has that version, "ready" may come from the old process.
+is_back() {
+  read_servers || return 1
+  echo "$servers" | grep -qxF -e "$member alive false $version" -e "$member alive true $version" || return 1
+  all_are_healthy_voters
+}
+
+[ $# -ge 2 ] || stop "usage: $0 VERSION COMMAND [ARGUMENT...]"
+[ -n "${NOMAD_ADDR:-}" ] || stop "NOMAD_ADDR must be the address of an agent."
+version=$1
+shift
+
+answer=$(check quorum) || stop "the cluster may not be able to spare a server. $answer"
+region=$(echo "$answer" | sed -n '1s|^OK [^ ]*/\([^ /]*\) quorum: .*|\1|p')
+read_servers || stop "the servers could not be listed."
+# A server that has left counts, too, because autopilot also gives that status to a server that has died.
+count=$(echo "$servers" | grep -c .) || stop "no server is listed in the region '$region'."
+all_are_healthy_voters || stop "not all $count servers in 'nomad server members' are healthy voters."
+
+while :; do
+  # "false" sorts before "true", so the leader comes last.
+  member=$(echo "$servers" | sort -k3,3 -k1,1 | awk -v version="$version" '$4 "" != version { print $1; exit }')
+  [ -n "$member" ] || break
+  name=${member%".$region"}
+
+  check --agent "$name" quorum || stop "$name is not known to be safe to stop, and was not touched."
+  echo "Upgrading $name"
+  "$@" "$name" || stop "the command has failed for $name. Repair $name before you stop another server."
+
+  attempts=0
+  until is_back >/dev/null 2>&1; do
+    attempts=$((attempts + 1))
+    [ "$attempts" -lt 60 ] || stop "$name is not back with $version, or not all voters are healthy. Stop no other server."
+    sleep 5
+  done
+done
+echo "All $count servers run $version and are healthy voters."
