@@ -89,8 +89,8 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     VerdictReason.NOT_A_VOTER: ReasonRow(
         _QUORUM,
         "The agent is a client, and no quorum depends on it. The verdict says nothing about the client's allocations.",
-        "None for the servers. If allocations must move first, drain the node on its own machine (nomad node drain "
-        "-enable -self).",
+        "None for the servers. If allocations must move first, ask whether they have a place elsewhere (nomad-exporter "
+        "check drain --agent NAME). Then drain the node on its own machine (nomad node drain -enable -self).",
         yes=_QUORUM,
     ),
     VerdictReason.STARTING: ReasonRow(

@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from nomad_exporter.agents.judge.quorum.messages import ONLY_THE_QUORUM
 from nomad_exporter.agents.judge.quorum.server import quorum_verdict
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.server_health import is_unresponsive
@@ -98,7 +99,7 @@ def _reported_members(snapshot: Snapshot) -> list[Member]:
 
 _NOT_A_VOTER = quorum_verdict(
     VerdictReason.NOT_A_VOTER,
-    "Safe to stop: the agent is a client, and no quorum depends on it.",
+    f"Safe to stop: the agent is a client, and no quorum depends on it. {ONLY_THE_QUORUM}",
 )
 
 _ASK_ABOUT_THE_SERVER = (

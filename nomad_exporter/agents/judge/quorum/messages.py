@@ -11,6 +11,15 @@ from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.models import RaftServer
 
+ONLY_THE_QUORUM = (
+    "This answer covers only the quorum. Before you drain the client, ask whether its jobs have a place elsewhere "
+    "(nomad-exporter check drain --agent NAME)."
+)
+"""The end of each yes about a client. It is in the message, because ``check`` prints no remedy for a yes.
+
+The text has no real name, so that all clients of a large fleet can share one verdict.
+"""
+
 _NOT_READY = "not ready"
 """The condition of a voter that is unhealthy but not lost."""
 

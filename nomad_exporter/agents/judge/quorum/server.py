@@ -6,6 +6,7 @@ from functools import partial
 
 from nomad_exporter.agents.judge.quorum.count import is_safe
 from nomad_exporter.agents.judge.quorum.messages import (
+    ONLY_THE_QUORUM,
     describe_stall,
     describe_unmonitored,
     describe_voters,
@@ -24,6 +25,7 @@ from nomad_exporter.agents.judge.quorum.view import View
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.verdict import Verdict
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.reports.remedy import Remedy
 
 NO_CONFIGURATION = "No server of this cluster has recently reported its Raft configuration."
@@ -54,7 +56,10 @@ def server_verdict(server: View, state: QuorumState | None, thresholds: Threshol
         effect = "this server does not respond, so a restart costs no healthy voter"
     else:
         effect = "this server does not count as a healthy voter"
-    return quorum_verdict(VerdictReason.OK, f"Safe to stop: {describe_voters(state, effect)}")
+    message = f"Safe to stop: {describe_voters(state, effect)}"
+    if Role.CLIENT in server.agent_self.roles:
+        message += f" The server is also a client. {ONLY_THE_QUORUM}"
+    return quorum_verdict(VerdictReason.OK, message)
 
 
 def _find_server_problem(server: View, state: QuorumState, thresholds: Thresholds) -> Verdict | None:

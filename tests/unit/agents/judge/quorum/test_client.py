@@ -36,6 +36,13 @@ def test_client_gets_no_yes_under_the_name_of_a_server(name: str, region: str, r
     assert quorum(fleet, name).reason is reason
 
 
+def test_yes_says_that_it_covers_only_the_quorum() -> None:
+    assert quorum({**cluster(3), "c1": client()}, "c1").message == (
+        "Safe to stop: the agent is a client, and no quorum depends on it. This answer covers only the quorum. Before "
+        "you drain the client, ask whether its jobs have a place elsewhere (nomad-exporter check drain --agent NAME)."
+    )
+
+
 def test_client_gets_no_yes_while_no_monitored_server_has_told_any_name() -> None:
     fleet = {"s1": polled_server(1, DENIED, DENIED), "s3": client("s3")}
 

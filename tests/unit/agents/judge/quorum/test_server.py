@@ -10,6 +10,7 @@ from msgspec import structs
 
 from nomad_exporter.agents.judge.quorum.agent import CORRECT_ROLE
 from nomad_exporter.agents.judge.quorum.count import EvidenceSource
+from nomad_exporter.agents.judge.quorum.messages import ONLY_THE_QUORUM
 from nomad_exporter.agents.judge.quorum.remedies import LIST_EVERY_SERVER
 from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question, VerdictReason
@@ -123,6 +124,14 @@ def test_message_of_healthy_cluster_has_remaining_voters() -> None:
     assert quorum(cluster(3), "s1").message == (
         "Safe to stop: 3 of 3 voters healthy, 2 needed; 2 remain without this server."
     )
+
+
+def test_yes_about_a_server_that_is_also_a_client_covers_only_the_quorum() -> None:
+    answer = replace(self_answer(2, raft(1, 2, 3)), roles=frozenset(Role))
+    verdict = quorum({**cluster(3), "s2": polled_server(2, answer, gossip(1, 2, 3))}, "s2")
+
+    assert verdict.reason is VerdictReason.OK
+    assert verdict.message.endswith(f"2 remain without this server. The server is also a client. {ONLY_THE_QUORUM}")
 
 
 def test_message_of_single_voter() -> None:
