@@ -237,6 +237,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         _QUORUM,
         "Without the server, too few healthy voters would remain. A cluster with only one or two voters cannot spare "
         "any voter.",
-        "Do not stop the server until the other voters are healthy again, or new servers are added.",
+        "Do not stop the server until the other voters are healthy again, or new servers are added. If the cluster is "
+        "meant to have only one server, restart that server without this check, when no job needs to start.",
     ),
 }

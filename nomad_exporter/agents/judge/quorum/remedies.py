@@ -31,6 +31,14 @@ REPAIR_EACH_SERVER = Remedy(
 """The remedy if every server responds, and too few acknowledge entries."""
 
 
+ACCEPT_THE_OUTAGE = Remedy(
+    "With only one server, the answer is always no. While the server is stopped, Nomad schedules nothing, but running "
+    "tasks normally keep running. If you accept that, restart the server without this check (systemctl restart nomad). "
+    "An agent that runs with -dev stops its tasks and forgets all jobs."
+)
+"""The remedy if the only server of a cluster is healthy."""
+
+
 def evidence_remedy(state: QuorumState) -> Remedy | None:
     """Return a specific remedy for a verdict that lacks evidence, or None."""
     all_evidence = state.evidence.values()
@@ -55,8 +63,13 @@ def silent_voters_remedy(state: QuorumState) -> Remedy | None:
 
 def lost_quorum_remedy(state: QuorumState) -> Remedy:
     """Return the remedy for a lost quorum. It names only the lost voters, because the others just lack a leader."""
-    sentences = ["Stop no server that works."]
     absent = _lost_voters(state, Loss.UNRESPONSIVE, Loss.FORGOTTEN)
+    if absent and state.has_single_server:
+        return Remedy(
+            f"Bring back {format_names(state, absent)}, the only server: check Nomad there (systemctl status nomad), "
+            "then the network from the exporter. Until the server is back, Nomad schedules nothing."
+        )
+    sentences = ["Stop no server that works."]
     if absent:
         sentences.append(
             f"Bring back {format_names(state, absent)}: check Nomad there (systemctl status nomad), then the network "
@@ -95,6 +108,8 @@ def shortage_remedy(state: QuorumState) -> Remedy | None:
         return None
     if state.count.total < (state.expected or 0):
         return _bring_back("the servers that are missing (nomad server members)")
+    if state.has_single_server:
+        return ACCEPT_THE_OUTAGE
     return Remedy(
         "Do not stop the server. Every voter is healthy, but there are too few: add servers, for three at least."
     )

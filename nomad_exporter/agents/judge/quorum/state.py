@@ -117,6 +117,11 @@ class QuorumState:
         return not doubts or (is_leader_unmonitored and doubts == {MISSING_EVIDENCE[EvidenceSource.DIRECT]})
 
     @property
+    def has_single_server(self) -> bool:
+        """Whether the group has one voter, and no other server is expected or monitored."""
+        return self.count.total == 1 and self.expected in (None, 0, 1) and len(self.agents) <= 1
+
+    @property
     def is_quorum_lost(self) -> bool:
         """Whether too few voters are left to acknowledge an entry."""
         return self.is_stalled or self.count.total - len(self.lost) < self.count.quorum_size

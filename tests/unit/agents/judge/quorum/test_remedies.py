@@ -57,6 +57,33 @@ def test_lost_quorum_does_not_ask_to_bring_back_a_voter_that_responds(loss: Loss
     )
 
 
+def test_only_server_gets_a_no_and_a_way_to_restart() -> None:
+    verdict = quorum(cluster(1), "s1")
+
+    assert verdict.reason is VerdictReason.WOULD_LOSE_QUORUM
+    assert str(verdict.remedy) == (
+        "With only one server, the answer is always no. While the server is stopped, Nomad schedules nothing, but "
+        "running tasks normally keep running. If you accept that, restart the server without this check (systemctl "
+        "restart nomad). An agent that runs with -dev stops its tasks and forgets all jobs."
+    )
+
+
+def test_last_voter_of_a_larger_cluster_gets_no_way_to_restart() -> None:
+    fleet = {"s1": polled_server(1, self_answer(1, raft(1), bootstrap_expect=3), gossip(1))}
+
+    assert "Bring back the servers that are missing" in str(quorum(fleet, "s1").remedy)
+
+
+def test_remedy_for_the_dead_only_server_names_no_other_servers() -> None:
+    verdict = quorum({"s1": dead(cluster(1)["s1"])}, "s1")
+
+    assert verdict.reason is VerdictReason.QUORUM_LOST
+    assert str(verdict.remedy) == (
+        "Bring back s1, the only server: check Nomad there (systemctl status nomad), then the network from the "
+        "exporter. Until the server is back, Nomad schedules nothing."
+    )
+
+
 def test_missing_tolerance_names_the_server_to_bring_back() -> None:
     fleet = cluster(3)
     fleet = {**fleet, "s3": dead(fleet["s3"])}

@@ -173,10 +173,9 @@ def test_id_in_a_command_is_one_word_for_a_shell() -> None:
     assert str(quorum(fleet, "s1").remedy).endswith("remove-peer '-peer-id=$(reboot)'")
 
 
-@pytest.mark.parametrize("voters", [1, 2])
-def test_too_small_cluster_is_not_asked_to_bring_back_voters(voters: int) -> None:
-    assert "add servers" in str(quorum(cluster(voters), "s1").remedy)
-    assert "Bring back" not in str(quorum(cluster(voters), "s1").remedy)
+def test_cluster_of_two_is_not_asked_to_bring_back_voters() -> None:
+    assert "add servers" in str(quorum(cluster(2), "s1").remedy)
+    assert "Bring back" not in str(quorum(cluster(2), "s1").remedy)
 
 
 def test_message_names_five_unhealthy_voters_at_most() -> None:
