@@ -131,6 +131,11 @@ class ClusterState:
         return quorum is not None and max(quorum.count.total, quorum.expected or 0) < TOLERANT_VOTERS
 
     @property
+    def has_single_server(self) -> bool:
+        """Whether the cluster has one server, and is not meant to have more."""
+        return self.quorum is not None and self.quorum.has_single_server
+
+    @property
     def leader(self) -> Leader | None:
         """The leader of the newest term; None while no server reaches its leader."""
         if self.quorum is None or not self.has_leader:

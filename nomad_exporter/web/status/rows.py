@@ -62,6 +62,8 @@ class MachineRow:
     """The datacenter, the node pool unless it is the default pool, and the class, as far as they are known."""
     quorum: Verdict | None
     """Whether the machine is safe to stop. None if no quorum depends on it."""
+    is_only_server: bool
+    """Whether the machine is the single server of its cluster, so that it is never safe to stop."""
     last_failure: FailedPoll | None
     """The newest failed poll, however old it is."""
 
@@ -82,6 +84,8 @@ class ClusterRow:
 
     region: RegionKey
     status: ClusterStatus
+    text: str
+    """The status in words."""
     verdict: Verdict
     """Whether the cluster can lose any one voter."""
     tone: Tone
@@ -96,11 +100,6 @@ class ClusterRow:
         """The name of the cluster, with its region."""
         return region_name(self.region)
 
-    @property
-    def text(self) -> str:
-        """The status in words."""
-        return _CLUSTER_TEXTS[self.status]
-
 
 def cluster_rows(situation: Situation) -> list[ClusterRow]:
     """Return the rows of the clusters that have a status, the worst first."""
@@ -110,9 +109,13 @@ def cluster_rows(situation: Situation) -> list[ClusterRow]:
 
 def _cluster_row(cluster: ClusterState, status: ClusterStatus, situation: Situation) -> ClusterRow:
     nodes = situation.nodes.get(cluster.key)
+    text = _CLUSTER_TEXTS[status]
+    if cluster.is_as_planned and cluster.has_single_server:
+        text = "works with one server"
     return ClusterRow(
         region=cluster.key,
         status=status,
+        text=text,
         verdict=cluster_verdict(cluster),
         tone=cluster.tone,
         strip=build_strip([situation.timeline_of_cluster(cluster)], CLUSTER_LABELS, situation.now),
@@ -143,6 +146,7 @@ def machine_row(machine: Machine, situation: Situation) -> MachineRow:
     answer = agent.snapshot[SELF].answer if agent else None
     node = machine.node.judged.node if machine.node else None
     quorum = agent.verdicts[Question.QUORUM] if agent else None
+    quorum_state = agent.quorum_state if agent else None
     versions = [each.version for each in (answer, node) if each]
     return MachineRow(
         machine=machine,
@@ -151,6 +155,7 @@ def machine_row(machine: Machine, situation: Situation) -> MachineRow:
         version=next(filter(None, versions), ""),
         place=_describe_place(node, answer),
         quorum=None if quorum is None or quorum.reason is VerdictReason.NOT_A_VOTER else quorum,
+        is_only_server=quorum_state is not None and quorum_state.has_single_server,
         last_failure=_last_failure(agent.snapshot, situation.now) if agent else None,
     )
 

@@ -87,6 +87,14 @@ def test_server_has_one_row_that_says_in_words_why_it_must_not_stop() -> None:
     assert links_in(page)["insufficient evidence"] == "reasons#insufficient_evidence"
 
 
+def test_healthy_single_server_is_told_only_once_that_it_must_not_stop() -> None:
+    page = page_of(store_of(*[recorded(source, "2.0.5/single/bacon-mac") for source in (HEALTH, SELF, MEMBERS)]))
+
+    assert rows_of(page, "Clusters")[0][1] == "✔ works with one server"
+    assert rows_of(page, "Machines")[0][2].endswith(" · the only server")
+    assert text_of(page).lower().count("do not stop") == 1
+
+
 def test_dead_agent_has_reason_and_remedy() -> None:
     _, server = mixed().entries()
     verdict = live(server.snapshot, NOW, Thresholds())
