@@ -136,6 +136,18 @@ def _missing_leader(problem: Problem, suspects: _Suspects) -> Problem | None:
     return outage
 
 
+def _lost_only_server(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the outage of a cluster whose only server is lost, so that discovery has no server to ask."""
+    cluster = problem.region.cluster
+    states = [state for state in suspects.situation.clusters if state.name == cluster]
+    if len(states) != 1 or not states[0].has_single_server:
+        return None
+    failures = [each.failure for each in suspects.situation.discoveries if each.cluster == cluster]
+    if any(failure is None or failure.is_own for failure in failures):
+        return None  # A wrong token or a second seed that fails is a fault of its own.
+    return suspects.find([Kind.QUORUM_LOST], states[0].key)
+
+
 def _missing_node(problem: Problem, suspects: _Suspects) -> Problem | None:
     """Return the problem of the node that has the ID of a client."""
     client = suspects.situation.silent_clients.get((problem.region.cluster, problem.name))
@@ -220,7 +232,13 @@ _BROKEN_JOBS = frozenset(
 )
 """The kinds in which the allocations of a job can show a fault outside the job."""
 
-_WITH_REMEDY_OF_CAUSE = (_unseen_server, _failed_discovery, _failing_client, _driver_of_returned_client)
+_WITH_REMEDY_OF_CAUSE = (
+    _unseen_server,
+    _failed_discovery,
+    _lost_only_server,
+    _failing_client,
+    _driver_of_returned_client,
+)
 """The rules whose effects have advice that would lead away from the cause, such as to raise a deadline."""
 
 _RULES: Sequence[tuple[frozenset[Kind], Callable[[Problem, _Suspects], Problem | None]]] = (
@@ -228,6 +246,7 @@ _RULES: Sequence[tuple[frozenset[Kind], Callable[[Problem, _Suspects], Problem |
     (frozenset({Kind.AGENT_NOT_READY, Kind.NODES_UNREAD, Kind.JOBS_UNREAD}), _missing_leader),
     (frozenset({Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD}), _unseen_server),
     (frozenset({Kind.JOBS_UNREAD}), _failed_discovery),
+    (frozenset({Kind.DISCOVERY_FAILING}), _lost_only_server),
     (frozenset({Kind.CLIENT_SILENT}), _missing_node),
     (_BROKEN_JOBS, _node_of_lost_allocation),
     (_BROKEN_JOBS | {Kind.JOB_ROLLED_BACK}, _failing_client),

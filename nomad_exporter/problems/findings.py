@@ -110,7 +110,7 @@ def _summarize(problem: Problem, jobs: Sequence[Problem]) -> str:
 def title_of(problem: Problem, *, is_first: bool = True) -> str:
     """Return the title of a problem. ``is_first`` says that it begins a sentence, and so must name the region."""
     place = problem.region.place
-    template = problem.kind.value.template(is_plural=False, is_first=is_first)
+    template = problem.title_template(is_plural=False, is_first=is_first)
     title = template.format(names=_name(problem), regions=place, place=f" in {place}" if is_first else "")
     return title + AGAIN if problem.returns else title
 

@@ -28,6 +28,7 @@ _SILENT_KINDS = (Kind.AGENT_SILENT, Kind.CLIENT_SILENT, Kind.CLIENT_UNREACHABLE)
 
 _MAY_LOSE_ANOTHER = "the cluster can lose one more server at this moment. Ask /health/quorum before you stop one."
 _MAY_LOSE_NONE = "no other server may stop."
+_IS_ONLY_SERVER = "the cluster has no other server."
 
 
 def problems_of_agents(situation: Situation) -> Iterator[Problem]:
@@ -111,7 +112,10 @@ def about_agent(snapshot: Snapshot) -> About:
 
 def _tell_tolerance(region: RegionKey, situation: Situation) -> str:
     """Say whether another server of a region may stop. Without evidence, none may."""
-    is_tolerant = any(cluster.key == region and cluster_verdict(cluster).ok for cluster in situation.clusters)
+    clusters = [cluster for cluster in situation.clusters if cluster.key == region]
+    if any(cluster.has_single_server for cluster in clusters):
+        return _IS_ONLY_SERVER
+    is_tolerant = any(cluster_verdict(cluster).ok for cluster in clusters)
     return _MAY_LOSE_ANOTHER if is_tolerant else _MAY_LOSE_NONE
 
 

@@ -27,6 +27,9 @@ _KINDS: Mapping[ClusterStatus | None, Kind] = {
 _RESTORE_VOTERS = "Bring back or replace each voter that is not healthy, before another voter fails."
 """The advice if a cluster can still lose a voter, so that its verdict has no remedy."""
 
+_ONLY_SERVER_LOST = "the only server of {regions} does not work"
+"""The title of a lost quorum for somebody who has never needed a majority."""
+
 
 def problems_of_clusters(situation: Situation) -> Iterator[Problem]:
     """Yield at most one problem for each cluster and region, with the message and the remedy of its quorum verdict."""
@@ -47,8 +50,10 @@ def problems_of_clusters(situation: Situation) -> Iterator[Problem]:
             kind = Kind.SERVERS_LEFT_OUT
             message = describe_unmonitored(quorum)
             remedy = Remedy(MONITOR_WHOLE_CLUSTER)
+        is_only_server_lost = kind is Kind.QUORUM_LOST and cluster.has_single_server
         yield Problem(
             kind=kind,
+            own_title=_ONLY_SERVER_LOST if is_only_server_lost else "",
             region=cluster.key,
             since=since_last_change(situation.timeline_of_cluster(cluster), situation.now),
             message=message,

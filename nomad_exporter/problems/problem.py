@@ -105,6 +105,9 @@ class Problem:
     own_severity: Severity | None = None
     """None if the usual severity of the kind applies."""
 
+    own_title: str = ""
+    """The title with its placeholders, in lower case. Empty if the usual title of the kind applies."""
+
     cause: Problem | None = None
     """The problem of which this problem is an effect, if there is evidence for that."""
 
@@ -149,6 +152,15 @@ class Problem:
     def severity(self) -> Severity:
         """How bad the problem is."""
         return self.own_severity or self.kind.value.severity
+
+    def title_template(self, *, is_plural: bool, is_first: bool) -> str:
+        """Return the title with its placeholders. ``is_first`` says that the title begins a sentence."""
+        row = self.kind.value
+        template = self.own_title or row.of_one
+        if is_plural:
+            template = row.of_several or row.of_one
+        # The capital is set before a name is filled in, because a name must keep its case.
+        return template[0].upper() + template[1:] if is_first else template
 
     @property
     def repeats_its_cause(self) -> bool:

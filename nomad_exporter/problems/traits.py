@@ -91,9 +91,3 @@ class KindRow(NamedTuple):
     of_one: str
     of_several: str
     """Empty if ``of_one`` also fits several problems."""
-
-    def template(self, *, is_plural: bool, is_first: bool) -> str:
-        """Return a title with its placeholders. ``is_first`` says that the title begins a sentence."""
-        template = self.of_several if is_plural and self.of_several else self.of_one
-        # The capital is set before a name is filled in, because a name must keep its case.
-        return template[0].upper() + template[1:] if is_first else template

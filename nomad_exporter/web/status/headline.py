@@ -91,7 +91,7 @@ def _likeness(problem: Problem) -> tuple[object, ...]:
 def title(problems: Sequence[Problem], *, has_several_regions: bool, is_first: bool = True) -> str:
     """Return the title of some problems of one kind. ``is_first`` says that the title begins a sentence."""
     subjects = dict.fromkeys((problem.region, problem.name) for problem in problems)
-    template = problems[0].kind.value.template(is_plural=len(subjects) > 1, is_first=is_first)
+    template = problems[0].title_template(is_plural=len(subjects) > 1, is_first=is_first)
     regions = format_list([region_name(region) for region in dict.fromkeys(region for region, _ in subjects)])
     clause = template.format(
         names=format_list([truncate(name, MAX_NAME_LENGTH) for _, name in subjects], limit=MAX_NAMES),

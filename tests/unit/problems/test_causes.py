@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.discovery.cluster import Discovery, Region
 from nomad_exporter.discovery.inventory import Inventory
@@ -11,8 +13,10 @@ from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.problems.causes import connect_causes
 from nomad_exporter.problems.find import find_problems
 from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import Problem
 from nomad_exporter.situation.region_nodes import NodesGap
 from nomad_exporter.situation.situation import Situation
 from nomad_sim.model.raft_loop import propose
@@ -130,3 +134,18 @@ def test_seed_that_cannot_be_reached_is_why_jobs_are_unknown_and_has_the_only_re
 
 def test_problem_of_tolerance_counts_the_voters_and_answers_no_question():
     assert problems_of(with_dead("s3"))[0].message == "2 of 3 voters healthy, 2 needed (s3 is not responding)."
+
+
+@pytest.mark.parametrize(
+    ("reason", "causes"),
+    [(FailureReason.REFUSED, ["quorum_lost", "agent_silent s1"]), (FailureReason.UNAUTHORIZED, [])],
+)
+def test_dead_only_server_is_why_discovery_gets_no_answer(reason, causes):
+    inventory = Inventory(failure=Failure(reason, "failed"))
+    discovery = Discovery((Seed(agent("s1")),), regions={"global": Region(inventory)})
+    situation = situation_of(with_dead("s1", voters=1), discoveries=[discovery])
+    failing = Problem(kind=Kind.DISCOVERY_FAILING, region=RegionKey("default", "unknown"), message="", remedy=None)
+
+    problems = connect_causes([failing, *problems_of(with_dead("s1", voters=1))], situation)
+
+    assert chains(problems)[0] == ["discovery_failing", *causes]

@@ -191,6 +191,12 @@ def test_dead_server_says_whether_another_may_stop(voters, advice):
     assert not any(finding.problem.is_confirmed for finding in findings)
 
 
+def test_dead_only_server_does_not_warn_about_other_servers():
+    findings = findings_of(with_dead("s1", voters=1))
+
+    assert findings[-1].summary == "s1 does not respond in default/global: the cluster has no other server."
+
+
 def test_dead_server_is_confirmed_with_its_effect_after_the_time_of_a_reboot():
     *effects, server = problems_of(with_dead("s3"))
     dead = replace(server, since=server.since._replace(time=AT.wall))

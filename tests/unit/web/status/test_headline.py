@@ -33,6 +33,7 @@ REJECTED = Failure(FailureReason.UNAUTHORIZED, "the jobs token is rejected")
     [
         (cluster(3), Tone.OK, WORKS),
         (cluster(1), Tone.OK, WORKS),
+        (with_dead("s1", voters=1), Tone.BAD, "The only server of default/global does not work: s1 does not respond"),
         (with_dead("s5", voters=5), Tone.WARN, "Cluster default/global is degraded: s5 does not respond"),
         (with_dead("s3"), Tone.WARN, "Cluster default/global cannot lose another server: s3 does not respond"),
         (with_dead("s2", "s3"), Tone.BAD, "Cluster default/global has no quorum: s2, s3 do not respond"),
