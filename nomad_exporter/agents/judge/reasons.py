@@ -33,6 +33,15 @@ class Question(StrEnum):
 JOBS_QUESTION = "jobs"
 """The question whether jobs run as they should. It is not about an agent, so it is no member of ``Question``."""
 
+DEPLOYMENT_QUESTION = "deployment"
+"""The question whether the newest version of a job works. Only ``check`` answers it."""
+
+DRAIN_QUESTION = "drain"
+"""The question whether the services on a client have a place on other clients. Only ``check`` answers it."""
+
+QUESTIONS_ON_JOBS = (JOBS_QUESTION, DEPLOYMENT_QUESTION, DRAIN_QUESTION)
+"""The questions for which jobs are read."""
+
 
 class VerdictReason(StrEnum):
     """The reason of a verdict. The value is the ``reason`` label of ``nomad_agent_verdict_reason``."""

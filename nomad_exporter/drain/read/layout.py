@@ -1,0 +1,109 @@
+"""One read of the layout: two requests about allocations, one for each service on the client, one for each node."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+
+from nomad_exporter.drain.read.allocations import ACCESS_TO_ALL_NAMESPACES, ALLOCATIONS, Allocation
+from nomad_exporter.drain.read.nodes import Client, client_request
+from nomad_exporter.drain.read.services import Service, service_request
+from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.jobs.read.session import JobSession, is_denied
+from nomad_exporter.nodes.read.model import Nodes
+from nomad_exporter.nodes.read.node import Node
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.mistakes import RUN_INIT
+from nomad_exporter.nomad.versions import major_and_minor
+
+CONNECTIONS = 8
+"""How many clients are read at the same time. One after the other, a distant server would make that slow."""
+
+_NARROW_TOKEN = Failure(
+    FailureReason.UNAUTHORIZED,
+    "no valid token has the capability read-job in all namespaces",
+    remedy='Set --nomad.jobs-token-file to a file with a token that has read-job in the namespace "*", because the '
+    "jobs of any namespace can take up room. The exporter sends that token only to servers, so give the address of a "
+    f"server, or add --nomad.discover. {RUN_INIT}",
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Layout:
+    """What runs where in a region, as far as the drain of one client depends on it."""
+
+    drained: Node
+    """The client that the question is about."""
+    others: Sequence[Client]
+    """The other clients that are ready and eligible. They are not read if no service runs on ``drained``."""
+    draining: Sequence[str]
+    """The names of the clients whose drain is under way."""
+    allocations: Sequence[Allocation]
+    services: Mapping[JobKey, Service]
+    """The services that have an allocation on ``drained``."""
+    may_try_all_addresses: bool
+    """Whether Nomad may look for a static port beyond the first address of a host network, as it does since 1.8.3."""
+
+
+def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, version: str) -> Layout | Failure:
+    """Read the layout around one of the ``nodes``. Each of the ``sessions`` must have a connection of its own.
+
+    ``version`` is that of the server, or empty if it is not known.
+    """
+    session = sessions[0]
+    access = session.get(ACCESS_TO_ALL_NAMESPACES)
+    if isinstance(access, Failure):
+        return _NARROW_TOKEN if is_denied(access) and not access.has_foreign_body else access
+    allocations = session.get(ALLOCATIONS)
+    if isinstance(allocations, Failure):
+        return allocations
+    services = _read_services(session, [each for each in allocations if each.node_id == drained.id])
+    if isinstance(services, Failure):
+        return services
+    others = _read_clients(sessions, sorted(nodes.eligible_ids - {drained.id}) if services else [])
+    if isinstance(others, Failure):
+        return others
+    release = major_and_minor(version)
+    return Layout(
+        drained=drained,
+        others=others,
+        draining=[node.name for node in nodes.listed if node.draining],
+        allocations=allocations,
+        services=services,
+        may_try_all_addresses=len(release) < 2 or release >= (1, 8),
+    )
+
+
+def _read_services(session: JobSession, allocations: Sequence[Allocation]) -> dict[JobKey, Service] | Failure:
+    services = {}
+    for allocation in allocations:
+        if allocation.job_type != "service" or not allocation.is_wanted or allocation.job in services:
+            continue
+        service = session.get(service_request(allocation.namespace, allocation.job_id))
+        if isinstance(service, Failure):
+            return service
+        services[allocation.job] = service
+    return services
+
+
+def _read_clients(sessions: Sequence[JobSession], node_ids: Sequence[str]) -> list[Client] | Failure:
+    shares = [node_ids[position :: len(sessions)] for position in range(len(sessions))]
+    with ThreadPoolExecutor(len(sessions)) as threads:
+        outcomes = list(threads.map(_read_in_turn, sessions, shares))
+    clients = []
+    for outcome in outcomes:
+        if isinstance(outcome, Failure):
+            return outcome
+        clients += outcome
+    return clients
+
+
+def _read_in_turn(session: JobSession, node_ids: Sequence[str]) -> list[Client] | Failure:
+    clients = []
+    for node_id in node_ids:
+        client = session.get_with_usual_token(client_request(node_id))
+        if isinstance(client, Failure):
+            return client
+        clients.append(client)
+    return clients
