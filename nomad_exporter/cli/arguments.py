@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
 
-from nomad_exporter.agents.judge.reasons import JOBS_QUESTION
+from nomad_exporter.agents.judge.reasons import DEPLOYMENT_QUESTION, JOBS_QUESTION
 from nomad_exporter.config.quoting import mask_unless_word, suggest
 
 _SECRET_FLAGS = {
@@ -92,7 +92,7 @@ def _guess_flag(stray: str, before: str, commands: Mapping[str, str]) -> str:
         if part in stray:
             return flag
     # As in ``check ready s1``: the word after a question is probably the name of an agent or of a job.
-    if before == JOBS_QUESTION:
+    if before in (JOBS_QUESTION, DEPLOYMENT_QUESTION):
         return "--job"
     if before in commands:
         return "--agent"

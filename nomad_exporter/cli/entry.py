@@ -11,7 +11,7 @@ from typing import Any, NoReturn
 import click
 
 from nomad_exporter import __version__
-from nomad_exporter.agents.judge.reasons import JOBS_QUESTION, Question
+from nomad_exporter.agents.judge.reasons import QUESTIONS_ON_JOBS, Question
 from nomad_exporter.base import logs
 from nomad_exporter.cli import process
 from nomad_exporter.cli.errors import ERRORS, print_error
@@ -70,7 +70,7 @@ COMMANDS: Mapping[str, LazyCommand] = {
 _COMMAND_SUGGESTIONS: Mapping[str, str] = {
     **{name: name for name in COMMANDS},
     **{name: f"--{name}" for name in ("help", "version")},
-    **{name: f"check {name}" for name in (*Question, "health", JOBS_QUESTION)},
+    **{name: f"check {name}" for name in (*Question, "health", *QUESTIONS_ON_JOBS)},
 }
 """Maps a word that users try as a subcommand to what they must type, such as ``ready`` to ``check ready``."""
 

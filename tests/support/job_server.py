@@ -80,6 +80,8 @@ class JobServer:
         self.schedules = {}
         self.tasks = {}
         """The tasks in the specification of a job, by its ID."""
+        self.versions = {}
+        """The versions of a job by its ID, the newest first."""
         self.allocations = {}
         self.allocations_index = 1
         self.restless = []
@@ -118,6 +120,13 @@ class JobServer:
         self.scales[key] = {"Desired": wanted, "Running": running, "Placed": running, "Healthy": running}
         self.scales[key].update(scale or {})
         return self.jobs[key]
+
+    def submit(self, job_id, *, submitted=None, **options):
+        """Register the next version of a job, by default with the present time. ``options`` are those of ``put``."""
+        versions = self.versions.setdefault(job_id, [])
+        submit_time = int((submitted or self.now.wall) * 10**9)
+        job = self.put(job_id, JobModifyIndex=self.index + 1, SubmitTime=submit_time, **options)
+        versions.insert(0, {**job, "Version": len(versions)})
 
     def put_periodic(self, job_id, launches=0, periodic=None, **fields):
         self.put(job_id, summary={}, launches=launches, Type="batch", Periodic=True, **fields)
@@ -258,6 +267,8 @@ class JobServer:
         key = (namespace, unquote(segment))
         if endpoint == "allocations":
             return json_reply(self.allocations.get(key[1], []))
+        if endpoint == "versions":
+            return json_reply({"Versions": self.versions[key[1]]})
         if endpoint == "scale":
             return json_reply({"TaskGroups": {"app": self.scales[key]}})
         groups = [{"Name": "app", "Count": self.scales[key]["Desired"], "Tasks": self.tasks.get(key[1])}]

@@ -17,12 +17,14 @@ from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base import logs
 from nomad_exporter.cli import entry
+from nomad_exporter.cli.check.jobs.drain import ClientReason
 from nomad_exporter.cli.init import alerts_file
 from nomad_exporter.cli.options import EnvOnlyOption
 from nomad_exporter.config import file, web_file, web_tls
 from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, FORMER, SETTINGS
 from nomad_exporter.discovery.targets import target_group
 from nomad_exporter.discovery.trust import Refusal
+from nomad_exporter.drain.judge.forecast import Outcome as DrainOutcome
 from nomad_exporter.events.event import EventKind
 from nomad_exporter.events.limits import TRUNCATED
 from nomad_exporter.http_server.tls import CURVES
@@ -31,6 +33,7 @@ from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.read.model import Capability, DeploymentStatus, JobKind, Outcome, PlacementReason
 from nomad_exporter.jobs.read.troubles import Cause
+from nomad_exporter.jobs.report.deployment import DeploymentReason
 from nomad_exporter.jobs.report.entries import SelectionReason
 from nomad_exporter.jobs.report.survey import Aspect
 from nomad_exporter.metrics.families.discovery import DISCOVERED_STATES
@@ -190,6 +193,8 @@ VALUES: Mapping[str, Iterable[str]] = {
     'nomad_problem_start_timestamp_seconds{severity="*"}': ("critical", "warning"),
     "/health/jobs details.not_checked: [*]": Aspect,
     "/health/jobs reason: *": (VerdictReason.OK, *GapReason, *SelectionReason),
+    "check deployment reason: *": DeploymentReason,
+    "check drain reason: *": (*DrainOutcome, *ClientReason, GapReason.UNREAD, SelectionReason.UNKNOWN_REGION),
     "/health/problems reason: *": (*ProblemsReason, *SelectionReason),
     "/health/problems?severity=*": LEAST_SEVERITIES,
     "details.basis: *": EvidenceSource,

@@ -15,23 +15,30 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.agents.judge.reasons import DEPLOYMENT_QUESTION, DRAIN_QUESTION
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.store import Store
 from nomad_exporter.cli.check.command import AGENT_QUESTIONS
 from nomad_exporter.cli.check.reports import check
 from nomad_exporter.cli.check.result import Result, format_json, format_text
+from nomad_exporter.drain.output import format_drain_json
 from nomad_exporter.http_server.http import JSON, Response
+from nomad_exporter.jobs.read.endpoints.versions import Version
+from nomad_exporter.jobs.read.rollout import Rollout
 from nomad_exporter.jobs.report.answer import JobsReport, report_jobs
+from nomad_exporter.jobs.report.deployment import Progress, report_deployment
 from nomad_exporter.jobs.report.output import format_jobs_json, format_jobs_lines
-from nomad_exporter.jobs.report.selection import select_jobs
+from nomad_exporter.jobs.report.selection import find_job, select_jobs
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
+from nomad_exporter.reports.lines import report_lines
 from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.reports.report import CheckState
+from nomad_exporter.reports.report import OK_REASON, CheckState, Report
 from nomad_exporter.web.middleware import PUBLIC_KEYS
 from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES
 from tests.support.answers import agent
+from tests.support.drain_layouts import report_on_stranded_job
 from tests.support.job_reports import MIXED_REGIONS, ask_jobs
 from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of
 
@@ -93,6 +100,10 @@ def json_keys() -> Iterator[str]:
         yield from (f"check --json {key}" for key in _keys(json.loads(format_json(question, result))))
     for report in _job_reports():
         yield from (f"check jobs --json {key}" for key in _keys(json.loads(format_jobs_json(report))))
+    yield from (f"check drain --json {key}" for key in _keys(json.loads(format_drain_json(report_on_stranded_job()))))
+    for answer in _deployment_reports():
+        document = json.loads(format_json(DEPLOYMENT_QUESTION, Result([answer])))
+        yield from (f"check deployment --json {key}" for key in _keys(document))
     yield from (f"--web.probe-listen-address {key}" for key in PUBLIC_KEYS)
 
 
@@ -149,6 +160,15 @@ def _job_reports() -> list[JobsReport]:
     return [report_jobs(MIXED_REGIONS, select_jobs(job=job)) for job in ("", *NAMED_JOBS)]
 
 
+def _deployment_reports() -> Iterator[Report]:
+    """Yield reports on the deployments of single jobs in several states."""
+    version = Version(number=1, spec_index=1, submitted=0.0)
+    for job in NAMED_JOBS:
+        for region, judged in find_job(MIXED_REGIONS, job):
+            progress = Progress(region=region, followed=version, rollout=Rollout(version, ()), judged=judged, read_at=0)
+            yield report_deployment(progress).report
+
+
 STATES: Mapping[bool, Sequence[CheckState]] = {
     True: [CheckState.OK],
     False: [CheckState.WARNING, CheckState.CRITICAL, CheckState.UNKNOWN],
@@ -167,6 +187,10 @@ def check_lines() -> Iterator[str]:
                 lines = format_text(question, Result(reports, clusters=reports if result.clusters else ()))
                 lines = lines.replace(f": {report.reason}: ", ": REASON: ")
                 yield from re.sub(r"=\d+", "=NUMBER", lines).splitlines()
+    for question, state, reason in product((DEPLOYMENT_QUESTION, DRAIN_QUESTION), CheckState, (OK_REASON, "REASON")):
+        is_explained_yes = question == DRAIN_QUESTION and state is CheckState.OK
+        if is_explained_yes or (state is CheckState.OK) == (reason == OK_REASON):
+            yield from report_lines(question, [Report("NAME", state, reason, "MESSAGE")])
     for jobs_report in _job_reports():
         answer = jobs_report.answer._replace(name="NAME", message="MESSAGE", remedy=Remedy("REMEDY"))
         failing = [

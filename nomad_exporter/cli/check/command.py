@@ -15,8 +15,14 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from nomad_exporter.agents.judge.reasons import JOBS_QUESTION, Question
-from nomad_exporter.cli.check.selection import Selection, agents_to_poll, job_option_value, select
+from nomad_exporter.agents.judge.reasons import (
+    DEPLOYMENT_QUESTION,
+    DRAIN_QUESTION,
+    JOBS_QUESTION,
+    QUESTIONS_ON_JOBS,
+    Question,
+)
+from nomad_exporter.cli.check.selection import Selection, agents_to_poll, job_option_value, select, single_value
 from nomad_exporter.cli.check.variables import without_unused_discovery
 from nomad_exporter.cli.errors import print_error, print_warnings
 from nomad_exporter.cli.help import CONTEXT, EPILOG, HelpfulCommand
@@ -32,18 +38,20 @@ from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.discovery.trust import Seed
 
 if TYPE_CHECKING:
+    from nomad_exporter.cli.check.result import Result
+    from nomad_exporter.drain.report import DrainReport
     from nomad_exporter.jobs.report.answer import JobsReport
 
 UNKNOWN = 3
 """The exit code after an error, as in ``CheckState``. A caller would read any other code as a verdict."""
 
 AGENT_QUESTIONS = (*map(str, Question), "health")
-QUESTIONS = (*AGENT_QUESTIONS, JOBS_QUESTION)
+QUESTIONS = (*AGENT_QUESTIONS, *QUESTIONS_ON_JOBS)
 
 MAX_TIMEOUT = 60.0
 
 JOBS_TIMEOUT = 30.0
-"""The default timeout of ``check jobs``. Each service takes a request, so the timeout of one poll is too short."""
+"""The default timeout of the questions that read jobs. They send many requests, and not just one poll."""
 
 _SINGLE_POLL: Mapping[str, Any] = {
     "interval": 3600.0,
@@ -67,26 +75,30 @@ Examples:
   nomad-exporter check
   # May the server s1 be stopped? NOMAD_ADDR can be that of any agent.
   nomad-exporter check quorum --agent s1 --nomad.discover
-  # Does the job web run as it should?
-  nomad-exporter check jobs --job web --nomad.discover
+  # Does the version of the job web that was just submitted work?
+  nomad-exporter check deployment --job web --wait 10m
 
-Prints one line per agent, for quorum one per cluster, for jobs a summary and the failing jobs, then the remedies; the
-exit code is the result.
+Prints one line per agent, for quorum one per cluster, for jobs and drain a summary and lines about jobs, then the
+remedies; the exit code is the result.
 
 \b
-live    Would a restart of the agent help?
-ready   Can the agent do its work? (default)
-quorum  Can the cluster lose any one voter? With --agent: this server?
-health  What does Nomad itself report at /v1/agent/health?
-jobs    Do the jobs run as they should? With --job: this job?
+live        Would a restart of the agent help?
+ready       Can the agent do its work? (default)
+quorum      Can the cluster lose any one voter? With --agent: this server?
+health      What does Nomad itself report at /v1/agent/health?
+jobs        Do the jobs run as they should? With --job: this job? The old version
+            can make that a yes, so ask deployment after you have submitted a job.
+deployment  Does the newest version of --job work?
+drain       Do the services on the client --agent have a place on other clients?
 
 \b
 Exit codes:
 0  OK        all checks passed
-1  WARNING   a check failed, with --warn
+1  WARNING   a check failed, with --warn; canaries wait for promotion;
+             a drain would leave a service with fewer allocations
 2  CRITICAL  a check failed
 3  UNKNOWN   the fault is not the agent's: a setting, token, certificate, name or proxy;
-             for jobs, also an unknown job, or jobs that cannot be read
+             also an unknown job, or jobs that cannot be read or judged
 
 A single failed poll fails the check, so use --wait before you act on a failure. For quorum, every agent that may be a
 server is polled, because each server is evidence."""
@@ -142,7 +154,7 @@ def _exit_unknown_after_error() -> Iterator[None]:
 def _parameters() -> list[click.Parameter]:
     """Return the argument and the options that only ``check`` has."""
     return [
-        click.Argument(["question"], type=click.Choice(QUESTIONS), default="ready", metavar=f"[{'|'.join(QUESTIONS)}]"),
+        click.Argument(["question"], type=click.Choice(QUESTIONS), default="ready", metavar="[QUESTION]"),
         click.Option(
             ["--agent", "names"],
             multiple=True,
@@ -162,7 +174,7 @@ def _parameters() -> list[click.Parameter]:
             ["--timeout", "check_timeout"],
             type=Value(_parse_timeout, "DURATION"),
             metavar="DURATION",
-            help="Timeout for the whole check, at most 1m (default: --poll.timeout; for jobs, 30s).",
+            help="Timeout for the whole check, at most 1m (default: --poll.timeout; 30s if jobs are read).",
         ),
         click.Option(
             ["--wait", "wait_seconds"],
@@ -192,7 +204,7 @@ def _parse_timeout(text: str) -> float:
 def _check(
     context: click.Context,
     question: str,
-    names: Collection[str],
+    names: Sequence[str],
     clusters: Collection[str],
     check_timeout: float | None,
     wait_seconds: float | None,
@@ -207,11 +219,15 @@ def _check(
     job = job_option_value(question, "--job", selected_jobs)
     namespace = job_option_value(question, "--namespace", selected_namespaces)
     region = job_option_value(question, "--region", selected_regions)
-    if question == JOBS_QUESTION and names:
-        raise click.UsageError("--agent does not apply to jobs; select with --job, --namespace, --cluster or --region")
+    _require_subject(question, names, job)
+    client = ""
+    if question == DRAIN_QUESTION:
+        # The client is looked up among the nodes, so it need not be a configured agent.
+        client = single_value("--agent", names)
+        names = ()
     raw = from_context(context)
     fixed = dict(_SINGLE_POLL)
-    if question == JOBS_QUESTION:
+    if question in QUESTIONS_ON_JOBS:
         fixed["jobs"] = True
     # The file can override only the fields in ``defaults``, so remove the fixed fields from that set.
     raw = replace(raw, values={**raw.values, **fixed}, defaults=raw.defaults - fixed.keys())
@@ -228,18 +244,41 @@ def _check(
         if not selection.listed:
             _require_usable_seed(raw, file, config, question, selection.seeds)
 
-    if question == JOBS_QUESTION:
-        from nomad_exporter.cli.check.jobs.run import run_jobs_check
-        from nomad_exporter.jobs.report.selection import select_jobs
+    if question in AGENT_QUESTIONS:
+        from nomad_exporter.cli.check.run import run_check
 
-        jobs = select_jobs(job=job, namespace=namespace, region=region)
-        report = run_jobs_check(selection, jobs, config, check_timeout or JOBS_TIMEOUT, wait_seconds)
-        return _print_jobs(report, warn=warn, as_json=as_json)
+        result = run_check(question, selection, config.thresholds, check_timeout or config.poll.timeout, wait_seconds)
+        return _print_result(question, result, warn=warn, as_json=as_json)
 
+    from nomad_exporter.cli.check.jobs.start import Starter
+    from nomad_exporter.cli.check.result import Result
+    from nomad_exporter.jobs.report.selection import select_jobs
+
+    starter = Starter(selection, config, check_timeout or JOBS_TIMEOUT, wait_seconds)
+    if question == DRAIN_QUESTION:
+        return _print_drain(starter.check_drain(client, region), warn=warn, as_json=as_json)
+    jobs = select_jobs(job=job, namespace=namespace, region=region)
+    if question == DEPLOYMENT_QUESTION:
+        return _print_result(question, Result([starter.check_deployment(jobs)]), warn=warn, as_json=as_json)
+    return _print_jobs(starter.check_jobs(jobs), warn=warn, as_json=as_json)
+
+
+def _require_subject(question: str, names: Collection[str], job: str) -> None:
+    """Raise UsageError if the question lacks the job or the client that it is about, or has an agent that it is not."""
+    if question in (JOBS_QUESTION, DEPLOYMENT_QUESTION) and names:
+        raise click.UsageError(
+            f"--agent does not apply to {question}; select with --job, --namespace, --cluster or --region"
+        )
+    if question == DEPLOYMENT_QUESTION and not job:
+        raise click.UsageError("check deployment requires --job with the ID of the job")
+    if question == DRAIN_QUESTION and not names:
+        raise click.UsageError("check drain requires --agent with the name of the client")
+
+
+def _print_result(question: str, result: Result, *, warn: bool, as_json: bool) -> int:
+    """Print a result, and return the exit code."""
     from nomad_exporter.cli.check.result import format_json, format_text
-    from nomad_exporter.cli.check.run import run_check
 
-    result = run_check(question, selection, config.thresholds, check_timeout or config.poll.timeout, wait_seconds)
     if warn:
         result = result.downgraded()
     if as_json:
@@ -262,6 +301,19 @@ def _print_jobs(report: JobsReport, *, warn: bool, as_json: bool) -> int:
     return report.state
 
 
+def _print_drain(report: DrainReport, *, warn: bool, as_json: bool) -> int:
+    """Print a report on a drain, and return the exit code."""
+    from nomad_exporter.drain.output import format_drain_json, format_drain_lines
+
+    if warn:
+        report = report.downgraded()
+    if as_json:
+        _print(format_drain_json(report))
+    else:
+        _print(format_drain_lines(report))
+    return report.state
+
+
 def _check_credentials(raw: RawSettings, file: File, config: Config, question: str, selection: Selection) -> None:
     """Raise ConfigError or DocumentError if a credential file of Consul or of the listed agents cannot be used."""
     from nomad_exporter.config.credentials import check_credentials
@@ -273,8 +325,8 @@ def _check_credentials(raw: RawSettings, file: File, config: Config, question: s
         entries = [file.agents[position] for position in positions]
     try:
         agents = [config.agents[position] for position in positions]
-        check_credentials(agents, entries, with_jobs_token=question == JOBS_QUESTION)
-        if question == JOBS_QUESTION and config.checks.consul:
+        check_credentials(agents, entries, with_jobs_token=question in QUESTIONS_ON_JOBS)
+        if question in (JOBS_QUESTION, DEPLOYMENT_QUESTION) and config.checks.consul:
             check_credentials([config.checks.consul])
     except ConfigError as error:
         raise locate(error, raw, file) from None
@@ -293,7 +345,7 @@ def _require_usable_seed(raw: RawSettings, file: File, config: Config, question:
             continue
         entries = [file.seeds[position]] if file.seeds else None
         try:
-            check_credentials([seed.agent], entries, with_jobs_token=question == JOBS_QUESTION)
+            check_credentials([seed.agent], entries, with_jobs_token=question in QUESTIONS_ON_JOBS)
         except ConfigError as error:
             errors.append(locate(error, raw, file))
         except DocumentError as error:

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 import click
 
-from nomad_exporter.agents.judge.reasons import JOBS_QUESTION, Question
+from nomad_exporter.agents.judge.reasons import DEPLOYMENT_QUESTION, DRAIN_QUESTION, JOBS_QUESTION, Question
 from nomad_exporter.base.text import list_known
 from nomad_exporter.config.model import Config
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent, shared_names
+
+_QUESTIONS_OF_FLAGS: Mapping[str, tuple[str, ...]] = {
+    "--job": (JOBS_QUESTION, DEPLOYMENT_QUESTION),
+    "--namespace": (JOBS_QUESTION, DEPLOYMENT_QUESTION),
+    "--region": (JOBS_QUESTION, DEPLOYMENT_QUESTION, DRAIN_QUESTION),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,8 +48,14 @@ def job_option_value(question: str, flag: str, values: Sequence[str]) -> str:
     """Return the value of a flag that selects jobs, or an empty text without the flag. Raises UsageError."""
     if not values:
         return ""
-    if question != JOBS_QUESTION:
-        raise click.UsageError(f"{flag} applies only to the question jobs (got {question}); use check jobs {flag}")
+    questions = _QUESTIONS_OF_FLAGS[flag]
+    if question not in questions:
+        raise click.UsageError(f"{flag} applies only to the questions {', '.join(questions)} (got {question})")
+    return single_value(flag, values)
+
+
+def single_value(flag: str, values: Sequence[str]) -> str:
+    """Return the value of a flag that was given. Raises UsageError if it has several values, or an empty one."""
     if len(set(values)) > 1:
         raise click.UsageError(f"{flag} must be given once (got {len(values)} values)")
     # A script with an unset variable would otherwise ask about all jobs.

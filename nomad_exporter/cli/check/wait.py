@@ -22,18 +22,25 @@ certificate may be renewed while its agent restarts.
 """
 
 
-class _HasState(Protocol):
+class HasState(Protocol):
     """The result of an attempt."""
 
     @property
     def state(self) -> CheckState: ...
 
 
-_R = TypeVar("_R", bound=_HasState)
+_R = TypeVar("_R", bound=HasState)
 
 
-def wait(attempt: Callable[[float], _R], clock: Clock, sleep: Callable[[float], object], seconds: float) -> _R:
-    """Repeat ``attempt`` for ``seconds`` until its state is OK, and return the last result.
+def wait(
+    attempt: Callable[[float], _R],
+    clock: Clock,
+    sleep: Callable[[float], object],
+    seconds: float,
+    *,
+    is_final: Callable[[], bool] = lambda: False,
+) -> _R:
+    """Repeat ``attempt`` for ``seconds`` until its state is OK or its result ``is_final``, and return the last result.
 
     ``attempt`` receives the time that it may take.
     """
@@ -43,7 +50,7 @@ def wait(attempt: Callable[[float], _R], clock: Clock, sleep: Callable[[float], 
         began = clock()
         result = attempt(max(MIN_ATTEMPT_SECONDS, deadline.since(began)))
         ended = clock()
-        if result.state is CheckState.OK:
+        if result.state is CheckState.OK or is_final():
             return result
         if result.state is CheckState.UNKNOWN:
             unknown_since = unknown_since or began

@@ -91,7 +91,7 @@ def with_evidence(group: Group, allocations: Sequence[Allocation], specification
 def with_outcome(deployment: Deployment, allocations: Allocations) -> Deployment:
     """Return a deployment with what the ``allocations`` of its job show about its failure."""
     if deployment.status is DeploymentStatus.ROLLED_BACK:
-        return replace(deployment, trouble=_why_version_failed(deployment.version, allocations))
+        return replace(deployment, trouble=why_version_failed(deployment.version, allocations))
     if deployment.status is not DeploymentStatus.FAILED:
         return deployment
     live = [allocation for allocation in allocations if allocation.is_live]
@@ -103,7 +103,8 @@ def with_outcome(deployment: Deployment, allocations: Allocations) -> Deployment
     return replace(deployment, is_rolled_out=True, has_caught_up=not any(each.is_unhealthy for each in live))
 
 
-def _why_version_failed(version: int, allocations: Allocations) -> Trouble | None:
+def why_version_failed(version: int, allocations: Allocations) -> Trouble | None:
+    """Return why the allocations of a ``version`` did not become healthy, or None if none of them shows that."""
     known = (each for allocation in allocations for each in (allocation, allocation.unhealthy_predecessor) if each)
     troubles = [_why_unhealthy(each) for each in known if each.version == version and each.is_unhealthy]
     return max(troubles, key=lambda trouble: (bool(trouble.task), trouble.origin.created), default=None)
@@ -185,6 +186,7 @@ def of_whole_allocation(allocation: Allocation, cause: Cause) -> Trouble:
         cause=cause,
         group=allocation.group,
         origin=allocation.origin,
+        version=allocation.version,
         is_canary=allocation.is_canary,
         began=allocation.changed,
         last_change=allocation.changed,

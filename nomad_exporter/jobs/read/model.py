@@ -293,4 +293,4 @@ class Jobs:
     invalid_fields: tuple[str, ...] = ()
     omitted: Mapping[str, int] = field(default_factory=dict)
     memory: Any = None
-    """What the next read needs to ask only for changes. Only the source reads this field."""
+    """What the next read needs to ask only for changes. Only the package ``jobs.read`` reads this field."""

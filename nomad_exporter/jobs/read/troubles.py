@@ -122,6 +122,8 @@ class Trouble(Struct, frozen=True, kw_only=True, gc=False):
     """After a failed pull, a checksum that only tells one registry from another."""
     origin: Origin = Origin()
     """After a failure and a replacement, this is the allocation that has failed, because it has the logs."""
+    version: int = 0
+    """The version of the job that the troubled allocation has."""
     phase: Phase = Phase.GONE
     is_canary: bool = False
     is_vital: bool = True

@@ -1,1 +1,5 @@
-"""The command ``check jobs``. ``run.py`` has its steps."""
+"""The questions of ``check`` that read jobs from the leader of a region.
+
+``start`` connects to Nomad, and ``finder`` finds the regions. The steps of ``check jobs`` are in ``run``, and those of
+the other two questions are in ``deployment`` and ``drain``.
+"""

@@ -117,16 +117,19 @@ class JobReader:
             unread_before = unread
 
     def _options(self, agent: Snapshot) -> JobOptions:
-        answer = agent.server_answer
-        return JobOptions(
-            only_id=self.selection.job,
-            only_namespace=self.selection.namespace,
-            has_jobs_token=is_server(agent) and agent.agent.credentials.jobs_token_file is not None,
-            version=answer.version if answer else "",
-            # One poll cannot show whether a server keeps up with its leader, and a client does not say which server
-            # it asks. So the leader must answer.
-            allows_stale=False,
-        )
+        return replace(job_options(agent), only_id=self.selection.job, only_namespace=self.selection.namespace)
+
+
+def job_options(agent: Snapshot) -> JobOptions:
+    """Return the options with which a check reads jobs through an agent."""
+    answer = agent.server_answer
+    return JobOptions(
+        has_jobs_token=is_server(agent) and agent.agent.credentials.jobs_token_file is not None,
+        version=answer.version if answer else "",
+        # One poll cannot show whether a server keeps up with its leader, and a client does not say which server it
+        # asks. So the leader must answer.
+        allows_stale=False,
+    )
 
 
 def _depends_on_nodes(job: Job) -> bool:

@@ -2,62 +2,43 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from functools import cache, partial
+from functools import partial
 
-from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.poller import Wire
-from nomad_exporter.app.open_files import raise_file_limit
-from nomad_exporter.base import clock, logs
+from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock, Instant, skewed
-from nomad_exporter.base.text import format_list
-from nomad_exporter.cli.check.budget import plan_budget, polling_seconds
-from nomad_exporter.cli.check.collect import Collector
 from nomad_exporter.cli.check.jobs.checks import CheckReader
+from nomad_exporter.cli.check.jobs.finder import RegionFinder
 from nomad_exporter.cli.check.jobs.reads import OUT_OF_TIME, JobReader, JobsRead
-from nomad_exporter.cli.check.jobs.regions import (
-    SOURCES,
-    Access,
-    choose_candidates,
-    find_access,
-    find_unplaced,
-    is_server,
-)
+from nomad_exporter.cli.check.jobs.regions import Access, is_server
 from nomad_exporter.cli.check.polls import GRACE_SECONDS
-from nomad_exporter.cli.check.search import Search
 from nomad_exporter.cli.check.selection import Selection
 from nomad_exporter.cli.check.threads import run_until
-from nomad_exporter.cli.check.wait import wait
-from nomad_exporter.cli.errors import print_warnings
-from nomad_exporter.config.model import Config
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap
-from nomad_exporter.jobs.read.model import Obstacle
+from nomad_exporter.jobs.read.model import JobKey, Obstacle
 from nomad_exporter.jobs.report.answer import JobsReport, report_jobs
 from nomad_exporter.jobs.report.selection import JobSelection
-from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
-from nomad_exporter.nomad.client.network import Network
-from nomad_exporter.nomad.client.transport import Transport
+from nomad_exporter.nomad.agent import Agent, RegionKey
+from nomad_exporter.nomad.client.credentials import Warn
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import RUN_INIT
 from nomad_exporter.regions.skew import find_skew
 from nomad_exporter.reports.remedy import NO_REMEDY, Remedy
 
-SEARCH_SHARE = 0.5
-"""The largest share of an attempt's time that finding the agents may take. The reads get the rest."""
-
 JUDGING_SHARE = 0.05
 """The share of an attempt's time that is kept for judging the jobs, of which there can be thousands."""
 
-_OBSTACLE_REMEDIES: Mapping[Obstacle, Remedy] = {
-    Obstacle.PERMISSION: Remedy(
-        "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job. "
-        "The exporter sends that token only to servers, so give the address of a server, or add --nomad.discover. "
-        f"{RUN_INIT}"
-    ),
+JOBS_TOKEN_REMEDY = Remedy(
+    "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job. "
+    "The exporter sends that token only to servers, so give the address of a server, or add --nomad.discover. "
+    f"{RUN_INIT}"
+)
+
+OBSTACLE_REMEDIES: Mapping[Obstacle, Remedy] = {
+    Obstacle.PERMISSION: JOBS_TOKEN_REMEDY,
     Obstacle.VERSION: Remedy("Upgrade the servers to Nomad 1.4 or later."),
 }
 """The remedies for a check. Those of the exporter name settings that a check does not have."""
@@ -65,35 +46,6 @@ _OBSTACLE_REMEDIES: Mapping[Obstacle, Remedy] = {
 _NOT_SELECTED = JobsGap(GapReason.UNREAD, "the region is not selected", NO_REMEDY)
 
 _log = logs.get_logger(__name__)
-
-
-def run_jobs_check(
-    selection: Selection, jobs: JobSelection, config: Config, timeout: float, wait_seconds: float | None
-) -> JobsReport:
-    """Return the report on the selected ``jobs``, and print the warnings that come up on the way.
-
-    One attempt takes at most ``timeout`` seconds. With ``wait_seconds``, repeat the attempt until the answer is yes.
-    """
-
-    @cache
-    def warn_once(warning: str) -> None:
-        print_warnings([warning])
-
-    credentials = SharedCredentials(warn=warn_once)
-    network = Network()
-
-    @cache
-    def connect(agent: Agent) -> Wire:
-        return Transport(agent, credentials, network)
-
-    attempt_seconds = polling_seconds(timeout, time.process_time())
-    checks = CheckReader(config.checks, connect, clock.now, time.sleep)
-    check = JobsCheck(
-        selection, jobs, config.poll.timeout, checks=checks, connect=connect, clock=clock.now, warn=warn_once
-    )
-    if wait_seconds is None:
-        return check.attempt(attempt_seconds)
-    return wait(lambda seconds: check.attempt(min(seconds, attempt_seconds)), clock.now, time.sleep, wait_seconds)
 
 
 class JobsCheck:
@@ -110,11 +62,9 @@ class JobsCheck:
         clock: Clock,
         warn: Warn,
     ) -> None:
-        self._seeds = [replace(seed, servers_only=True) for seed in selection.seeds]
-        self._search = Search(selection.listed, self._seeds, Question.READY, names=())
+        self._finder = RegionFinder(selection, poll_timeout, connect, clock, warn)
         self._checks = checks
         self._jobs = jobs
-        self._poll_timeout = poll_timeout
         self._connect = connect
         self._clock = clock
         self._warn = warn
@@ -124,34 +74,27 @@ class JobsCheck:
 
     def attempt(self, seconds: float) -> JobsReport:
         """Return the report on the jobs as they are now, within ``seconds``."""
+        return report_jobs(self.read(seconds), self._jobs)
+
+    def read(self, seconds: float) -> list[RegionJobs]:
+        """Return the verdicts about the jobs of each region as they are now, within ``seconds``."""
         deadline = self._clock() + seconds * (1 - JUDGING_SHARE)
         if not self._can_reuse_agents():
-            self._regions = self._find_regions(min(self._poll_timeout, seconds * SEARCH_SHARE))
+            self._regions = self._finder.find(seconds)
             self._reads = {}
         self._reads = self._read_regions(deadline)
         now = self._clock()
-        regions = [self._judge(access, self._reads.get(position), now) for position, access in enumerate(self._regions)]
-        return report_jobs(regions, self._jobs)
+        return [self._judge(access, self._reads.get(position), now) for position, access in enumerate(self._regions)]
+
+    def read_of(self, region: RegionKey, key: JobKey) -> JobsRead:
+        """Return the newest read of a ``region`` in which the job with this ``key`` was found."""
+        # Regions whose names are not known share one key.
+        reads = (read for position, read in self._reads.items() if self._regions[position].region == region)
+        return next(read for read in reads if isinstance(read, JobsRead) and key in read.jobs.by_key)
 
     def _can_reuse_agents(self) -> bool:
         selected = [position for position, access in enumerate(self._regions) if self._jobs.includes(access.region)]
         return bool(selected) and all(isinstance(self._reads.get(position), JobsRead) for position in selected)
-
-    def _find_regions(self, seconds: float) -> Sequence[Access]:
-        """Poll the agents within ``seconds``, and return the way to each region. Discovery may fail."""
-        seconds_left = self._search.run(seconds, self._warn)
-        for warning in self._search.warnings:
-            self._warn(warning)
-        candidates = choose_candidates(self._search.agents, self._seeds)
-        collector = Collector(self._connect, self._clock, plan_budget(seconds, len(candidates), raise_file_limit()))
-        collector.poll(candidates, SOURCES, seconds_left)
-        unplaced = find_unplaced(collector.snapshots())
-        if unplaced:
-            self._warn(
-                f"No leader is reached through {format_list(unplaced)}. If that is another region, its jobs are not "
-                "checked. Set the key region of each agent in --config.file."
-            )
-        return find_access(collector.snapshots())
 
     def _read_regions(self, deadline: Instant) -> dict[int, JobsRead | Failure]:
         """Read all selected regions at the same time."""
@@ -192,7 +135,7 @@ class JobsCheck:
         if agent.credentials.jobs_token_file and not is_server(read.agent):
             self._warn(f"The jobs token is not used, because {agent.address} is not a server.")
         if read.jobs.obstacle:
-            gap = replace(obstacle_gap(read.jobs.obstacle), remedy=_OBSTACLE_REMEDIES[read.jobs.obstacle])
+            gap = replace(obstacle_gap(read.jobs.obstacle), remedy=OBSTACLE_REMEDIES[read.jobs.obstacle])
             return RegionJobs(access.region, gap)
         judged = judge_jobs((), read.jobs, None, read.ended.wall + now.since(read.ended))
         checks_age = now.since(read.oldest_check) if read.oldest_check else None

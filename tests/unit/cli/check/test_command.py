@@ -19,9 +19,13 @@ from nomad_exporter.config.settings import SETTINGS, Setting
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SELF, Source
 from nomad_exporter.reports.report import CheckState
+from nomad_sim.api.routes import NomadApi
 from tests.support.answers import REFUSED, FakeClock
+from tests.support.drain_layouts import Cluster
 from tests.support.fleets import AT, reading
 from tests.support.sentences import INTERNAL_ERROR, NOT_A_DURATION, error_text, ignored_beside_agents
+from tests.support.sim_requests import with_clients
+from tests.unit.cli.check.test_jobs import S1, Nomad, listed
 
 
 @dataclass(frozen=True)
@@ -350,7 +354,12 @@ def test_quorum_of_clients_alone_is_no_yes(
 @pytest.mark.parametrize(
     ("arguments", "error"),
     [
-        (["--job", "web"], "--job applies only to the question jobs (got ready); use check jobs --job"),
+        (["--job", "web"], "--job applies only to the questions jobs, deployment (got ready)"),
+        (["deployment"], "check deployment requires --job "),
+        (["deployment", "--job", "web", "--agent", "s1"], "--agent does not apply to deployment; "),
+        (["drain"], "check drain requires --agent "),
+        (["drain", "--agent", "c1", "--agent", "c2"], "--agent must be given once (got 2 values)"),
+        (["drain", "--agent", "c1", "--namespace", "shop"], "--namespace applies only to the questions jobs, "),
         (["jobs", "--job", "web", "--job", "api"], "--job must be given once (got 2 values)"),
         (["jobs", "--namespace", ""], "--namespace must not be empty"),
         (["jobs", "--agent", "s1"], "--agent does not apply to jobs; "),
@@ -358,6 +367,46 @@ def test_quorum_of_clients_alone_is_no_yes(
 )
 def test_unclear_selection_of_jobs_is_refused(error_of: Callable[..., str], arguments: list[str], error: str) -> None:
     assert error_of(*arguments).startswith(error)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "code", "output", "progress"),
+    [
+        (["drain", "--agent", "c1"], 2, "CRITICAL c1 drain: down: Do not drain: ", ""),
+        (["drain", "--agent", "c1", "--warn", "--json"], 1, '{\n  "verdict": "drain",\n  "ok": false,\n', ""),
+        (["deployment", "--job", "api", "--json"], 2, '{\n  "verdict": "deployment",\n  "ok": false,\n', ""),
+        (
+            ["deployment", "--job", "api", "--wait", "10ms"],
+            2,
+            "CRITICAL default/api deployment: ",
+            "does not run in full",
+        ),
+    ],
+)
+def test_answer_goes_to_standard_output_and_progress_to_standard_error(
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    arguments: list[str],
+    code: int,
+    output: str,
+    progress: str,
+) -> None:
+    nomad = Nomad(NomadApi(with_clients()))
+    nomad.jobs.submit("api")
+    if "drain" in arguments:
+        cluster = Cluster()
+        cluster.add_client("c1")
+        cluster.put("api", "c1")
+        nomad.jobs.send = cluster.send
+    monkeypatch.setattr("nomad_exporter.cli.check.jobs.start.Transport", lambda *_: nomad.connect(listed(S1)))
+    monkeypatch.setattr("nomad_exporter.base.clock.now", lambda: nomad.jobs.now)
+    monkeypatch.setattr("time.sleep", pytest.fail)
+
+    assert check(*arguments) == code
+
+    printed = capsys.readouterr()
+    assert printed.out.startswith(output)
+    assert progress in printed.err if progress else printed.err == ""
 
 
 def test_unusable_jobs_token_ends_only_the_wait_for_jobs(

@@ -52,22 +52,23 @@ class Nomad:
         self.requests: list[tuple[str, str]] = []
         self.warnings: list[str] = []
         self.clock_ahead = 0.0
+        self.checks = ChecksConfig()
 
     def check(self, *agents: Agent | str, **selected: str) -> JobsCheck:
         configured = [listed(agent) if isinstance(agent, str) else agent for agent in agents]
-
-        def connect(agent: Agent) -> _Wire:
-            return _Wire(self, agent.name)
 
         return JobsCheck(
             Selection(configured, (), frozenset()),
             select_jobs(**selected),
             poll_timeout=4.0,
-            checks=CheckReader(ChecksConfig(), connect, lambda: self.jobs.now, sleep=self._sleep),
-            connect=connect,
+            checks=CheckReader(self.checks, self.connect, lambda: self.jobs.now, sleep=self._sleep),
+            connect=self.connect,
             clock=lambda: self.jobs.now.skewed(self.clock_ahead),
             warn=self.warnings.append,
         )
+
+    def connect(self, agent: Agent) -> _Wire:
+        return _Wire(self, agent.name)
 
     def _sleep(self, seconds: float) -> None:
         self.jobs.now += seconds

@@ -1,0 +1,132 @@
+"""The steps of ``check deployment``: read a job as ``check jobs`` does, add its rollout, and follow one version."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from nomad_exporter.agents.poller import Wire
+from nomad_exporter.base.clock import Clock, Instant
+from nomad_exporter.base.text import list_known
+from nomad_exporter.cli.check.jobs.reads import READ_SECONDS, JobsRead
+from nomad_exporter.cli.check.jobs.run import JOBS_TOKEN_REMEDY, JobsCheck
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.judge.region import failure_gap
+from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
+from nomad_exporter.jobs.read.check_results import RegionChecks
+from nomad_exporter.jobs.read.endpoints.versions import Version
+from nomad_exporter.jobs.read.model import JobKey, JobKind
+from nomad_exporter.jobs.read.rollout import Rollout, read_rollout, without_old_troubles
+from nomad_exporter.jobs.read.session import JobSession, is_denied
+from nomad_exporter.jobs.report.answer import report_jobs
+from nomad_exporter.jobs.report.deployment import DeploymentAnswer, Progress, report_deployment
+from nomad_exporter.jobs.report.entries import SelectionReason, gap_report
+from nomad_exporter.jobs.report.selection import JobSelection, PlacedJob, find_job
+from nomad_exporter.nodes.read.source import read_node_list
+from nomad_exporter.nomad.agent import Agent, RegionKey
+from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.session import Session
+from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.reports.report import CheckState, Report
+
+ROLLOUT_SHARE = 0.25
+"""The share of an attempt's time that is kept for reading the rollout."""
+
+
+class DeploymentCheck:
+    """The attempts of one check. They all follow the version that was the newest when the job was first read.
+
+    ``show`` receives a line whenever an answer that is not final has changed.
+    """
+
+    def __init__(
+        self,
+        jobs: JobsCheck,
+        selection: JobSelection,
+        *,
+        connect: Callable[[Agent], Wire],
+        clock: Clock,
+        show: Callable[[str], None] | None,
+    ) -> None:
+        self._jobs = jobs
+        self._selection = selection
+        self._connect = connect
+        self._clock = clock
+        self._show = show
+        self._shown = ""
+        self._followed: Version | None = None
+        self._judged: JudgedJobs | None = None
+        self.is_final = False
+        """Whether no further attempt can change the newest answer."""
+
+    def attempt(self, seconds: float) -> Report:
+        """Return the report on the followed version as it is now, within ``seconds``."""
+        report, self.is_final = self._answer(seconds)
+        if self._show and not self.is_final and report.full_message != self._shown:
+            self._shown = report.full_message
+            self._show(self._shown)
+        return report
+
+    def _answer(self, seconds: float) -> DeploymentAnswer:
+        began = self._clock()
+        regions = self._jobs.read(seconds * (1 - ROLLOUT_SHARE))
+        overview = report_jobs(regions, self._selection)
+        selected = [region for region in regions if region.region in overview.survey.read]
+        found = find_job(selected, self._selection.job, self._selection.namespace)
+        is_ambiguous = overview.answer.reason == SelectionReason.AMBIGUOUS_JOB
+        if is_ambiguous or not found:
+            return DeploymentAnswer(overview.answer, is_final=is_ambiguous)
+        if len(found) > 1:
+            return DeploymentAnswer(self._in_several_regions(found), is_final=True)
+        answer = self._follow(found[0], began, seconds_left=seconds - self._clock().since(began))
+        # What was not read may be a failing check, or the same job in another region.
+        if answer.report.ok and overview.survey.gaps:
+            return DeploymentAnswer(gap_report(*overview.survey.gaps[0]))
+        return answer
+
+    def _in_several_regions(self, found: list[PlacedJob]) -> Report:
+        regions = list_known(placed.region.name for placed in found)
+        message = f"Several regions have a job {self._selection.job}: {regions}."
+        remedy = Remedy("Each region has its own versions, so select one region with --region NAME.")
+        return Report(str(self._selection), CheckState.UNKNOWN, SelectionReason.AMBIGUOUS_JOB, message, remedy)
+
+    def _follow(self, placed: PlacedJob, began: Instant, *, seconds_left: float) -> DeploymentAnswer:
+        key = placed.judged.job.key
+        read = self._jobs.read_of(placed.region, key)
+        session = Session(self._connect(read.agent.agent).get, self._clock, min(READ_SECONDS, seconds_left))
+        rollout = read_rollout(JobSession(session, read.options), read.jobs, key, self._followed)
+        if isinstance(rollout, Failure):
+            return DeploymentAnswer(_unread(placed.region, rollout))
+        if placed.judged.job.kind is JobKind.SYSTEM and rollout.old:
+            rollout = _without_ineligible_nodes(session, rollout)
+        self._followed = self._followed or rollout.version
+        read_at = read.ended.wall - read.ended.since(began)
+        judged = self._judge(read, key, rollout, read_at)
+        progress = Progress(
+            region=placed.region, followed=self._followed, rollout=rollout, judged=judged, read_at=read_at
+        )
+        return report_deployment(progress)
+
+    def _judge(self, read: JobsRead, key: JobKey, rollout: Rollout, read_at: float) -> JudgedJob:
+        """Return the verdict about the job, with the age of its state.
+
+        A new version is often the repair of a broken one, so the faults of older versions must not count against it.
+        """
+        job = without_old_troubles(read.jobs.by_key[key], rollout.version.number)
+        # The results of checks do not say of which version they are.
+        checks = RegionChecks() if rollout.old else read.jobs.checks
+        self._judged = judge_jobs((), replace(read.jobs, by_key={key: job}, checks=checks), self._judged, read_at)
+        return self._judged.by_key[key]
+
+
+def _without_ineligible_nodes(session: Session, rollout: Rollout) -> Rollout:
+    """Return the rollout of a system job without its old allocations on ineligible nodes, which Nomad leaves alone."""
+    nodes = read_node_list(session, None)
+    if isinstance(nodes, Failure):
+        return rollout
+    return rollout.without_old_on({node.id for node in nodes.listed if node.eligible is False})
+
+
+def _unread(region: RegionKey, failure: Failure) -> Report:
+    report = gap_report(region, failure_gap(failure))
+    return report._replace(remedy=JOBS_TOKEN_REMEDY) if is_denied(failure) else report

@@ -1,0 +1,293 @@
+"""``check deployment`` without sockets: which version it follows, and when its answer is final."""
+
+from __future__ import annotations
+
+import pytest
+
+from nomad_exporter.cli.check.jobs.deployment import DeploymentCheck
+from nomad_exporter.cli.check.wait import wait
+from nomad_exporter.config.checks import ChecksConfig
+from nomad_exporter.jobs.report.selection import select_jobs
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.reports.report import CheckState
+from nomad_sim.api.routes import NomadApi
+from tests.support.clusters import pass_time
+from tests.support.job_server import CORE, START, allocation, json_reply
+from tests.support.sim_requests import api_of_two_regions, with_clients
+from tests.support.task_events import crash, event, running_since, task
+from tests.unit.cli.check.test_jobs import S1, Nomad
+
+HEALTHY = {"DeploymentStatus": {"Healthy": True}}
+UNHEALTHY = {"DeploymentStatus": {"Healthy": False}}
+LONG_AGO = START - 3600
+
+
+class Pipeline:
+    """A check of the job ``api``. Its version 0 has long been running, with one allocation."""
+
+    def __init__(self, api=None, agents=(S1,), *, reads_checks=False):
+        self.nomad = Nomad(api or NomadApi(with_clients()))
+        self.nomad.checks = ChecksConfig(nomad=reads_checks)
+        self.server = self.nomad.jobs
+        self.server.submit("api", submitted=LONG_AGO)
+        self.run(running(0, ended=LONG_AGO, **HEALTHY))
+        self.progress = []
+        self.check = DeploymentCheck(
+            self.nomad.check(*agents, job="api"),
+            select_jobs(job="api"),
+            connect=self.nomad.connect,
+            clock=lambda: self.server.now,
+            show=self.progress.append,
+        )
+
+    def run(self, *allocations):
+        self.server.stir("api", *allocations)
+
+    def ask(self):
+        report = self.check.attempt(30.0)
+        return report.state.name, report.reason, self.check.is_final
+
+    def wait(self, seconds=600.0):
+        """Return the last report, and the seconds until then."""
+        began = self.server.now
+
+        def sleep(pause):
+            self.server.now += pause
+
+        report = wait(self.check.attempt, lambda: self.server.now, sleep, seconds, is_final=lambda: self.check.is_final)
+        return report, self.server.now.since(began)
+
+    def roll_back(self):
+        """Let the deployment of version 1 fail, and revert the job in the same Raft entry."""
+        self.server.deploy("api", "failed", JobVersion=1, StatusDescription="Failed - rolling back to job version 0")
+        self.server.submit("api", submitted=LONG_AGO)
+        self.server.deployments[-1]["ModifyIndex"] = self.server.index
+        self.run(looping(1, "failed", **UNHEALTHY), running(2, **HEALTHY))
+
+
+def running(version, **fields):
+    return allocation("running", version=version, created=version + 1, TaskStates={"main": running_since(0)}, **fields)
+
+
+def looping(version, status="pending", since=0, **fields):
+    main = task("pending", *crash(since, since + 1), *crash(since + 16, since + 17))
+    main["Restarts"] = 2
+    if status == "failed":
+        main.update(State="dead", Failed=True)
+    fields = {"ended": START + since + 17, **fields}
+    return allocation(status, version=version, created=version + 1, TaskStates={"main": main}, **fields)
+
+
+def finished(version, exit_code=0):
+    events = [event("Started", 0), event("Terminated", 1, ExitCode=exit_code)]
+    tasks = {"main": task("dead", *events, failed=exit_code != 0)}
+    return allocation("failed" if exit_code else "complete", version=version, created=version + 1, TaskStates=tasks)
+
+
+@pytest.fixture
+def pipeline():
+    return Pipeline()
+
+
+def test_unchanged_job_is_a_yes_that_shows_its_age(pipeline):
+    report, seconds = pipeline.wait()
+
+    assert (report.state, seconds) == (CheckState.OK, 0)
+    assert report.message == "version 0, submitted at 2027-01-15 07:00 UTC, runs in full: 1 of 1 running."
+
+
+def test_yes_comes_only_after_every_step_of_a_deployment(pipeline):
+    waiting = ("CRITICAL", "deploying", False)
+    pipeline.server.submit("api")
+    assert pipeline.ask() == waiting  # The scheduler has not seen the version, and the old one runs.
+
+    pipeline.server.deploy("api", "running", JobVersion=1)
+    pipeline.run(running(1, **HEALTHY))
+    assert pipeline.ask() == waiting
+
+    pipeline.server.deployments.clear()
+    pipeline.server.deployments_index += 1
+    assert pipeline.ask() == ("OK", "ok", True)
+
+
+def test_progress_is_shown_once_for_each_change(pipeline):
+    pipeline.server.submit("api")
+
+    report, seconds = pipeline.wait(20.0)
+
+    assert pipeline.progress == [
+        "default/api: version 1 does not run in full yet: 1 of 1 running; another version is left in 1 allocation."
+    ]
+    assert (report.state, seconds) == (CheckState.CRITICAL, 19)
+
+
+@pytest.mark.parametrize("kind", ["service", "system"])
+def test_without_a_deployment_the_allocations_must_run_for_ten_seconds(pipeline, kind):
+    pipeline.server.submit("api", Type=kind)
+    pipeline.run(running(1))
+
+    report, seconds = pipeline.wait()
+
+    assert (report.state, seconds) == (CheckState.OK, 10)
+
+
+@pytest.mark.parametrize(("eligibility", "state"), [("ineligible", "OK"), ("eligible", "CRITICAL")])
+def test_system_job_may_keep_its_old_version_on_an_ineligible_client(pipeline, eligibility, state):
+    pipeline.server.submit("api", Type="system", summary={"Running": 2})
+    pipeline.run(running(0, node="c2", ended=LONG_AGO), running(1, ended=LONG_AGO))
+    node = {"ID": "id-c2", "Status": "ready", "SchedulingEligibility": eligibility}
+    pipeline.server.faults["/v1/nodes"] = json_reply([node])
+
+    assert pipeline.ask()[0] == state
+
+
+def test_crash_loop_is_a_no_as_soon_as_it_would_be_notified(pipeline):
+    pipeline.server.submit("api", summary={"Starting": 1})
+    pipeline.server.deploy("api", "running", JobVersion=1)
+    pipeline.run(looping(1))
+    pipeline.server.now += 17
+
+    report, seconds = pipeline.wait()
+
+    assert (report.state, report.reason, seconds) == (CheckState.CRITICAL, "crash_looping", 39)
+    assert "task main exited with code 1" in report.message
+    assert report.remedy.command.startswith("nomad alloc logs -stderr ")
+
+
+def test_crash_loop_of_the_old_version_does_not_count_against_its_repair(pipeline):
+    pipeline.server.submit("api", wanted=2, summary={"Starting": 2})
+    pipeline.server.deploy("api", "running", JobVersion=1)
+    pipeline.run(looping(0, since=-600), allocation("pending", name="app[1]", version=1, created=2))
+
+    report, seconds = pipeline.wait(200.0)
+
+    assert (report.reason, seconds) == ("starting", 199)
+
+
+def test_failed_deployment_is_a_no_at_once(pipeline):
+    pipeline.server.submit("api", summary={"Failed": 1})
+    pipeline.server.deploy("api", "failed", JobVersion=1)
+    pipeline.run(looping(1, "failed", **UNHEALTHY))
+
+    report, seconds = pipeline.wait()
+
+    assert (report.reason, report.details["cause"], seconds) == ("deployment_failed", "exited", 0)
+
+
+@pytest.mark.parametrize("moment", ["while waiting", "before the start", "and collected"])
+def test_rollback_is_a_no_with_the_cause(pipeline, moment):
+    pipeline.server.submit("api")
+    if moment == "while waiting":
+        pipeline.ask()
+    pipeline.roll_back()
+    if moment == "and collected":
+        pipeline.server.deployments.clear()
+
+    report, seconds = pipeline.wait()
+
+    assert (report.state, report.reason, seconds) == (CheckState.CRITICAL, "rolled_back", 0)
+    assert report.message == "version 1 has failed and was rolled back; task main exited with code 1."
+
+
+def test_version_after_a_rollback_is_judged_by_itself(pipeline):
+    pipeline.server.submit("api")
+    pipeline.roll_back()
+    pipeline.server.submit("api")  # A manual revert is such a version, too.
+    pipeline.run(running(3, **HEALTHY))
+
+    assert pipeline.ask() == ("OK", "ok", True)
+
+
+@pytest.mark.parametrize(("version", "answer"), [(1, ("WARNING", "awaiting_promotion", True)), (0, None)])
+def test_only_canaries_of_the_followed_version_end_the_wait(pipeline, version, answer):
+    pipeline.server.submit("api")
+    pipeline.server.deploy("api", "running", JobVersion=version, group={"DesiredCanaries": 1, "HealthyAllocs": 1})
+
+    assert pipeline.ask() == (answer or ("CRITICAL", "awaiting_promotion", False))
+
+
+@pytest.mark.parametrize(("fields", "event"), [({}, "replaced by version 2"), ({"Stop": True}, "stopped")])
+def test_newer_version_is_no_yes_for_the_followed_version(pipeline, fields, event):
+    pipeline.server.submit("api")
+    pipeline.ask()
+    pipeline.server.submit("api", **fields)
+    pipeline.run(running(2, **HEALTHY))
+
+    report, seconds = pipeline.wait()
+
+    assert (report.state, report.reason, seconds) == (CheckState.CRITICAL, "superseded", 0)
+    assert report.message == f"version 1 was {event} before it was seen to work."
+
+
+@pytest.mark.parametrize(
+    ("fields", "answer"),
+    [
+        ({"Stop": True}, ("CRITICAL", "stopped", True)),
+        ({"wanted": 0}, ("CRITICAL", "scaled_to_zero", True)),
+        ({"Type": "batch", "Periodic": True, "summary": {}}, ("UNKNOWN", "not_launched", True)),
+        ({"Type": "batch", "ParameterizedJob": True, "summary": {}}, ("UNKNOWN", "not_launched", True)),
+    ],
+)
+def test_version_that_runs_nothing_is_no_yes(pipeline, fields, answer):
+    pipeline.server.submit("api", **fields)
+    pipeline.server.tasks["api"] = []
+
+    assert pipeline.ask() == answer
+
+
+@pytest.mark.parametrize(
+    ("summary", "allocations", "answer"),
+    [
+        ({"Complete": 1}, [finished(1)], ("OK", "ok", 0)),
+        ({"Complete": 1}, [finished(0)], ("CRITICAL", "deploying", 99)),
+        ({"Failed": 1}, [finished(1, exit_code=3)], ("CRITICAL", "failed", 5)),
+        ({"Complete": 1, "Failed": 1}, [finished(0, exit_code=3), finished(1)], ("OK", "ok", 0)),
+    ],
+)
+def test_batch_job_must_succeed_in_the_followed_version(pipeline, summary, allocations, answer):
+    pipeline.server.submit("api", Type="batch", Status="dead", summary=summary)
+    pipeline.run(*allocations)
+
+    report, seconds = pipeline.wait(100.0)
+
+    assert (report.state.name, report.reason, seconds) == answer
+
+
+def test_token_without_read_job_is_no_yes(pipeline):
+    pipeline.server.token = {"*": CORE}
+
+    report = pipeline.check.attempt(30.0)
+
+    assert (report.state, report.reason) == (CheckState.UNKNOWN, "unread")
+    assert "--nomad.jobs-token-file" in report.remedy.advice
+
+
+def test_service_checks_that_cannot_be_read_are_no_yes():
+    pipeline = Pipeline(reads_checks=True)
+    pipeline.server.faults["Services"] = Reply(500, b"rpc error")
+
+    assert pipeline.ask() == ("UNKNOWN", "checks_unknown", False)
+
+
+def test_failed_request_does_not_end_the_wait_or_change_the_version(pipeline):
+    pipeline.server.submit("api")
+    pipeline.ask()
+    pipeline.server.submit("api")
+    pipeline.server.faults["/versions"] = Reply(500, b"No cluster leader")
+    assert pipeline.ask() == ("UNKNOWN", "unread", False)
+
+    pipeline.server.faults.clear()
+    assert pipeline.ask() == ("CRITICAL", "superseded", True)
+
+
+def test_job_in_two_namespaces_is_refused_at_once(pipeline):
+    pipeline.server.put("api", namespace="shop")
+
+    assert pipeline.ask() == ("UNKNOWN", "ambiguous_job", True)
+
+
+def test_job_in_two_regions_needs_a_region():
+    api = api_of_two_regions()
+    pass_time(api.cluster, 5.0)
+    pipeline = Pipeline(api, agents=api.cluster.world.agents)
+    assert pipeline.ask() == ("UNKNOWN", "ambiguous_job", True)
