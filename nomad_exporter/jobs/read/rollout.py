@@ -23,6 +23,8 @@ class Rollout:
 
     version: Version
     allocations: Allocations
+    ineligible_nodes: frozenset[str] = frozenset()
+    """The IDs of the nodes on which Nomad does not update a system job. They are read only for such a job."""
 
     @property
     def new(self) -> list[Allocation]:
@@ -31,17 +33,17 @@ class Rollout:
 
     @property
     def old(self) -> list[Allocation]:
-        """The live allocations of other versions."""
-        return [each for each in self.allocations if each.is_live and each.version != self.version.number]
+        """The live allocations of other versions that Nomad has yet to replace."""
+        return [each for each in self._of_other_versions if each.origin.node_id not in self.ineligible_nodes]
 
-    def without_old_on(self, node_ids: set[str]) -> Rollout:
-        """Return the rollout without the allocations of other versions on these nodes."""
-        kept = (
-            allocation
-            for allocation in self.allocations
-            if allocation.version == self.version.number or allocation.origin.node_id not in node_ids
-        )
-        return Rollout(self.version, tuple(kept))
+    @property
+    def left_behind(self) -> list[Allocation]:
+        """The live allocations of other versions that Nomad leaves as they are."""
+        return [each for each in self._of_other_versions if each.origin.node_id in self.ineligible_nodes]
+
+    @property
+    def _of_other_versions(self) -> list[Allocation]:
+        return [each for each in self.allocations if each.is_live and each.version != self.version.number]
 
 
 def read_rollout(session: JobSession, jobs: Jobs, key: JobKey, known: Version | None) -> Rollout | Failure:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import NamedTuple
 
-from nomad_exporter.base.text import format_count
+from nomad_exporter.base.text import format_count, format_list
 from nomad_exporter.jobs.judge.causes import describe_trouble
 from nomad_exporter.jobs.judge.patience import is_confirmed
 from nomad_exporter.jobs.judge.remedy import JobRemedy, advice_for
@@ -148,7 +148,7 @@ def _works(progress: Progress) -> _Finding | None:
     if judged.job.kind in LASTING_KINDS:
         if judged.verdict.state is not JobState.RUNNING or _what_is_missing(progress):
             return None
-        result = f"runs in full: {judged.verdict.summary}"
+        result = f"runs in full: {join_fragments(judged.verdict.summary, _mention_left_behind(progress.rollout))}"
     else:
         # Until the scheduler has seen a new version, the result is that of the version before.
         if judged.verdict.state is not JobState.SUCCEEDED or not progress.rollout.new:
@@ -157,6 +157,11 @@ def _works(progress: Progress) -> _Finding | None:
     followed = progress.followed
     message = f"version {followed.number}, submitted at {format_time(followed.submitted)}, {result}"
     return _Finding(CheckState.OK, OK_REASON, message)
+
+
+def _mention_left_behind(rollout: Rollout) -> str:
+    names = [allocation.origin.node_name for allocation in rollout.left_behind]
+    return f"an older version stays on ineligible clients: {format_list(sorted(set(names)))}" if names else ""
 
 
 def _failed_deployment(progress: Progress) -> _Finding | None:

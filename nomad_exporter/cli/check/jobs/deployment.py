@@ -98,7 +98,7 @@ class DeploymentCheck:
         if isinstance(rollout, Failure):
             return DeploymentAnswer(_unread(placed.region, rollout))
         if placed.judged.job.kind is JobKind.SYSTEM and rollout.old:
-            rollout = _without_ineligible_nodes(session, rollout)
+            rollout = replace(rollout, ineligible_nodes=_read_ineligible_nodes(session))
         self._followed = self._followed or rollout.version
         read_at = read.ended.wall - read.ended.since(began)
         judged = self._judge(read, key, rollout, read_at)
@@ -119,12 +119,12 @@ class DeploymentCheck:
         return self._judged.by_key[key]
 
 
-def _without_ineligible_nodes(session: Session, rollout: Rollout) -> Rollout:
-    """Return the rollout of a system job without its old allocations on ineligible nodes, which Nomad leaves alone."""
+def _read_ineligible_nodes(session: Session) -> frozenset[str]:
+    """Return the IDs of the ineligible nodes, or none if the token may not read nodes."""
     nodes = read_node_list(session, None)
     if isinstance(nodes, Failure):
-        return rollout
-    return rollout.without_old_on({node.id for node in nodes.listed if node.eligible is False})
+        return frozenset()
+    return frozenset(node.id for node in nodes.listed if node.eligible is False)
 
 
 def _unread(region: RegionKey, failure: Failure) -> Report:

@@ -131,14 +131,20 @@ def test_without_a_deployment_the_allocations_must_run_for_ten_seconds(pipeline,
     assert (report.state, seconds) == (CheckState.OK, 10)
 
 
-@pytest.mark.parametrize(("eligibility", "state"), [("ineligible", "OK"), ("eligible", "CRITICAL")])
-def test_system_job_may_keep_its_old_version_on_an_ineligible_client(pipeline, eligibility, state):
+@pytest.mark.parametrize(
+    ("eligibility", "is_yes", "ending"),
+    [("ineligible", True, "stays on ineligible clients: c2."), ("eligible", False, "is left in 1 allocation.")],
+)
+def test_system_job_may_keep_its_old_version_on_an_ineligible_client(pipeline, eligibility, is_yes, ending):
     pipeline.server.submit("api", Type="system", summary={"Running": 2})
     pipeline.run(running(0, node="c2", ended=LONG_AGO), running(1, ended=LONG_AGO))
     node = {"ID": "id-c2", "Status": "ready", "SchedulingEligibility": eligibility}
     pipeline.server.faults["/v1/nodes"] = json_reply([node])
 
-    assert pipeline.ask()[0] == state
+    report = pipeline.check.attempt(30.0)
+
+    assert report.ok == is_yes
+    assert report.message.endswith(ending)
 
 
 def test_crash_loop_is_a_no_as_soon_as_it_would_be_notified(pipeline):
