@@ -4,14 +4,12 @@
 
 from __future__ import annotations
 
-import io
-import os
 import socket
-import sys
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import Any
 
 import click
 
@@ -22,6 +20,7 @@ from nomad_exporter.agents.judge.reasons import (
     QUESTIONS_ON_JOBS,
     Question,
 )
+from nomad_exporter.cli.check.output import Output
 from nomad_exporter.cli.check.selection import Selection, agents_to_poll, job_option_value, select, single_value
 from nomad_exporter.cli.check.variables import without_unused_discovery
 from nomad_exporter.cli.errors import print_error, print_warnings
@@ -36,11 +35,6 @@ from nomad_exporter.config.model import Config
 from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.discovery.trust import Seed
-
-if TYPE_CHECKING:
-    from nomad_exporter.cli.check.result import Result
-    from nomad_exporter.drain.report import DrainReport
-    from nomad_exporter.jobs.report.answer import JobsReport
 
 UNKNOWN = 3
 """The exit code after an error, as in ``CheckState``. A caller would read any other code as a verdict."""
@@ -244,23 +238,22 @@ def _check(
         if not selection.listed:
             _require_usable_seed(raw, file, config, question, selection.seeds)
 
-    if question in AGENT_QUESTIONS:
-        from nomad_exporter.cli.check.run import run_check
+    output = Output(is_warning=warn, is_json=as_json)
+    if question in QUESTIONS_ON_JOBS:
+        from nomad_exporter.cli.check.jobs.start import Starter
+        from nomad_exporter.jobs.report.selection import select_jobs
 
-        result = run_check(question, selection, config.thresholds, check_timeout or config.poll.timeout, wait_seconds)
-        return _print_result(question, result, warn=warn, as_json=as_json)
+        starter = Starter(selection, config, check_timeout or JOBS_TIMEOUT, wait_seconds, output)
+        if question == DRAIN_QUESTION:
+            return starter.check_drain(client, region)
+        jobs = select_jobs(job=job, namespace=namespace, region=region)
+        return starter.check_deployment(jobs) if question == DEPLOYMENT_QUESTION else starter.check_jobs(jobs)
 
-    from nomad_exporter.cli.check.jobs.start import Starter
-    from nomad_exporter.cli.check.result import Result
-    from nomad_exporter.jobs.report.selection import select_jobs
+    from nomad_exporter.cli.check.result import format_json, format_text
+    from nomad_exporter.cli.check.run import run_check
 
-    starter = Starter(selection, config, check_timeout or JOBS_TIMEOUT, wait_seconds)
-    if question == DRAIN_QUESTION:
-        return _print_drain(starter.check_drain(client, region), warn=warn, as_json=as_json)
-    jobs = select_jobs(job=job, namespace=namespace, region=region)
-    if question == DEPLOYMENT_QUESTION:
-        return _print_result(question, Result([starter.check_deployment(jobs)]), warn=warn, as_json=as_json)
-    return _print_jobs(starter.check_jobs(jobs), warn=warn, as_json=as_json)
+    result = run_check(question, selection, config.thresholds, check_timeout or config.poll.timeout, wait_seconds)
+    return output.show(result, partial(format_text, question), partial(format_json, question))
 
 
 def _require_subject(question: str, names: Collection[str], job: str) -> None:
@@ -273,45 +266,6 @@ def _require_subject(question: str, names: Collection[str], job: str) -> None:
         raise click.UsageError("check deployment requires --job with the ID of the job")
     if question == DRAIN_QUESTION and not names:
         raise click.UsageError("check drain requires --agent with the name of the client")
-
-
-def _print_result(question: str, result: Result, *, warn: bool, as_json: bool) -> int:
-    """Print a result, and return the exit code."""
-    from nomad_exporter.cli.check.result import format_json, format_text
-
-    if warn:
-        result = result.downgraded()
-    if as_json:
-        _print(format_json(question, result))
-    else:
-        _print(format_text(question, result))
-    return result.state
-
-
-def _print_jobs(report: JobsReport, *, warn: bool, as_json: bool) -> int:
-    """Print a report on jobs, and return the exit code."""
-    from nomad_exporter.jobs.report.output import format_jobs_json, format_jobs_lines
-
-    if warn:
-        report = report.downgraded()
-    if as_json:
-        _print(format_jobs_json(report))
-    else:
-        _print(format_jobs_lines(report))
-    return report.state
-
-
-def _print_drain(report: DrainReport, *, warn: bool, as_json: bool) -> int:
-    """Print a report on a drain, and return the exit code."""
-    from nomad_exporter.drain.output import format_drain_json, format_drain_lines
-
-    if warn:
-        report = report.downgraded()
-    if as_json:
-        _print(format_drain_json(report))
-    else:
-        _print(format_drain_lines(report))
-    return report.state
 
 
 def _check_credentials(raw: RawSettings, file: File, config: Config, question: str, selection: Selection) -> None:
@@ -354,14 +308,3 @@ def _require_usable_seed(raw: RawSettings, file: File, config: Config, question:
             return
     if errors:
         raise errors[0]
-
-
-def _print(text: str) -> None:
-    """Print ``text``. Ignore a closed or full standard output, so that the exit code stays correct."""
-    try:
-        if isinstance(sys.stdout, io.TextIOWrapper):
-            sys.stdout.reconfigure(errors="backslashreplace")
-        print(text, flush=True)
-    except OSError:
-        # Python flushes standard output once more when it exits, which would fail and change the exit code.
-        os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
