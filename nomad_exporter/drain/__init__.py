@@ -3,6 +3,7 @@
 ``read`` reads the *layout*: the nodes, the allocations, and the services on the client. ``judge`` makes a forecast for
 each job from the layout. ``report`` and ``output`` turn the forecasts into the answer.
 
-Nothing here places or scores an allocation. A yes and a no both hold for every order and every choice of Nomad's
-scheduler, so affinities, spreads and the scheduler's algorithm do not matter. Anything else is unknown.
+Nothing here places or scores an allocation. A yes and a no depend neither on the order in which Nomad moves the
+allocations nor on the clients that it picks, so affinities, spreads and the scheduler's algorithm do not matter.
+Anything else is unknown.
 """

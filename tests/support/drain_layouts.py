@@ -56,6 +56,7 @@ class Cluster:
         self.jobs["default", job_id] = job
         added = [
             {
+                "ID": f"{job_id}-{position}",
                 "NodeID": f"id-{client}",
                 "Namespace": "default",
                 "JobID": job_id,
@@ -64,12 +65,13 @@ class Cluster:
                 "TaskGroup": "app",
                 "DesiredStatus": "run",
                 "ClientStatus": "running",
+                "DeploymentStatus": {"Healthy": True},
                 "AllocatedResources": {
                     "Tasks": {"main": _amounts(100, memory, 0)},
                     "Shared": {"DiskMB": 10, "Ports": [{"HostIP": "10.0.0.1", "Value": port}] if port else None},
                 },
             }
-            for client in clients
+            for position, client in enumerate(clients)
         ]
         self.allocations += added
         return added
@@ -81,6 +83,8 @@ class Cluster:
         _, _, collection, *rest = url.path.split("/")
         if collection == "node":
             return json_reply(self.nodes[rest[0]])
+        if collection == "job" and rest[1:] == ["allocations"]:
+            return json_reply([each for each in self.allocations if "TaskStates" in each])
         if collection == "job":
             return json_reply(self.jobs[parse_qs(url.query)["namespace"][0], unquote(rest[0])])
         lists = {"nodes": list(self.nodes.values()), "allocations": self.allocations, "deployments": []}

@@ -14,14 +14,14 @@ R = TypeVar("R", bound=Hashable)
 """A resource."""
 
 
-class Free(NamedTuple):
-    """How much of a resource is free on a client. A yes rests on ``at_least``, and a no rests on ``at_most``."""
+class Span(NamedTuple):
+    """An amount of a resource that is known only within limits. A yes and a no each rest on the less welcome limit."""
 
     at_least: int
     at_most: int
 
 
-Rooms = Mapping[str, Mapping[R, Free]]
+Rooms = Mapping[str, Mapping[R, Span]]
 """What is free on each client, by the client's ID. It has every resource that some demand needs."""
 
 
@@ -30,8 +30,8 @@ class Demand(Generic[R]):
     """Equal allocations that must move."""
 
     count: int
-    need: Mapping[R, int]
-    """What one allocation needs. Every amount is above 0."""
+    need: Mapping[R, Span]
+    """What one allocation needs."""
     sure: frozenset[str]
     """The clients that would certainly take one allocation now."""
     possible: frozenset[str]
@@ -42,7 +42,8 @@ def count_places(demand: Demand[R], rooms: Rooms[R]) -> int:
     """Return how many allocations of a demand can be placed at best, if they are served first."""
     places = 0
     for client in demand.possible:
-        fitting = (rooms[client][resource].at_most // amount for resource, amount in demand.need.items())
+        room = rooms[client]
+        fitting = (room[each].at_most // need.at_least for each, need in demand.need.items() if need.at_least)
         places += min(fitting, default=demand.count)
     return min(places, demand.count)
 
@@ -60,9 +61,9 @@ def must_fit(demand: Demand[R], number: int, demands: Sequence[Demand[R]], rooms
     fillable = 0
     at_risk: set[str] = set()
     for resource, amount in demand.need.items():
-        total = sum(need.get(resource, 0) * count for need, count in rivals)
+        total = sum(need[resource].at_most * count for need, count in rivals if resource in need)
         # If rivals take this much, the client is too full.
-        costs = {client: rooms[client][resource].at_least - amount + 1 for client in demand.sure}
+        costs = {client: rooms[client][resource].at_least - amount.at_most + 1 for client in demand.sure}
         fillable += sum(spent <= total for spent in accumulate(sorted(costs.values())))
         at_risk.update(client for client, cost in costs.items() if cost <= total)
     filled = min(fillable, len(at_risk), sum(count for _, count in rivals))
@@ -76,6 +77,6 @@ def find_shortages(demands: Sequence[Demand[R]], rooms: Rooms[R]) -> Iterator[tu
         confined = [demand for demand in placeable if demand.possible <= clients]
         for resource in dict.fromkeys(resource for demand in confined for resource in demand.need):
             users = [demand for demand in confined if resource in demand.need]
-            needed = sum(demand.count * demand.need[resource] for demand in users)
+            needed = sum(demand.count * demand.need[resource].at_least for demand in users)
             if needed > sum(rooms[client][resource].at_most for client in clients):
                 yield resource, users

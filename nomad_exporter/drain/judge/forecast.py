@@ -12,6 +12,7 @@ from nomad_exporter.drain.judge.arithmetic import Demand, count_places, find_sho
 from nomad_exporter.drain.judge.movers import Leaving, Move, Mover, find_move
 from nomad_exporter.drain.judge.rooms import Resource
 from nomad_exporter.drain.read.layout import Layout
+from nomad_exporter.jobs.judge.texts import join_fragments
 from nomad_exporter.jobs.read.endpoints.fields import shown
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.reports.report import OK_REASON
@@ -107,14 +108,28 @@ def _judge(mover: Mover, move: Move, unrest: str, shortage: str) -> Forecast:
 
 def _with_place(mover: Mover) -> Forecast:
     leaving = mover.leaving
-    volumes = sorted({volume.source for volume in (mover.group.volumes or {}).values()})
-    warning = f"; the data in the host volume {format_list(volumes)} do not move" if volumes else ""
     # A drain stops max_parallel allocations before it starts their replacements.
     at_once = mover.group.migrate.max_parallel if mover.group.migrate else 0
-    running_here = sum(allocation.client_status == "running" for allocation in leaving.here)
-    if leaving.runs_elsewhere or 0 < at_once < running_here:
-        return _about(leaving, Outcome.HAS_PLACE, f"has a place{warning}")
-    return _about(leaving, Outcome.INTERRUPTED, f"has a place, but is interrupted while it moves{warning}")
+    remarks = list(_remarks(mover, at_once))
+    if leaving.runs_elsewhere or 0 < at_once < leaving.working_here:
+        return _about(leaving, Outcome.HAS_PLACE, join_fragments("has a place", *remarks))
+    explanation = join_fragments("has a place, but is interrupted while it moves", *remarks)
+    return _about(leaving, Outcome.INTERRUPTED, explanation)
+
+
+def _remarks(mover: Mover, at_once: int) -> Iterator[str]:
+    """Yield what else the operator must know about a task group that has a place."""
+    group = mover.group
+    judged = sum(allocation.has_health for allocation in (*mover.leaving.here, *mover.leaving.elsewhere))
+    if at_once == 0:
+        yield "it moves only at the drain's deadline, because its migrate block has max_parallel = 0"
+    elif judged <= group.count - at_once:
+        yield "the drain waits until its allocations have started, or until the deadline"
+    volumes = sorted({volume.source for volume in (group.volumes or {}).values()})
+    if volumes:
+        yield f"the data in the host volume {format_list(volumes)} do not move"
+    if group.ephemeral_disk.sticky and not group.ephemeral_disk.migrate:
+        yield "the data on its sticky ephemeral disk do not move"
 
 
 def _describe_lack(mover: Mover, places: int) -> str:
@@ -154,9 +169,9 @@ def _worst_of_each_job(of_groups: Sequence[Forecast]) -> Iterator[Forecast]:
 def _other_than_services(layout: Layout) -> Iterator[Forecast]:
     here = (each for each in layout.allocations if each.node_id == layout.drained.id and each.is_wanted)
     for job, job_type in {allocation.job: allocation.job_type for allocation in here}.items():
-        if job_type == "batch":
+        if job_type in ("batch", "sysbatch"):
             yield Forecast(job, Outcome.DELAYS_DRAIN, _BATCH)
-        elif job_type in ("system", "sysbatch"):
+        elif job_type == "system":
             yield Forecast(job, Outcome.STOPS_WITH_CLIENT, _SYSTEM)
         elif job_type != "service":
             yield Forecast(job, Outcome.NOT_JUDGED, "cannot be judged: its type of job is not known")

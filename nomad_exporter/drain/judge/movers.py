@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from nomad_exporter.drain.judge.arithmetic import Demand, Free, Rooms
+from nomad_exporter.drain.judge.arithmetic import Demand, Rooms, Span
 from nomad_exporter.drain.judge.requirements import Requirement, requirements_of
 from nomad_exporter.drain.judge.rooms import Resource, need_of_batch, need_of_service, room_of
 from nomad_exporter.drain.read.allocations import Allocation
@@ -24,16 +24,14 @@ class Leaving(NamedTuple):
     service: Service
     here: Sequence[Allocation]
     elsewhere: Sequence[Allocation]
+    working_here: int
+    runs_elsewhere: bool
+    """Whether the task group keeps working without the client."""
 
     @property
     def name(self) -> str:
         """The name of the task group."""
         return self.here[0].task_group
-
-    @property
-    def runs_elsewhere(self) -> bool:
-        """Whether the task group keeps running without the client."""
-        return any(allocation.client_status == "running" for allocation in self.elsewhere)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -90,7 +88,9 @@ def _find_leaving(layout: Layout) -> list[Leaving]:
         here = [each for each in allocations if each.node_id == layout.drained.id]
         elsewhere = [each for each in allocations if each.node_id != layout.drained.id]
         if here:
-            found.append(Leaving(job, layout.services[job], here, elsewhere))
+            working_here = sum(map(layout.is_working, here))
+            runs_elsewhere = any(map(layout.is_working, elsewhere))
+            found.append(Leaving(job, layout.services[job], here, elsewhere, working_here, runs_elsewhere))
     return found
 
 
@@ -118,7 +118,7 @@ def _find_rooms(layout: Layout, resources: set[Resource]) -> Rooms[Resource]:
 
 
 def _mover(
-    leaving: Leaving, group: Group, need: Mapping[Resource, int], clients: Sequence[Client], rooms: Rooms[Resource]
+    leaving: Leaving, group: Group, need: Mapping[Resource, Span], clients: Sequence[Client], rooms: Rooms[Resource]
 ) -> Mover:
     requirements = requirements_of(leaving.service, group)
     obstacles: Counter[str] = Counter()
@@ -139,7 +139,7 @@ def _mover(
 
 
 def _examine(
-    client: Client, room: Mapping[Resource, Free], requirements: Sequence[Requirement], need: Mapping[Resource, int]
+    client: Client, room: Mapping[Resource, Span], requirements: Sequence[Requirement], need: Mapping[Resource, Span]
 ) -> tuple[str, list[str]]:
     """Return what certainly keeps one allocation from a client, or else an empty text and what might keep it."""
     doubts = []
@@ -150,8 +150,8 @@ def _examine(
         elif not is_met:
             return requirement.subject, []
     for resource, amount in need.items():
-        if room[resource].at_most < amount:
+        if room[resource].at_most < amount.at_least:
             return resource.subject, []
-        if room[resource].at_least < amount:
+        if room[resource].at_least < amount.at_most:
             doubts.append(resource.subject)
     return "", doubts

@@ -6,9 +6,9 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from nomad_exporter.drain.judge.arithmetic import Free
+from nomad_exporter.drain.judge.arithmetic import Span
 from nomad_exporter.drain.judge.requirements import is_distinct_hosts
-from nomad_exporter.drain.read.allocations import Allocation, TaskLifecycle, TaskResources
+from nomad_exporter.drain.read.allocations import LASTING_ROLES, Allocation
 from nomad_exporter.drain.read.nodes import Client
 from nomad_exporter.drain.read.services import Group, Service
 
@@ -51,66 +51,67 @@ DISK = Amount("a lack of disk space")
 PORTS = Amount("a lack of dynamic ports")
 
 _PORTS_OF_ADDRESS = 65_536
-_PHASES = ("prestart", "main", "poststop")
+_ONE = Span(1, 1)
 
 
-def size_of(allocation: Allocation) -> Mapping[Resource, int]:
-    """Return the amounts that an allocation holds. Its tasks run in phases, and the largest phase counts."""
-    cpu = dict.fromkeys(_PHASES, 0)
-    memory = dict.fromkeys(_PHASES, 0)
-    lifecycles = allocation.resources.task_lifecycles or {}
+def size_of(allocation: Allocation) -> Mapping[Resource, Span]:
+    """Return the amounts that an allocation holds."""
+    cpu: Counter[str] = Counter()
+    memory: Counter[str] = Counter()
+    cores = 0
     for name, task in allocation.resources.tasks.items():
-        phases = _phases_of(lifecycles.get(name))
-        for phase in phases:
-            memory[phase] += task.memory.megabytes
-        for phase in _PHASES if _has_cores(task) else phases:
-            cpu[phase] += task.cpu.cpu_shares
+        role = allocation.role_of(name)
+        cpu[role] += task.cpu.cpu_shares
+        memory[role] += task.memory.megabytes
+        if task.cpu.reserved_cores and role not in LASTING_ROLES:
+            cores += task.cpu.cpu_shares  # New versions of Nomad keep such cores through all phases.
+    all_cpu = _largest_phase(cpu)
+    disk = allocation.resources.shared.disk_megabytes
+    ports = len(allocation.ports)
     return {
-        CPU: max(cpu.values()),
-        MEMORY: max(memory.values()),
-        DISK: allocation.resources.shared.disk_megabytes,
-        PORTS: len(allocation.ports),
+        CPU: Span(all_cpu.at_least, all_cpu.at_most + cores),
+        MEMORY: _largest_phase(memory),
+        DISK: Span(disk, disk),
+        PORTS: Span(ports, ports),
     }
 
 
-def _phases_of(lifecycle: TaskLifecycle | None) -> tuple[str, ...]:
-    if lifecycle is None or lifecycle.hook not in _PHASES:
-        return ("main",)
-    if lifecycle.hook == "prestart" and lifecycle.sidecar:
-        return ("prestart", "main")
-    return (lifecycle.hook,)
+def _largest_phase(by_role: Counter[str]) -> Span:
+    """Return what the tasks need together, whichever version of Nomad adds them up.
+
+    Before 1.9.2, poststart tasks did not count. Before 1.9.4, sidecars also counted beside poststop tasks.
+    """
+    sidecars = by_role["sidecar"]
+    least = max(sidecars + by_role["prestart"], sidecars + by_role["main"], by_role["poststop"])
+    most = sidecars + max(by_role["prestart"], by_role["main"] + by_role["poststart"], by_role["poststop"])
+    return Span(least, most)
 
 
-def _has_cores(task: TaskResources) -> bool:
-    """Return whether a task has cores of its own, which it keeps through all phases."""
-    return bool(task.cpu.reserved_cores)
-
-
-def need_of_service(allocation: Allocation, service: Service, group: Group) -> Mapping[Resource, int]:
+def need_of_service(allocation: Allocation, service: Service, group: Group) -> Mapping[Resource, Span]:
     """Return what the replacement of an allocation of a service's newest version needs."""
     ports = (port.value for network in group.networks for port in network.reserved_ports or ())
     need = _need(allocation, ports)
     if any(map(is_distinct_hosts, service.constraints or ())):
-        need[Exclusive(allocation.namespace, allocation.job_id, None)] = 1
+        need[Exclusive(allocation.namespace, allocation.job_id, None)] = _ONE
     if any(map(is_distinct_hosts, group.constraints or ())):
-        need[Exclusive(allocation.namespace, allocation.job_id, group.name)] = 1
+        need[Exclusive(allocation.namespace, allocation.job_id, group.name)] = _ONE
     return need
 
 
-def need_of_batch(allocation: Allocation) -> Mapping[Resource, int]:
+def need_of_batch(allocation: Allocation) -> Mapping[Resource, Span]:
     """Return what the replacement of a batch allocation can take at most. Any of its ports may be static."""
     return _need(allocation, (number for _, number in allocation.ports))
 
 
-def _need(allocation: Allocation, static_ports: Iterable[int]) -> dict[Resource, int]:
-    need = {resource: amount for resource, amount in size_of(allocation).items() if amount > 0}
-    need.update((StaticPort(number), 1) for number in static_ports)
+def _need(allocation: Allocation, static_ports: Iterable[int]) -> dict[Resource, Span]:
+    need = {resource: amount for resource, amount in size_of(allocation).items() if amount.at_most > 0}
+    need.update((StaticPort(number), _ONE) for number in static_ports)
     return need
 
 
 def room_of(
     client: Client, allocations: Sequence[Allocation], resources: Collection[Resource], *, may_try_all_addresses: bool
-) -> Mapping[Resource, Free]:
+) -> Mapping[Resource, Span]:
     """Return how much of the ``resources`` is free on a client with these ``allocations``.
 
     An allocation that is stopping may or may not have ended when Nomad looks for room.
@@ -128,13 +129,13 @@ def room_of(
             free = [
                 each for each in addresses if (each.address, number) not in kept and not client.reserves(each, number)
             ]
-            room[resource] = Free(1, max(1, len(free))) if is_unused else Free(0, len(free))
+            room[resource] = Span(1, max(1, len(free))) if is_unused else Span(0, len(free))
         elif isinstance(resource, Exclusive):
             room[resource] = _free_place(resource, allocations)
     return room
 
 
-def _free_amounts(client: Client, allocations: Sequence[Allocation]) -> dict[Resource, Free]:
+def _free_amounts(client: Client, allocations: Sequence[Allocation]) -> dict[Resource, Span]:
     capacity = client.capacity
     reserved = client.reserved
     usable = {
@@ -145,15 +146,14 @@ def _free_amounts(client: Client, allocations: Sequence[Allocation]) -> dict[Res
     held: Counter[Resource] = Counter()
     kept: Counter[Resource] = Counter()
     for allocation in allocations:
-        size = size_of(allocation)
-        held.update(size)
-        if allocation.is_wanted:
-            kept.update(size)
-    room: dict[Resource, Free] = {
-        resource: Free(amount - held[resource], max(0, amount - kept[resource])) for resource, amount in usable.items()
+        for resource, size in size_of(allocation).items():
+            held[resource] += size.at_most
+            kept[resource] += size.at_least if allocation.is_wanted else 0
+    room: dict[Resource, Span] = {
+        resource: Span(amount - held[resource], max(0, amount - kept[resource])) for resource, amount in usable.items()
     }
     # Static ports are counted here, too, although they may lie outside the range. So a no must not rest on the range.
-    room[PORTS] = Free(_count_dynamic_ports(client) - held[PORTS], _PORTS_OF_ADDRESS * max(1, len(client.addresses)))
+    room[PORTS] = Span(_count_dynamic_ports(client) - held[PORTS], _PORTS_OF_ADDRESS * max(1, len(client.addresses)))
     return room
 
 
@@ -165,8 +165,8 @@ def _count_dynamic_ports(client: Client) -> int:
     return len(dynamic) - sum(map(len, overlaps))
 
 
-def _free_place(place: Exclusive, allocations: Sequence[Allocation]) -> Free:
+def _free_place(place: Exclusive, allocations: Sequence[Allocation]) -> Span:
     # Old versions of Nomad compare only the IDs of the jobs, and not their namespaces.
     similar = [each for each in allocations if each.job_id == place.job_id and place.group in (None, each.task_group)]
     is_taken = any(each.is_wanted and each.namespace == place.namespace for each in similar)
-    return Free(int(not similar), int(not is_taken))
+    return Span(int(not similar), int(not is_taken))

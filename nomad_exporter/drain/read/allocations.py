@@ -20,6 +20,9 @@ from nomad_exporter.nomad.sizes import MIB
 BODY_LIMIT = 256 * MIB
 """The maximum size of the list. An allocation with one task has about 1.2 kB."""
 
+LASTING_ROLES = ("main", "sidecar")
+"""The roles of the tasks that run from the start of the service to its end."""
+
 # An allocation holds its resources until its client has reported its end.
 _HAS_NOT_ENDED = 'ClientStatus != "complete" and ClientStatus != "failed" and ClientStatus != "lost"'
 
@@ -47,16 +50,12 @@ class Network(Struct, frozen=True, gc=False, rename="pascal"):
         return [*(self.reserved_ports or ()), *(self.dynamic_ports or ())]
 
 
-class TaskLifecycle(Struct, frozen=True, gc=False, rename="pascal"):
-    """When a task runs, if it is no main task."""
-
+class _Lifecycle(Struct, frozen=True, gc=False, rename="pascal"):
     hook: str = ""
     sidecar: bool = False
 
 
-class TaskResources(Struct, frozen=True, gc=False, rename="pascal"):
-    """What one task of an allocation holds."""
-
+class _TaskResources(Struct, frozen=True, gc=False, rename="pascal"):
     cpu: Cpu
     memory: Memory
     networks: list[Network] | None = None
@@ -69,14 +68,19 @@ class _SharedResources(Struct, frozen=True, gc=False, rename="pascal"):
 
 
 class _Resources(Struct, frozen=True, gc=False, rename="pascal"):
-    tasks: dict[str, TaskResources]
+    tasks: dict[str, _TaskResources]
     shared: _SharedResources
-    task_lifecycles: dict[str, TaskLifecycle | None] | None = None
+    task_lifecycles: dict[str, _Lifecycle | None] | None = None
+
+
+class _Health(Struct, frozen=True, gc=False, rename="pascal"):
+    healthy: bool | None = None
 
 
 class Allocation(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
     """An allocation that has not ended."""
 
+    id: Name = msgspec.field(name="ID", default="")
     node_id: Name = msgspec.field(name="NodeID")
     namespace: Name
     job_id: Name = msgspec.field(name="JobID")
@@ -86,6 +90,7 @@ class Allocation(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
     desired_status: Name
     client_status: Name
     resources: _Resources = msgspec.field(name="AllocatedResources")
+    deployment_status: _Health | None = None
 
     @property
     def job(self) -> JobKey:
@@ -98,13 +103,25 @@ class Allocation(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
         return self.desired_status == "run"
 
     @property
+    def has_health(self) -> bool:
+        """Whether Nomad has decided if the allocation is healthy."""
+        return self.deployment_status is not None and self.deployment_status.healthy is not None
+
+    def role_of(self, task: str) -> str:
+        """Return ``main``, ``sidecar`` for a sidecar that starts before the main tasks, or else the task's hook."""
+        lifecycle = (self.resources.task_lifecycles or {}).get(task)
+        if lifecycle is None or lifecycle.hook not in ("prestart", "poststart", "poststop"):
+            return "main"
+        return "sidecar" if lifecycle.hook == "prestart" and lifecycle.sidecar else lifecycle.hook
+
+    @property
     def ports(self) -> list[tuple[str, int]]:
         """The address and the number of each port that the allocation holds."""
         shared = self.resources.shared
         if shared.ports:
             return [(port.host_ip, port.value) for port in shared.ports]
         # Old jobs define their ports in their tasks.
-        holders: list[_SharedResources | TaskResources] = [shared, *self.resources.tasks.values()]
+        holders: list[_SharedResources | _TaskResources] = [shared, *self.resources.tasks.values()]
         networks = (network for holder in holders for network in holder.networks or ())
         return [(network.ip, port.value) for network in networks for port in network.ports]
 

@@ -1,21 +1,25 @@
-"""One read of the layout: two requests about allocations, one for each service on the client, one for each node."""
+"""One read of the layout: two requests about allocations, one for each node, and some for its services."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from typing import TypeVar
 
-from nomad_exporter.drain.read.allocations import ACCESS_TO_ALL_NAMESPACES, ALLOCATIONS, Allocation
+from nomad_exporter.drain.read.allocations import ACCESS_TO_ALL_NAMESPACES, ALLOCATIONS, LASTING_ROLES, Allocation
 from nomad_exporter.drain.read.nodes import Client, client_request
 from nomad_exporter.drain.read.services import Service, service_request
+from nomad_exporter.drain.read.tasks import IdleTasks, idle_tasks_request
 from nomad_exporter.jobs.read.model import JobKey
-from nomad_exporter.jobs.read.session import JobSession, is_denied
+from nomad_exporter.jobs.read.session import JobRequest, JobSession, is_denied
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import RUN_INIT
 from nomad_exporter.nomad.versions import major_and_minor
+
+T = TypeVar("T")
 
 CONNECTIONS = 8
 """How many clients are read at the same time. One after the other, a distant server would make that slow."""
@@ -42,8 +46,15 @@ class Layout:
     allocations: Sequence[Allocation]
     services: Mapping[JobKey, Service]
     """The services that have an allocation on ``drained``."""
+    idle_tasks: IdleTasks
+    """The tasks of these services that do not run. They are read only for services with several tasks in a group."""
     may_try_all_addresses: bool
     """Whether Nomad may look for a static port beyond the first address of a host network, as it does since 1.8.3."""
+
+    def is_working(self, allocation: Allocation) -> bool:
+        """Return whether the main tasks and the sidecars of an allocation of one of the ``services`` run."""
+        idle_roles = map(allocation.role_of, self.idle_tasks.get(allocation.id, ()))
+        return allocation.client_status == "running" and not any(role in LASTING_ROLES for role in idle_roles)
 
 
 def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, version: str) -> Layout | Failure:
@@ -58,9 +69,14 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
     allocations = session.get(ALLOCATIONS)
     if isinstance(allocations, Failure):
         return allocations
-    services = _read_services(session, [each for each in allocations if each.node_id == drained.id])
+    leaving = [each for each in allocations if each.node_id == drained.id and each.is_wanted]
+    leaving = [each for each in leaving if each.job_type == "service"]
+    services = _read_for_each_job(session, leaving, service_request)
     if isinstance(services, Failure):
         return services
+    tasks = _read_for_each_job(session, [each for each in leaving if len(each.resources.tasks) > 1], idle_tasks_request)
+    if isinstance(tasks, Failure):
+        return tasks
     others = _read_clients(sessions, sorted(nodes.eligible_ids - {drained.id}) if services else [])
     if isinstance(others, Failure):
         return others
@@ -71,20 +87,21 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
         draining=[node.name for node in nodes.listed if node.draining],
         allocations=allocations,
         services=services,
+        idle_tasks={allocation_id: names for of_job in tasks.values() for allocation_id, names in of_job.items()},
         may_try_all_addresses=len(release) < 2 or release >= (1, 8),
     )
 
 
-def _read_services(session: JobSession, allocations: Sequence[Allocation]) -> dict[JobKey, Service] | Failure:
-    services = {}
-    for allocation in allocations:
-        if allocation.job_type != "service" or not allocation.is_wanted or allocation.job in services:
-            continue
-        service = session.get(service_request(allocation.namespace, allocation.job_id))
-        if isinstance(service, Failure):
-            return service
-        services[allocation.job] = service
-    return services
+def _read_for_each_job(
+    session: JobSession, allocations: Sequence[Allocation], request: Callable[[str, str], JobRequest[T]]
+) -> dict[JobKey, T] | Failure:
+    answers = {}
+    for key, allocation in {allocation.job: allocation for allocation in allocations}.items():
+        answer = session.get(request(allocation.namespace, allocation.job_id))
+        if isinstance(answer, Failure):
+            return answer
+        answers[key] = answer
+    return answers
 
 
 def _read_clients(sessions: Sequence[JobSession], node_ids: Sequence[str]) -> list[Client] | Failure:

@@ -57,6 +57,11 @@ class _Migrate(Struct, frozen=True, gc=False, rename="pascal"):
     max_parallel: int = 0
 
 
+class _Disk(Struct, frozen=True, gc=False, rename="pascal"):
+    sticky: bool = False
+    migrate: bool = False
+
+
 class Group(Struct, frozen=True, gc=False, rename="pascal"):
     """A ``group`` block."""
 
@@ -67,6 +72,7 @@ class Group(Struct, frozen=True, gc=False, rename="pascal"):
     volumes: dict[str, Volume] | None = None
     own_networks: list[Network] | None = msgspec.field(name="Networks", default=None)
     migrate: _Migrate | None = None
+    ephemeral_disk: _Disk = _Disk()
 
     @property
     def networks(self) -> list[Network]:

@@ -7,7 +7,7 @@ from functools import cache
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from nomad_exporter.drain.judge.arithmetic import Demand, Free, count_places, find_shortages, must_fit
+from nomad_exporter.drain.judge.arithmetic import Demand, Span, count_places, find_shortages, must_fit
 from tests.support.profiles import scaled
 
 RESOURCES = ("cpu", "memory")
@@ -48,18 +48,21 @@ def _with(values, position, value):
 
 
 def as_demands(rooms, groups, doubtful, error):
-    """Return what the check knows, if it cannot judge the ``doubtful`` clients, and rooms only within an ``error``."""
+    """Return what the check knows: nothing about the ``doubtful`` clients, and amounts only within an ``error``."""
     free = {
         client: {
-            resource: Free(amount - error, amount + error) for resource, amount in zip(RESOURCES, room, strict=True)
+            resource: Span(amount - error, amount + error) for resource, amount in zip(RESOURCES, room, strict=True)
         }
         for client, room in zip(CLIENTS, rooms, strict=True)
     }
     demands = []
     for count, amounts, suitable in groups:
-        need = {resource: amount for resource, amount in zip(RESOURCES, amounts, strict=True) if amount}
-        sure = {each for each in suitable - doubtful if all(free[each][r].at_least >= need[r] for r in need)}
-        possible = {each for each in suitable | doubtful if all(free[each][r].at_most >= need[r] for r in need)}
+        pairs = zip(RESOURCES, amounts, strict=True)
+        need = {resource: Span(amount - error, amount + error) for resource, amount in pairs if amount}
+        sure = {each for each in suitable - doubtful if all(free[each][r].at_least >= need[r].at_most for r in need)}
+        possible = {
+            each for each in suitable | doubtful if all(free[each][r].at_most >= need[r].at_least for r in need)
+        }
         demands.append(Demand(count, need, frozenset(sure), frozenset(possible)))
     return demands, free
 

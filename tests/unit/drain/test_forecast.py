@@ -203,7 +203,7 @@ def test_distinct_hosts_of_a_job_covers_its_other_groups(where, reason):
         ({"Hook": "prestart"}, YES),
         ({"Hook": "poststop"}, YES),
         ({"Hook": "prestart", "Sidecar": True}, NO),
-        ({"Hook": "poststart"}, NO),
+        ({"Hook": "poststart"}, UNKNOWN),
     ],
 )
 def test_only_tasks_that_run_together_add_up(lifecycle, reason):
@@ -214,6 +214,47 @@ def test_only_tasks_that_run_together_add_up(lifecycle, reason):
     resources["TaskLifecycles"] = {"main": None, "side": lifecycle}
 
     assert reasons(cluster) == {"api": reason}
+
+
+def test_old_nomad_counts_a_sidecar_beside_a_poststop_task():
+    cluster = cluster_with(memory=600)
+    resources = cluster.put("api", "c1", memory=100)[0]["AllocatedResources"]
+    for name, memory in (("side", 400), ("cleanup", 300)):
+        resources["Tasks"][name] = {"Cpu": {"CpuShares": 1}, "Memory": {"MemoryMB": memory}}
+    resources["TaskLifecycles"] = {"side": {"Hook": "prestart", "Sidecar": True}, "cleanup": {"Hook": "poststop"}}
+
+    assert reasons(cluster) == {"api": UNKNOWN}
+
+
+@pytest.mark.parametrize(("pending", "reason"), [("main", NO), ("cleanup", "fewer_allocations")])
+def test_allocation_whose_main_task_is_down_keeps_no_service_up(pending, reason):
+    cluster = cluster_with()
+    for allocation in cluster.put("api", "c1", "c2", **DISTINCT):
+        resources = allocation["AllocatedResources"]
+        resources["Tasks"]["cleanup"] = resources["Tasks"]["main"]
+        resources["TaskLifecycles"] = {"cleanup": {"Hook": "poststop"}}
+    allocation["TaskStates"] = {pending: {"State": "pending"}}
+
+    assert reasons(cluster) == {"api": reason}
+
+
+@pytest.mark.parametrize(
+    ("job", "health", "remark"),
+    [
+        ({}, None, "the drain waits until its allocations have started"),
+        ({"group": {"Migrate": {"MaxParallel": 0}}}, True, "it moves only at the drain's deadline"),
+        ({"group": {"EphemeralDisk": {"Sticky": True}}}, True, "sticky ephemeral disk do not move"),
+        ({"kind": "sysbatch"}, None, "for which the drain waits"),
+    ],
+)
+def test_yes_mentions_what_delays_the_drain_or_loses_data(job, health, remark):
+    cluster = cluster_with()
+    cluster.put("api", "c1", "c2", **job)[1]["DeploymentStatus"] = {"Healthy": health}
+
+    [report] = cluster.ask().jobs
+
+    assert report.ok
+    assert remark in report.message
 
 
 def test_reserved_and_scattered_room_is_no_place():
