@@ -26,8 +26,9 @@ from nomad_exporter.http_server.http import JSON, Response
 from nomad_exporter.jobs.read.endpoints.versions import Version
 from nomad_exporter.jobs.read.rollout import Rollout
 from nomad_exporter.jobs.report.answer import JobsReport, report_jobs
-from nomad_exporter.jobs.report.deployment import Progress, report_deployment
+from nomad_exporter.jobs.report.deployment import report_deployment
 from nomad_exporter.jobs.report.output import format_jobs_json, format_jobs_lines
+from nomad_exporter.jobs.report.progress import Progress
 from nomad_exporter.jobs.report.selection import find_job, select_jobs
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import FailureReason

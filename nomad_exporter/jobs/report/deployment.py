@@ -6,34 +6,42 @@ The first rule in ``_RULES`` that applies gives a final answer. If none applies,
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple
 
-from nomad_exporter.base.text import format_count, format_list
 from nomad_exporter.jobs.judge.causes import describe_trouble
-from nomad_exporter.jobs.judge.patience import is_confirmed
+from nomad_exporter.jobs.judge.patience import REPLACEMENT, is_confirmed
 from nomad_exporter.jobs.judge.remedy import JobRemedy, advice_for
 from nomad_exporter.jobs.judge.states import Condition, JobState
-from nomad_exporter.jobs.judge.texts import format_time, join_fragments
-from nomad_exporter.jobs.judge.verdict import IDLE_STATES, LASTING_KINDS, JudgedJob
-from nomad_exporter.jobs.read.endpoints.allocations import Allocation
-from nomad_exporter.jobs.read.endpoints.versions import Version
+from nomad_exporter.jobs.judge.texts import describe_queued, format_time, join_fragments
+from nomad_exporter.jobs.judge.troubles import why_queued
+from nomad_exporter.jobs.judge.verdict import IDLE_STATES, LASTING_KINDS
 from nomad_exporter.jobs.read.evidence import why_version_failed
 from nomad_exporter.jobs.read.model import DeploymentStatus, JobKind
-from nomad_exporter.jobs.read.rollout import Rollout
-from nomad_exporter.jobs.read.troubles import Trouble
+from nomad_exporter.jobs.read.troubles import Cause, Trouble
 from nomad_exporter.jobs.report.entries import job_report
+from nomad_exporter.jobs.report.progress import Progress, count_running, mention_left_behind, summarize, what_is_missing
 from nomad_exporter.jobs.report.selection import PlacedJob
-from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.reports.remedy import NO_REMEDY, Remedy, nomad_command
 from nomad_exporter.reports.report import OK_REASON, CheckState, Report
 
-STEADY_SECONDS = 10.0
-"""How long an allocation must have run if Nomad does not judge its health. It is Nomad's ``min_healthy_time``."""
-
 RESULT_SECONDS = 5.0
 """How long the failure of a batch job must stand. Nomad can call a job dead for a moment before it plans a retry."""
+
+_SLOW_STARTS = (Cause.PREVIOUS_ALLOCATION, Cause.PRESTART_WAITING, Cause.UNKNOWN)
+"""The waits that show no error. A job can allow for them in its deadlines, so they are never a final no."""
+
+_NOT_ROLLED_OUT_ADVICE = (
+    "Its deployment may have failed long ago, the scheduler may be paused, or the change needed no new run. Look at "
+    "the evaluations and the allocations of the job."
+)
+
+_TOO_EARLY_ADVICE = "It is too early to tell. Ask again, with a --wait that covers the whole deployment."
+
+_ANOTHER_VERSION_ADVICE = (
+    "The answer stays no until the job has another version, which the restored file makes only if you change it."
+)
 
 
 class DeploymentReason(StrEnum):
@@ -41,6 +49,7 @@ class DeploymentReason(StrEnum):
 
     SUPERSEDED = "superseded"
     NOT_LAUNCHED = "not_launched"
+    NOT_ROLLED_OUT = "not_rolled_out"
 
 
 class DeploymentAnswer(NamedTuple):
@@ -48,26 +57,6 @@ class DeploymentAnswer(NamedTuple):
 
     report: Report
     is_final: bool = False
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Progress:
-    """What one attempt knows about the version that the check follows."""
-
-    region: RegionKey
-    followed: Version
-    """The version that was the newest when the check began."""
-    rollout: Rollout
-    judged: JudgedJob
-    """The job, judged without the faults of its older versions."""
-    read_at: float
-    """The Unix time before the job was read, by Nomad's clock."""
-
-    @property
-    def deployment_status(self) -> DeploymentStatus | None:
-        """The status of the followed version's deployment. None if it has succeeded, or if there is none."""
-        deployment = self.judged.job.deployment
-        return deployment.status if deployment and deployment.version == self.followed.number else None
 
 
 class _Finding(NamedTuple):
@@ -110,7 +99,7 @@ def _rolled_back(progress: Progress) -> _Finding | None:
     trouble = why_version_failed(failed, progress.rollout.allocations)
     message = join_fragments(f"version {failed} has failed and was rolled back", describe_trouble(trouble))
     remedy = _remedy(progress, JobState.ROLLED_BACK, trouble)
-    remedy = replace(remedy, advice=f"{remedy.advice} The answer stays no until the job has another version.")
+    remedy = replace(remedy, advice=f"{remedy.advice} {_ANOTHER_VERSION_ADVICE}")
     return _Finding(CheckState.CRITICAL, JobState.ROLLED_BACK, message, remedy, trouble)
 
 
@@ -145,23 +134,20 @@ def _not_launched(progress: Progress) -> _Finding | None:
 
 def _works(progress: Progress) -> _Finding | None:
     judged = progress.judged
+    place = progress.region.place
     if judged.job.kind in LASTING_KINDS:
-        if judged.verdict.state is not JobState.RUNNING or _what_is_missing(progress):
+        if judged.verdict.state is not JobState.RUNNING or what_is_missing(progress):
             return None
-        result = f"runs in full: {join_fragments(judged.verdict.summary, _mention_left_behind(progress.rollout))}"
+        left_behind = mention_left_behind(progress.rollout)
+        result = f"runs in full in {place}: {join_fragments(judged.verdict.summary, left_behind)}"
     else:
         # Until the scheduler has seen a new version, the result is that of the version before.
         if judged.verdict.state is not JobState.SUCCEEDED or not progress.rollout.new:
             return None
-        result = "has succeeded"
+        result = f"has succeeded in {place}"
     followed = progress.followed
     message = f"version {followed.number}, submitted at {format_time(followed.submitted)}, {result}"
     return _Finding(CheckState.OK, OK_REASON, message)
-
-
-def _mention_left_behind(rollout: Rollout) -> str:
-    names = [allocation.origin.node_name for allocation in rollout.left_behind]
-    return f"an older version stays on ineligible clients: {format_list(sorted(set(names)))}" if names else ""
 
 
 def _failed_deployment(progress: Progress) -> _Finding | None:
@@ -172,7 +158,7 @@ def _failed_deployment(progress: Progress) -> _Finding | None:
     trouble = why_version_failed(number, progress.rollout.allocations)
     message = join_fragments(f"the deployment of version {number} has failed", describe_trouble(trouble))
     remedy = _remedy(progress, JobState.DEPLOYMENT_FAILED, trouble)
-    message = join_fragments(message, verdict.finding)
+    message = join_fragments(message, count_running(progress))
     return _Finding(CheckState.CRITICAL, JobState.DEPLOYMENT_FAILED, message, remedy, trouble)
 
 
@@ -181,6 +167,10 @@ def _awaiting_promotion(progress: Progress) -> _Finding | None:
         return None
     if progress.judged.verdict.state is JobState.CRASH_LOOPING:
         return None  # Nomad keeps calling a canary healthy that has begun to crash.
+    # The task groups without canaries are updated meanwhile, and must not be broken.
+    with_canaries = {each.group for each in progress.rollout.new if each.awaits_promotion}
+    if what_is_missing(progress, except_groups=with_canaries):
+        return None
     message = f"the canaries of version {progress.followed.number} are healthy, and wait for promotion"
     remedy = _remedy(progress, JobState.AWAITING_PROMOTION, None)
     return _Finding(CheckState.WARNING, JobState.AWAITING_PROMOTION, message, remedy)
@@ -188,9 +178,11 @@ def _awaiting_promotion(progress: Progress) -> _Finding | None:
 
 def _confirmed_fault(progress: Progress) -> _Finding | None:
     verdict = progress.judged.verdict
+    if verdict.state in (JobState.STARTING, JobState.NOT_STARTING) and verdict.cause in _SLOW_STARTS:
+        return None
     if not is_confirmed(progress.judged, progress.read_at) and not _has_failed_for_good(progress):
         return None
-    message = f"version {progress.followed.number} does not work: {verdict.summary}"
+    message = f"version {progress.followed.number} does not work: {summarize(progress)}"
     return _Finding(CheckState.CRITICAL, verdict.state, message, verdict.remedy_in(progress.region.name) or NO_REMEDY)
 
 
@@ -201,6 +193,28 @@ def _has_failed_for_good(progress: Progress) -> bool:
         return False
     is_retried = any(allocation.is_replacement_planned for allocation in new)
     return not is_retried and progress.read_at - progress.judged.state_since >= RESULT_SECONDS
+
+
+def _not_rolled_out(progress: Progress) -> _Finding | None:
+    """Return a no if the job seems well only because of its older version, and Nomad does nothing about that."""
+    judged = progress.judged
+    if judged.verdict.state not in (JobState.RUNNING, JobState.SUCCEEDED):
+        return None
+    is_recent = progress.read_at - progress.followed.submitted < REPLACEMENT
+    if is_recent or progress.read_at - judged.state_since < RESULT_SECONDS:
+        return None
+    number = progress.followed.number
+    queued = [group for group in judged.job.groups if group.placement_reason]
+    if queued and progress.rollout.old:
+        trouble = why_queued(judged.job, queued)
+        message = f"version {number} does not work: {count_running(progress)}; {describe_queued(judged.job, queued)}"
+        remedy = _remedy(progress, JobState.UNPLACEABLE, trouble)
+        return _Finding(CheckState.CRITICAL, JobState.UNPLACEABLE, message, remedy, trouble)
+    if any(allocation.is_live or allocation.has_finished for allocation in progress.rollout.new):
+        return None
+    message = f"Nomad runs no allocation of version {number}, and is not deploying it"
+    remedy = Remedy(_NOT_ROLLED_OUT_ADVICE, _command(progress, "job status -evals"))
+    return _Finding(CheckState.CRITICAL, DeploymentReason.NOT_ROLLED_OUT, message, remedy)
 
 
 def _unclear_result(progress: Progress) -> _Finding | None:
@@ -221,6 +235,7 @@ _RULES: tuple[Callable[[Progress], _Finding | None], ...] = (
     _failed_deployment,
     _awaiting_promotion,
     _confirmed_fault,
+    _not_rolled_out,
     _unclear_result,
 )
 
@@ -231,39 +246,14 @@ def _not_yet(progress: Progress) -> _Finding:
     verdict = judged.verdict
     is_lasting = judged.job.kind in LASTING_KINDS
     goal = "does not run in full yet" if is_lasting else "has not succeeded yet"
-    missing = _what_is_missing(progress) if is_lasting and verdict.state is JobState.RUNNING else ""
-    message = f"version {progress.followed.number} {goal}: {join_fragments(verdict.summary, missing)}"
+    missing = what_is_missing(progress) if is_lasting and verdict.state is JobState.RUNNING else ""
+    message = f"version {progress.followed.number} {goal}: {join_fragments(summarize(progress), missing)}"
     remedy = verdict.remedy_in(progress.region.name)
     if remedy is None:
-        remedy = Remedy("Add --wait, or wait longer.", _command(progress, "job status"))
+        remedy = Remedy(_TOO_EARLY_ADVICE, _command(progress, "job status"))
         return _Finding(CheckState.CRITICAL, JobState.DEPLOYING, message, remedy)
     state = CheckState.UNKNOWN if verdict.condition is Condition.UNKNOWN else CheckState.CRITICAL
     return _Finding(state, verdict.state, message, remedy)
-
-
-def _what_is_missing(progress: Progress) -> str:
-    """Say what the allocations of a running job lack for a yes. Return an empty text if they lack nothing.
-
-    The counts of the job include all versions, and Nomad may not have begun the deployment yet.
-    """
-    old = progress.rollout.old
-    if old:
-        return f"another version is left in {format_count(len(old), 'allocation')}"
-    live = [allocation for allocation in progress.rollout.new if allocation.is_live]
-    wanted = sum(group.wanted or 0 for group in progress.judged.job.groups)
-    if len(live) < max(1, wanted):
-        return "not all allocations are placed"
-    unproven = sum(not _is_proven(allocation, progress.read_at) for allocation in live)
-    if unproven:
-        return f"the first {STEADY_SECONDS:.0f} seconds of {format_count(unproven, 'allocation')} are not over"
-    return ""
-
-
-def _is_proven(allocation: Allocation, read_at: float) -> bool:
-    """Return whether an allocation runs, and either Nomad has found it healthy, or it has run for long enough."""
-    if allocation.status != "running":
-        return False
-    return allocation.is_healthy or read_at - allocation.changed >= STEADY_SECONDS
 
 
 def _remedy(progress: Progress, state: JobState, trouble: Trouble | None) -> Remedy:

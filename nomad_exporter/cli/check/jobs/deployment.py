@@ -19,8 +19,9 @@ from nomad_exporter.jobs.read.model import JobKey, JobKind
 from nomad_exporter.jobs.read.rollout import Rollout, read_rollout, without_old_troubles
 from nomad_exporter.jobs.read.session import JobSession, is_denied
 from nomad_exporter.jobs.report.answer import report_jobs
-from nomad_exporter.jobs.report.deployment import DeploymentAnswer, Progress, report_deployment
+from nomad_exporter.jobs.report.deployment import DeploymentAnswer, report_deployment
 from nomad_exporter.jobs.report.entries import SelectionReason, gap_report
+from nomad_exporter.jobs.report.progress import Progress
 from nomad_exporter.jobs.report.selection import JobSelection, PlacedJob, find_job
 from nomad_exporter.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import Agent, RegionKey

@@ -19,6 +19,7 @@ from tests.unit.cli.check.test_jobs import S1, Nomad
 
 HEALTHY = {"DeploymentStatus": {"Healthy": True}}
 UNHEALTHY = {"DeploymentStatus": {"Healthy": False}}
+CANARY = {"DeploymentStatus": {"Healthy": True, "Canary": True}}
 LONG_AGO = START - 3600
 
 
@@ -93,7 +94,10 @@ def test_unchanged_job_is_a_yes_that_shows_its_age(pipeline):
     report, seconds = pipeline.wait()
 
     assert (report.state, seconds) == (CheckState.OK, 0)
-    assert report.message == "version 0, submitted at 2027-01-15 07:00 UTC, runs in full: 1 of 1 running."
+    assert (
+        report.message
+        == "version 0, submitted at 2027-01-15 07:00 UTC, runs in full in default/global: 1 of 1 running."
+    )
 
 
 def test_yes_comes_only_after_every_step_of_a_deployment(pipeline):
@@ -116,7 +120,8 @@ def test_progress_is_shown_once_for_each_change(pipeline):
     report, seconds = pipeline.wait(20.0)
 
     assert pipeline.progress == [
-        "default/api: version 1 does not run in full yet: 1 of 1 running; another version is left in 1 allocation."
+        "default/api: version 1 does not run in full yet: 1 of 1 running in old and new versions; another version is "
+        "left in 1 allocation."
     ]
     assert (report.state, seconds) == (CheckState.CRITICAL, 19)
 
@@ -208,8 +213,37 @@ def test_version_after_a_rollback_is_judged_by_itself(pipeline):
 def test_only_canaries_of_the_followed_version_end_the_wait(pipeline, version, answer):
     pipeline.server.submit("api")
     pipeline.server.deploy("api", "running", JobVersion=version, group={"DesiredCanaries": 1, "HealthyAllocs": 1})
+    pipeline.run(running(0, **HEALTHY), running(1, **CANARY))
 
     assert pipeline.ask() == (answer or ("CRITICAL", "awaiting_promotion", False))
+
+
+def test_canaries_do_not_end_the_wait_while_another_group_is_updated(pipeline):
+    pipeline.server.submit("api")
+    pipeline.server.deploy("api", "running", JobVersion=1, group={"DesiredCanaries": 1, "HealthyAllocs": 1})
+    pipeline.run(running(0, **HEALTHY), running(1, **CANARY), allocation("pending", version=1, TaskGroup="worker"))
+
+    assert pipeline.ask() == ("CRITICAL", "awaiting_promotion", False)
+
+
+def test_slow_start_without_an_error_is_never_a_final_no(pipeline):
+    pipeline.server.submit("api", summary={"Starting": 1})
+    pipeline.server.deploy("api", "running", JobVersion=1, group={"ProgressDeadline": 3600 * 10**9})
+    pipeline.run(running(0, desired="stop"), allocation("pending", version=1, created=2))
+    pipeline.ask()
+    pipeline.server.now += 900
+
+    assert pipeline.ask() == ("CRITICAL", "not_starting", False)
+
+
+@pytest.mark.parametrize(("queued", "reason"), [(0, "not_rolled_out"), (1, "unplaceable")])
+def test_version_that_nomad_does_not_deploy_is_a_no_after_a_minute(pipeline, queued, reason):
+    pipeline.server.submit("api", summary={"Running": 1, "Queued": queued})
+    pipeline.server.evaluate("api", START, Status="blocked", FailedTGAllocs={"app": {"DimensionExhausted": {"cpu": 1}}})
+
+    report, seconds = pipeline.wait()
+
+    assert (report.reason, seconds) == (reason, 55)
 
 
 @pytest.mark.parametrize(("fields", "event"), [({}, "replaced by version 2"), ({"Stop": True}, "stopped")])
@@ -245,7 +279,7 @@ def test_version_that_runs_nothing_is_no_yes(pipeline, fields, answer):
     ("summary", "allocations", "answer"),
     [
         ({"Complete": 1}, [finished(1)], ("OK", "ok", 0)),
-        ({"Complete": 1}, [finished(0)], ("CRITICAL", "deploying", 99)),
+        ({"Complete": 1}, [finished(0)], ("CRITICAL", "not_rolled_out", 55)),
         ({"Failed": 1}, [finished(1, exit_code=3)], ("CRITICAL", "failed", 5)),
         ({"Complete": 1, "Failed": 1}, [finished(0, exit_code=3), finished(1)], ("OK", "ok", 0)),
     ],
