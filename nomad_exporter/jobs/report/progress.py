@@ -41,7 +41,7 @@ class Progress:
 def count_running(progress: Progress) -> str:
     """Return how many allocations run. After "does not work", a bare "2 of 2 running" would seem a contradiction."""
     finding = progress.judged.verdict.finding
-    return f"{finding} in old and new versions" if progress.rollout.old else finding
+    return f"{finding}, counting all versions" if progress.rollout.old else finding
 
 
 def summarize(progress: Progress) -> str:
@@ -64,7 +64,7 @@ def what_is_missing(progress: Progress, except_groups: Container[str] = ()) -> s
         return "not all allocations run"
     unproven = sum(not _is_proven(allocation, progress.read_at) for allocation in live)
     if unproven:
-        return f"the first {STEADY_SECONDS:.0f} seconds of {format_count(unproven, 'allocation')} are not over"
+        return f"it is too early to trust {format_count(unproven, 'allocation')}"
     return ""
 
 
@@ -72,6 +72,11 @@ def _is_proven(allocation: Allocation, read_at: float) -> bool:
     """Return whether an allocation runs, and either Nomad has found it healthy, or it has run for long enough."""
     if allocation.status != "running":
         return False
+    # Nomad never takes back its mark, even if a task crashes just after its min_healthy_time.
+    for task in allocation.tasks:
+        started = min(task.last_step, allocation.changed)  # The client's clock may be ahead.
+        if task.streak and read_at - started < task.streak.recovery_seconds:
+            return False
     return allocation.is_healthy or read_at - allocation.changed >= STEADY_SECONDS
 
 

@@ -120,7 +120,7 @@ def test_progress_is_shown_once_for_each_change(pipeline):
     report, seconds = pipeline.wait(20.0)
 
     assert pipeline.progress == [
-        "default/api: version 1 does not run in full yet: 1 of 1 running in old and new versions; another version is "
+        "default/api: version 1 does not run in full yet: 1 of 1 running, counting all versions; another version is "
         "left in 1 allocation."
     ]
     assert (report.state, seconds) == (CheckState.CRITICAL, 19)
@@ -150,6 +150,16 @@ def test_system_job_may_keep_its_old_version_on_an_ineligible_client(pipeline, e
 
     assert report.ok == is_yes
     assert report.message.endswith(ending)
+
+
+def test_task_that_has_crashed_once_must_recover_before_a_yes(pipeline):
+    pipeline.server.submit("api")
+    main = {**running_since(0, *crash(-27, -15)), "Restarts": 1}
+    pipeline.run(allocation("running", version=1, TaskStates={"main": main}, **HEALTHY))
+
+    report, seconds = pipeline.wait()
+
+    assert (report.state, seconds) == (CheckState.OK, 60)
 
 
 def test_crash_loop_is_a_no_as_soon_as_it_would_be_notified(pipeline):
