@@ -198,7 +198,7 @@ def _has_failed_for_good(progress: Progress) -> bool:
 def _not_rolled_out(progress: Progress) -> _Finding | None:
     """Return a no if the job seems well only because of its older version, and Nomad does nothing about that."""
     judged = progress.judged
-    if judged.verdict.state not in (JobState.RUNNING, JobState.SUCCEEDED):
+    if judged.verdict.state not in (JobState.RUNNING, JobState.AWAITING_PROMOTION, JobState.SUCCEEDED):
         return None
     is_recent = progress.read_at - progress.followed.submitted < REPLACEMENT
     if is_recent or progress.read_at - judged.state_since < RESULT_SECONDS:

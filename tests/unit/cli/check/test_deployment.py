@@ -236,6 +236,17 @@ def test_canaries_do_not_end_the_wait_while_another_group_is_updated(pipeline):
     assert pipeline.ask() == ("CRITICAL", "awaiting_promotion", False)
 
 
+def test_healthy_canaries_do_not_hide_a_lack_of_room(pipeline):
+    pipeline.server.submit("api", summary={"Running": 2, "Queued": 1}, scale={"Running": 1})
+    pipeline.server.deploy("api", "running", JobVersion=1, group={"DesiredCanaries": 1, "HealthyAllocs": 1})
+    pipeline.server.evaluate("api", START, Status="blocked", FailedTGAllocs={"app": {"DimensionExhausted": {"cpu": 1}}})
+    pipeline.run(running(0, TaskGroup="worker"), running(1, **CANARY))
+
+    report, seconds = pipeline.wait()
+
+    assert (report.reason, seconds) == ("unplaceable", 55)
+
+
 def test_slow_start_without_an_error_is_never_a_final_no(pipeline):
     pipeline.server.submit("api", summary={"Starting": 1})
     pipeline.server.deploy("api", "running", JobVersion=1, group={"ProgressDeadline": 3600 * 10**9})
