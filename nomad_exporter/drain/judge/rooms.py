@@ -9,7 +9,7 @@ from typing import NamedTuple
 from nomad_exporter.drain.judge.arithmetic import Span
 from nomad_exporter.drain.judge.requirements import is_distinct_hosts
 from nomad_exporter.drain.read.allocations import LASTING_ROLES, Allocation
-from nomad_exporter.drain.read.nodes import Client
+from nomad_exporter.drain.read.nodes import Address, Client
 from nomad_exporter.drain.read.services import Group, Service
 
 
@@ -117,22 +117,25 @@ def room_of(
     An allocation that is stopping may or may not have ended when Nomad looks for room.
     """
     room = _free_amounts(client, allocations)
-    addresses = client.addresses
-    if not may_try_all_addresses:
-        addresses = list({address.alias: address for address in reversed(addresses)}.values())
+    addresses = client.addresses if may_try_all_addresses else _first_of_each_network(client.addresses)
     held = {number for allocation in allocations for _, number in allocation.ports}
     kept = {port for allocation in allocations if allocation.is_wanted for port in allocation.ports}
     for resource in resources:
         if isinstance(resource, StaticPort):
-            number = resource.number
-            is_unused = number not in held and not any(client.reserves(each, number) for each in addresses)
-            free = [
-                each for each in addresses if (each.address, number) not in kept and not client.reserves(each, number)
-            ]
-            room[resource] = Span(1, max(1, len(free))) if is_unused else Span(0, len(free))
+            unreserved = [each for each in addresses if not client.reserves(each, resource.number)]
+            free_addresses = sum((each.address, resource.number) not in kept for each in unreserved)
+            is_free_everywhere = resource.number not in held and len(unreserved) == len(addresses)
+            room[resource] = Span(1, max(1, free_addresses)) if is_free_everywhere else Span(0, free_addresses)
         elif isinstance(resource, Exclusive):
             room[resource] = _free_place(resource, allocations)
     return room
+
+
+def _first_of_each_network(addresses: Sequence[Address]) -> list[Address]:
+    first: dict[str, Address] = {}
+    for address in addresses:
+        first.setdefault(address.alias, address)
+    return list(first.values())
 
 
 def _free_amounts(client: Client, allocations: Sequence[Allocation]) -> dict[Resource, Span]:

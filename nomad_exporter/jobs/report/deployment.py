@@ -40,7 +40,7 @@ _NOT_ROLLED_OUT_ADVICE = (
 _TOO_EARLY_ADVICE = "It is too early to tell. Ask again, with a --wait that covers the whole deployment."
 
 _ANOTHER_VERSION_ADVICE = (
-    "The answer stays no until the job has another version, which the restored file makes only if you change it."
+    "The answer stays no until the job has another version. Submitting the old file unchanged makes no new version."
 )
 
 
