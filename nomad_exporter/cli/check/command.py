@@ -80,10 +80,10 @@ live        Would a restart of the agent help?
 ready       Can the agent do its work? (default)
 quorum      Can the cluster lose any one voter? With --agent: this server?
 health      What does Nomad itself report at /v1/agent/health?
-jobs        Do the jobs run as they should? With --job: this job? The old version
-            can make that a yes, so ask deployment after you have submitted a job.
+jobs        Do the jobs run as they should? With --job: this job?
+            An old version can make that a yes. In a pipeline, ask deployment.
 deployment  Does the newest version of --job work?
-drain       Do the services on the client --agent have a place on other clients?
+drain       Do the services on the client --agent have a place elsewhere?
 
 \b
 Exit codes:
