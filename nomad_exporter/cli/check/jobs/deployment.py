@@ -20,11 +20,11 @@ from nomad_exporter.jobs.read.rollout import Rollout, read_rollout, without_old_
 from nomad_exporter.jobs.read.session import JobSession, is_denied
 from nomad_exporter.jobs.report.answer import report_jobs
 from nomad_exporter.jobs.report.deployment import DeploymentAnswer, report_deployment
-from nomad_exporter.jobs.report.entries import SelectionReason, gap_report
+from nomad_exporter.jobs.report.entries import SelectionReason, gap_report, job_labels, job_name
 from nomad_exporter.jobs.report.progress import Progress
 from nomad_exporter.jobs.report.selection import JobSelection, PlacedJob, find_job
 from nomad_exporter.nodes.read.source import read_node_list
-from nomad_exporter.nomad.agent import Agent, RegionKey
+from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.reports.remedy import Remedy
@@ -97,7 +97,7 @@ class DeploymentCheck:
         session = Session(self._connect(read.agent.agent).get, self._clock, min(READ_SECONDS, seconds_left))
         rollout = read_rollout(JobSession(session, read.options), read.jobs, key, self._followed)
         if isinstance(rollout, Failure):
-            return DeploymentAnswer(_unread(placed.region, rollout))
+            return DeploymentAnswer(_unread(placed, rollout))
         if placed.judged.job.kind is JobKind.SYSTEM and rollout.old:
             rollout = replace(rollout, ineligible_nodes=_read_ineligible_nodes(session))
         self._followed = self._followed or rollout.version
@@ -128,6 +128,7 @@ def _read_ineligible_nodes(session: Session) -> frozenset[str]:
     return frozenset(node.id for node in nodes.listed if node.eligible is False)
 
 
-def _unread(region: RegionKey, failure: Failure) -> Report:
-    report = gap_report(region, failure_gap(failure))
+def _unread(placed: PlacedJob, failure: Failure) -> Report:
+    report = gap_report(placed.region, failure_gap(failure))
+    report = report._replace(name=job_name(placed, with_region=False), labels=job_labels(placed))
     return report._replace(remedy=JOBS_TOKEN_REMEDY) if is_denied(failure) else report

@@ -319,7 +319,7 @@ def test_token_without_read_job_is_no_yes(pipeline):
 
     report = pipeline.check.attempt(30.0)
 
-    assert (report.state, report.reason) == (CheckState.UNKNOWN, "unread")
+    assert (report.state, report.name, report.reason) == (CheckState.UNKNOWN, "default/api", "unread")
     assert "--nomad.jobs-token-file" in report.remedy.advice
 
 
