@@ -50,7 +50,8 @@ def job_option_value(question: str, flag: str, values: Sequence[str]) -> str:
         return ""
     questions = _QUESTIONS_OF_FLAGS[flag]
     if question not in questions:
-        raise click.UsageError(f"{flag} applies only to the questions {', '.join(questions)} (got {question})")
+        names = ", ".join(questions)
+        raise click.UsageError(f"{flag} applies only to the questions {names} (got {question}); use check jobs {flag}")
     return single_value(flag, values)
 
 

@@ -354,7 +354,7 @@ def test_quorum_of_clients_alone_is_no_yes(
 @pytest.mark.parametrize(
     ("arguments", "error"),
     [
-        (["--job", "web"], "--job applies only to the questions jobs, deployment (got ready)"),
+        (["--job", "web"], "--job applies only to the questions jobs, deployment (got ready); use check jobs --job"),
         (["deployment"], "check deployment requires --job "),
         (["deployment", "--job", "web", "--agent", "s1"], "--agent does not apply to deployment; "),
         (["drain"], "check drain requires --agent "),
