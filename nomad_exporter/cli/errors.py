@@ -31,16 +31,17 @@ That argument is masked, because it can be a secret after an extra space, as in 
 def print_error(error: Exception) -> None:
     """Print one line: the message of one of the ``ERRORS``, or the type and the stack of an internal error."""
     one_line = " ".join(_describe(error).split())
-    _print_line(one_line)
+    print_line(one_line)
 
 
 def print_warnings(warnings: Iterable[str]) -> None:
     """Print one line for each warning."""
     for warning in warnings:
-        _print_line(warning)
+        print_line(warning)
 
 
-def _print_line(text: str) -> None:
+def print_line(text: str) -> None:
+    """Print one line on standard error, after the name of the program."""
     print(f"nomad-exporter: {printable(text)}", file=sys.stderr)
 
 

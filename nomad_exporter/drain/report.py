@@ -12,7 +12,7 @@ from nomad_exporter.drain.judge.forecast import Forecast, Outcome, find_unrest, 
 from nomad_exporter.drain.read.layout import Layout
 from nomad_exporter.jobs.judge.texts import name_namespaces
 from nomad_exporter.jobs.read.endpoints.fields import shown
-from nomad_exporter.jobs.report.entries import region_labels
+from nomad_exporter.jobs.report.entries import key_labels, region_labels
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.reports.remedy import NO_REMEDY, Remedy
 from nomad_exporter.reports.report import OK_REASON, CheckState, Report, downgrade
@@ -99,7 +99,7 @@ def _job_report(region: RegionKey, forecast: Forecast) -> Report:
         reason=forecast.outcome,
         message=printable(f"{forecast.explanation}."),
         remedy=row.remedy,
-        labels={**region_labels(region), "nomad_namespace": forecast.job.namespace, "nomad_job": forecast.job.id},
+        labels=key_labels(region, forecast.job),
         is_message_fragment=True,
     )
 

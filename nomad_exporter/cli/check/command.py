@@ -257,7 +257,7 @@ def _check(
 
 
 def _require_subject(question: str, names: Collection[str], job: str) -> None:
-    """Raise UsageError if the question lacks the job or the client that it is about, or has an agent that it is not."""
+    """Raise UsageError if a question needs ``--job`` or ``--agent`` and lacks it, or has ``--agent`` by mistake."""
     if question in (JOBS_QUESTION, DEPLOYMENT_QUESTION) and names:
         raise click.UsageError(
             f"--agent does not apply to {question}; select with --job, --namespace, --cluster or --region"

@@ -14,8 +14,8 @@ from nomad_exporter.cli.check.nodes import note_lines
 from nomad_exporter.cli.check.result import Result
 from nomad_exporter.cli.check.search import Search
 from nomad_exporter.cli.check.selection import Selection, agents_to_poll, require_agents
-from nomad_exporter.cli.check.wait import wait
-from nomad_exporter.cli.errors import print_warnings
+from nomad_exporter.cli.check.wait import ask
+from nomad_exporter.cli.errors import print_line, print_warnings
 
 
 def run_check(
@@ -30,13 +30,10 @@ def run_check(
     attempt_seconds = polling_seconds(timeout, time.process_time())
     sources = reports.required_sources(question, thresholds)
     search = Search(selection.listed, selection.seeds, question, names)
+    warn_once = cache(print_line)
 
-    @cache
-    def warn_once(warning: str) -> None:
-        print_warnings([warning])
-
-    def attempt(max_seconds: float) -> Result:
-        seconds_left = search.run(min(attempt_seconds, max_seconds), warn_once)
+    def attempt(seconds: float) -> Result:
+        seconds_left = search.run(seconds, warn_once)
         gap = search.find_gap()
         if gap:
             return Result([gap])
@@ -45,9 +42,6 @@ def run_check(
         fleet = collect.poll_agents(agents, search.agents, sources, seconds_left, warn_once)
         return reports.check(question, fleet, names, clock.now(), thresholds, search.agents, nodes=search.nodes)
 
-    if wait_seconds is None:
-        result = attempt(max_seconds=attempt_seconds)
-    else:
-        result = wait(attempt, clock.now, time.sleep, seconds=wait_seconds)
+    result = ask(attempt, attempt_seconds, wait_seconds)
     print_warnings(search.warnings)
     return replace(result, notes=list(note_lines(search.nodes, names)))

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from typing import Protocol, TypeVar
 
+from nomad_exporter.base import clock as system_clock
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.reports.report import CheckState
 
@@ -22,14 +24,31 @@ certificate may be renewed while its agent restarts.
 """
 
 
-class HasState(Protocol):
+class _HasState(Protocol):
     """The result of an attempt."""
 
     @property
     def state(self) -> CheckState: ...
 
 
-_R = TypeVar("_R", bound=HasState)
+_R = TypeVar("_R", bound=_HasState)
+
+
+def ask(
+    attempt: Callable[[float], _R],
+    attempt_seconds: float,
+    wait_seconds: float | None,
+    *,
+    is_final: Callable[[], bool] = lambda: False,
+) -> _R:
+    """Make one attempt, or with ``wait_seconds`` repeat it as ``wait`` does. Each gets at most ``attempt_seconds``."""
+    if wait_seconds is None:
+        return attempt(attempt_seconds)
+
+    def limited_attempt(seconds: float) -> _R:
+        return attempt(min(seconds, attempt_seconds))
+
+    return wait(limited_attempt, system_clock.now, time.sleep, wait_seconds, is_final=is_final)
 
 
 def wait(

@@ -15,7 +15,10 @@ R = TypeVar("R", bound=Hashable)
 
 
 class Span(NamedTuple):
-    """An amount of a resource that is known only within limits. A yes and a no each rest on the less welcome limit."""
+    """An amount of a resource of which only a lower and an upper limit are known.
+
+    A yes assumes the least room and the largest need. A no assumes the most room and the smallest need.
+    """
 
     at_least: int
     at_most: int

@@ -18,7 +18,7 @@ _CHARACTER = r"[\w/:, .-]|\\[.d]|\[\^?(?:\w(?:-\w)?)+\]"
 _PLAIN_PATTERN = re.compile(rf"(?:(?:{_CHARACTER})[*+?]?|[()|^$])*", re.ASCII)
 """The regular expressions that mean the same in Go and in Python: characters, classes, anchors and alternatives."""
 
-# Unlike Go, Python tries one way after the other, so a long search could take hours.
+# Python's regular expressions backtrack, so a pattern with many repetitions could take hours on a long text.
 _MAX_CHOICES = 2
 _MAX_SEARCH_LENGTH = 100
 

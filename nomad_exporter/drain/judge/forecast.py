@@ -53,14 +53,14 @@ def forecast_drain(layout: Layout) -> list[Forecast]:
     move = find_move(layout)
     unrest = find_unrest(layout)
     shortages = _shortages_by_demand(move)
-    of_groups = [_about(leaving, Outcome.NOT_JUDGED, f"cannot be judged: {why}") for leaving, why in move.unclear]
+    of_groups = [_not_judged(leaving, why) for leaving, why in move.unclear]
     of_groups += [_judge(mover, move, unrest, shortages.get(mover.demand, "")) for mover in move.movers]
     forecasts = [*_worst_of_each_job(of_groups), *_other_than_services(layout)]
     return sorted(forecasts, key=lambda forecast: (forecast.outcome.rank, forecast.job))
 
 
 def find_unrest(layout: Layout) -> str:
-    """Say why the layout is about to change, so that no yes can rest on it. Return an empty text if it is at rest."""
+    """Say why allocations are already about to move, or return an empty text. While they move, there is no yes."""
     if layout.draining:
         return f"a drain of {format_list(layout.draining)} is under way"
     if layout.drained.status == "disconnected":
@@ -100,9 +100,12 @@ def _judge(mover: Mover, move: Move, unrest: str, shortage: str) -> Forecast:
         if leaving.runs_elsewhere or has_place(1):
             return _about(leaving, Outcome.FEWER_ALLOCATIONS, f"may run with fewer allocations: {shortage}")
         return _about(leaving, Outcome.DOWN, f"may be down: {shortage}")
-    why = (
-        (unrest or _describe_doubt(mover, move)) if is_complete else "it does not have as many allocations as its count"
-    )
+    if not is_complete:
+        return _not_judged(leaving, "it does not have as many allocations as its count")
+    return _not_judged(leaving, unrest or _describe_doubt(mover, move))
+
+
+def _not_judged(leaving: Leaving, why: str) -> Forecast:
     return _about(leaving, Outcome.NOT_JUDGED, f"cannot be judged: {why}")
 
 
@@ -163,12 +166,11 @@ def _worst_of_each_job(of_groups: Sequence[Forecast]) -> Iterator[Forecast]:
     for forecast in sorted(of_groups, key=lambda forecast: forecast.outcome.rank):
         by_job[forecast.job].append(forecast)
     for forecasts in by_job.values():
-        yield forecasts[0]._replace(explanation="; ".join(forecast.explanation for forecast in forecasts))
+        yield forecasts[0]._replace(explanation=join_fragments(*(forecast.explanation for forecast in forecasts)))
 
 
 def _other_than_services(layout: Layout) -> Iterator[Forecast]:
-    here = (each for each in layout.allocations if each.node_id == layout.drained.id and each.is_wanted)
-    for job, job_type in {allocation.job: allocation.job_type for allocation in here}.items():
+    for job, job_type in {allocation.job: allocation.job_type for allocation in layout.on_drained}.items():
         if job_type in ("batch", "sysbatch"):
             yield Forecast(job, Outcome.DELAYS_DRAIN, _BATCH)
         elif job_type == "system":

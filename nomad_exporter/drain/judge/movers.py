@@ -72,8 +72,8 @@ def find_move(layout: Layout) -> Move:
     rooms = _find_rooms(layout, {resource for _, _, need in clear for resource in need})
     movers = [_mover(leaving, group, need, layout.others, rooms) for leaving, group, need in clear]
     everywhere = frozenset(rooms)
-    batch = (each for each in layout.allocations if each.node_id == layout.drained.id and each.job_type == "batch")
-    batch_demands = [Demand(1, need_of_batch(each), frozenset(), everywhere) for each in batch if each.is_wanted]
+    batch = (each for each in layout.on_drained if each.job_type == "batch")
+    batch_demands = [Demand(1, need_of_batch(each), frozenset(), everywhere) for each in batch]
     demands = [*(mover.demand for mover in movers), *batch_demands]
     return Move(movers=movers, unclear=unclear, demands=demands, rooms=rooms)
 
@@ -141,7 +141,10 @@ def _mover(
 def _examine(
     client: Client, room: Mapping[Resource, Span], requirements: Sequence[Requirement], need: Mapping[Resource, Span]
 ) -> tuple[str, list[str]]:
-    """Return what certainly keeps one allocation from a client, or else an empty text and what might keep it."""
+    """Return the first obstacle that rules out a client for one allocation, and the doubts about that client.
+
+    If there is an obstacle, the list of doubts is empty. If there is none, the obstacle is an empty text.
+    """
     doubts = []
     for requirement in requirements:
         is_met = requirement.is_met(client)

@@ -1,4 +1,4 @@
-"""One read of the layout: two requests about allocations, one for each node, and some for its services."""
+"""Reads the layout: all allocations of the region, the services on the client, and the other eligible clients."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from nomad_exporter.nomad.versions import major_and_minor
 T = TypeVar("T")
 
 CONNECTIONS = 8
-"""How many clients are read at the same time. One after the other, a distant server would make that slow."""
+"""How many clients are read at the same time. With a distant server, reading them one by one would take too long."""
 
 _NARROW_TOKEN = Failure(
     FailureReason.UNAUTHORIZED,
@@ -44,15 +44,17 @@ class Layout:
     draining: Sequence[str]
     """The names of the clients whose drain is under way."""
     allocations: Sequence[Allocation]
+    on_drained: Sequence[Allocation]
+    """The ``allocations`` on ``drained`` that are not stopping anyway."""
     services: Mapping[JobKey, Service]
     """The services that have an allocation on ``drained``."""
     idle_tasks: IdleTasks
     """The tasks of these services that do not run. They are read only for services with several tasks in a group."""
     may_try_all_addresses: bool
-    """Whether Nomad may look for a static port beyond the first address of a host network, as it does since 1.8.3."""
+    """Whether Nomad may look for a static port beyond the first address of a host network, as 1.8.4 and later do."""
 
     def is_working(self, allocation: Allocation) -> bool:
-        """Return whether the main tasks and the sidecars of an allocation of one of the ``services`` run."""
+        """Return whether an allocation of one of the ``services`` runs its main tasks and its prestart sidecars."""
         idle_roles = map(allocation.role_of, self.idle_tasks.get(allocation.id, ()))
         return allocation.client_status == "running" and not any(role in LASTING_ROLES for role in idle_roles)
 
@@ -69,8 +71,8 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
     allocations = session.get(ALLOCATIONS)
     if isinstance(allocations, Failure):
         return allocations
-    leaving = [each for each in allocations if each.node_id == drained.id and each.is_wanted]
-    leaving = [each for each in leaving if each.job_type == "service"]
+    on_drained = [each for each in allocations if each.node_id == drained.id and each.is_wanted]
+    leaving = [each for each in on_drained if each.job_type == "service"]
     services = _read_for_each_job(session, leaving, service_request)
     if isinstance(services, Failure):
         return services
@@ -86,6 +88,7 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
         others=others,
         draining=[node.name for node in nodes.listed if node.draining],
         allocations=allocations,
+        on_drained=on_drained,
         services=services,
         idle_tasks={allocation_id: names for of_job in tasks.values() for allocation_id, names in of_job.items()},
         may_try_all_addresses=len(release) < 2 or release >= (1, 8),

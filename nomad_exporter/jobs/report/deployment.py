@@ -20,7 +20,7 @@ from nomad_exporter.jobs.judge.verdict import IDLE_STATES, LASTING_KINDS
 from nomad_exporter.jobs.read.evidence import why_version_failed
 from nomad_exporter.jobs.read.model import DeploymentStatus, JobKind
 from nomad_exporter.jobs.read.troubles import Cause, Trouble
-from nomad_exporter.jobs.report.entries import job_report
+from nomad_exporter.jobs.report.entries import job_report, trouble_details
 from nomad_exporter.jobs.report.progress import Progress, count_running, mention_left_behind, summarize, what_is_missing
 from nomad_exporter.jobs.report.selection import PlacedJob
 from nomad_exporter.reports.remedy import NO_REMEDY, Remedy, nomad_command
@@ -30,7 +30,7 @@ RESULT_SECONDS = 5.0
 """How long the failure of a batch job must stand. Nomad can call a job dead for a moment before it plans a retry."""
 
 _SLOW_STARTS = (Cause.PREVIOUS_ALLOCATION, Cause.PRESTART_WAITING, Cause.UNKNOWN)
-"""The waits that show no error. A job can allow for them in its deadlines, so they are never a final no."""
+"""The causes of a start that is slow, but has no error. The job's deadlines may allow for it, so the check waits on."""
 
 _NOT_ROLLED_OUT_ADVICE = (
     "Its deployment may have failed long ago, the scheduler may be paused, or the change needed no new run. Look at "
@@ -74,10 +74,7 @@ def report_deployment(progress: Progress) -> DeploymentAnswer:
     about_job = job_report(PlacedJob(progress.region, progress.judged), with_region=False)
     details = {**about_job.details, "version": progress.followed.number}
     if finding.trouble:
-        trouble = finding.trouble
-        details.update(cause=trouble.cause, task_group=trouble.group)
-        if trouble.task:
-            details["task"] = trouble.task
+        details.update(trouble_details(finding.trouble))
     report = about_job._replace(
         state=finding.state,
         reason=finding.reason,
@@ -94,7 +91,9 @@ def _rolled_back(progress: Progress) -> _Finding | None:
     failed = newest.rolled_back_from
     if deployment and deployment.status is DeploymentStatus.ROLLED_BACK:
         failed = deployment.version
-    if failed is None or (newest != progress.followed and failed != progress.followed.number):
+    # The check follows either the version that has failed, or, if it started later, the version that Nomad restored.
+    concerns_followed = failed == progress.followed.number or newest == progress.followed
+    if failed is None or not concerns_followed:
         return None
     trouble = why_version_failed(failed, progress.rollout.allocations)
     message = join_fragments(f"version {failed} has failed and was rolled back", describe_trouble(trouble))

@@ -11,7 +11,8 @@ from nomad_exporter.jobs.judge.region import GapReason, JobsGap
 from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.judge.verdict import IDLE_STATES, LASTING_KINDS, JudgedJob
 from nomad_exporter.jobs.read.check_results import GroupChecks
-from nomad_exporter.jobs.read.model import Deployment, Group
+from nomad_exporter.jobs.read.model import Deployment, Group, JobKey
+from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.jobs.report.selection import PlacedJob
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.reports.remedy import NO_REMEDY, Remedy
@@ -59,8 +60,12 @@ def job_name(placed: PlacedJob, *, with_region: bool) -> str:
 
 def job_labels(placed: PlacedJob) -> Mapping[str, str]:
     """Return the JSON keys that identify a job. They are the labels of the job's metrics."""
-    key = placed.judged.job.key
-    return {**region_labels(placed.region), "nomad_namespace": key.namespace, "nomad_job": key.id}
+    return key_labels(placed.region, placed.judged.job.key)
+
+
+def key_labels(region: RegionKey, key: JobKey) -> Mapping[str, str]:
+    """Return the ``job_labels`` of a job of which only the key is known."""
+    return {**region_labels(region), "nomad_namespace": key.namespace, "nomad_job": key.id}
 
 
 def gap_report(region: RegionKey, gap: JobsGap) -> Report:
@@ -117,7 +122,7 @@ def _job_details(judged: JudgedJob) -> Mapping[str, Any]:
     details: dict[str, Any] = {"kind": job.kind, "state": judged.verdict.state, "condition": judged.verdict.condition}
     trouble = judged.verdict.trouble
     if trouble:
-        details.update(cause=trouble.cause, task_group=trouble.group or None, task=trouble.task or None)
+        details.update(trouble_details(trouble))
     if job.kind in LASTING_KINDS:
         checks = {group.name: group for group in judged.checks.groups}
         details["groups"] = [_group_details(group, checks.get(group.name)) for group in job.groups[:MAX_ENTRIES]]
@@ -142,6 +147,11 @@ def _group_details(group: Group, checks: GroupChecks | None) -> Mapping[str, Any
             "unknown_checks": checks.unknown if checks else None,
         }
     )
+
+
+def trouble_details(trouble: Trouble) -> Mapping[str, Any]:
+    """Return the JSON keys for the cause of a fault, and for its task group and task if they are known."""
+    return _known({"cause": trouble.cause, "task_group": trouble.group or None, "task": trouble.task or None})
 
 
 def deployment_details(deployment: Deployment) -> Mapping[str, Any]:

@@ -64,7 +64,7 @@ def what_is_missing(progress: Progress, except_groups: Container[str] = ()) -> s
         return "not all allocations run"
     unproven = sum(not _is_proven(allocation, progress.read_at) for allocation in live)
     if unproven:
-        return f"it is too early to trust {format_count(unproven, 'allocation')}"
+        return f"waiting for {format_count(unproven, 'allocation')} to run for long enough"
     return ""
 
 
@@ -72,7 +72,7 @@ def _is_proven(allocation: Allocation, read_at: float) -> bool:
     """Return whether an allocation runs, and either Nomad has found it healthy, or it has run for long enough."""
     if allocation.status != "running":
         return False
-    # Nomad never takes back its mark, even if a task crashes just after its min_healthy_time.
+    # Nomad keeps calling an allocation healthy even if a task crashes just after its min_healthy_time.
     for task in allocation.tasks:
         started = min(task.last_step, allocation.changed)  # The client's clock may be ahead.
         if task.streak and read_at - started < task.streak.recovery_seconds:

@@ -14,10 +14,10 @@ from nomad_exporter.base.text import list_known
 from nomad_exporter.cli.check.jobs.finder import RegionFinder
 from nomad_exporter.cli.check.jobs.reads import job_options
 from nomad_exporter.cli.check.jobs.regions import Access
-from nomad_exporter.cli.check.jobs.run import JUDGING_SHARE, OBSTACLE_REMEDIES
+from nomad_exporter.cli.check.jobs.run import JUDGING_SHARE, explain_obstacle
 from nomad_exporter.drain.read.layout import CONNECTIONS, read_layout
 from nomad_exporter.drain.report import DrainReport, report_drain
-from nomad_exporter.jobs.judge.region import GapReason, JobsGap, failure_gap, obstacle_gap
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap, failure_gap
 from nomad_exporter.jobs.read.model import Obstacle
 from nomad_exporter.jobs.read.session import JobSession
 from nomad_exporter.jobs.read.source import is_too_old
@@ -57,6 +57,7 @@ class DrainCheck:
         self._finder = finder
         self._client = client
         self._region = region
+        # A transport keeps only one connection open, so each of the parallel sessions gets its own transport.
         self._wire = cache(lambda agent, _number: open_wire(agent))
         self._clock = clock
 
@@ -69,8 +70,7 @@ class DrainCheck:
         access = found.access
         options = job_options(access.agents[0])
         if is_too_old(options.version):
-            gap = replace(obstacle_gap(Obstacle.VERSION), remedy=OBSTACLE_REMEDIES[Obstacle.VERSION])
-            return DrainReport(self._unread(access, gap))
+            return DrainReport(self._unread(access, explain_obstacle(Obstacle.VERSION)))
         sessions = [JobSession(self._session(access, deadline, number), options) for number in range(CONNECTIONS)]
         layout = read_layout(sessions, found.nodes, found.node, options.version)
         if isinstance(layout, Failure):
@@ -83,7 +83,10 @@ class DrainCheck:
         return Session(wire.get, self._clock, round(deadline.since(self._clock()), 2))
 
     def _find_client(self, regions: Sequence[Access], deadline: Instant) -> _Found | Report:
-        """Return the one client with the name. Every selected region must be read, as it may have that name, too."""
+        """Return the client that ``--agent`` names.
+
+        The nodes of every selected region must be read, because two regions can have clients of the same name.
+        """
         selected = [access for access in regions if self._region in ("", access.region.name)]
         if not selected:
             known = list_known(access.region.name for access in regions) or "none"

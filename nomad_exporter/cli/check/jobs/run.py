@@ -37,7 +37,7 @@ JOBS_TOKEN_REMEDY = Remedy(
     f"{RUN_INIT}"
 )
 
-OBSTACLE_REMEDIES: Mapping[Obstacle, Remedy] = {
+_OBSTACLE_REMEDIES: Mapping[Obstacle, Remedy] = {
     Obstacle.PERMISSION: JOBS_TOKEN_REMEDY,
     Obstacle.VERSION: Remedy("Upgrade the servers to Nomad 1.4 or later."),
 }
@@ -46,6 +46,11 @@ OBSTACLE_REMEDIES: Mapping[Obstacle, Remedy] = {
 _NOT_SELECTED = JobsGap(GapReason.UNREAD, "the region is not selected", NO_REMEDY)
 
 _log = logs.get_logger(__name__)
+
+
+def explain_obstacle(obstacle: Obstacle) -> JobsGap:
+    """Return the gap that an obstacle causes, with the remedy for a check."""
+    return replace(obstacle_gap(obstacle), remedy=_OBSTACLE_REMEDIES[obstacle])
 
 
 class JobsCheck:
@@ -88,7 +93,7 @@ class JobsCheck:
 
     def read_of(self, region: RegionKey, key: JobKey) -> JobsRead:
         """Return the newest read of a ``region`` in which the job with this ``key`` was found."""
-        # Regions whose names are not known share one key.
+        # Several regions can be called "unknown", so the name of the region alone does not identify the read.
         reads = (read for position, read in self._reads.items() if self._regions[position].region == region)
         return next(read for read in reads if isinstance(read, JobsRead) and key in read.jobs.by_key)
 
@@ -135,8 +140,7 @@ class JobsCheck:
         if agent.credentials.jobs_token_file and not is_server(read.agent):
             self._warn(f"The jobs token is not used, because {agent.address} is not a server.")
         if read.jobs.obstacle:
-            gap = replace(obstacle_gap(read.jobs.obstacle), remedy=OBSTACLE_REMEDIES[read.jobs.obstacle])
-            return RegionJobs(access.region, gap)
+            return RegionJobs(access.region, explain_obstacle(read.jobs.obstacle))
         judged = judge_jobs((), read.jobs, None, read.ended.wall + now.since(read.ended))
         checks_age = now.since(read.oldest_check) if read.oldest_check else None
         return RegionJobs(access.region, judged, now.since(read.ended), checks_age=checks_age)
