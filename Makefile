@@ -200,7 +200,7 @@ drill-systemd:
 drill-nomad: $(INSTALLED)
 	@$(BIN)/python -m tools.drill_nomad $(ARGS)
 
-# What polls, scrapes, probes and rules cost; needs an idle machine with two cores, wrk, nginx and Prometheus. Options in ARGS.
+# What polls, scrapes, probes and rules cost; needs an idle machine with two cores, and Prometheus. Options in ARGS.
 bench: $(INSTALLED)
 	$(BIN)/python -m tools.bench $(ARGS)
 

@@ -1,6 +1,6 @@
 """Measure the exporter beside other programs, in turn, and print the medians with their spread, as Markdown.
 
-Run it on an idle machine with two cores or more. What needs wrk, nginx or Prometheus is left out without them.
+Run it on an idle machine with two cores or more. What needs Prometheus is left out without it.
 """
 
 from __future__ import annotations
@@ -15,9 +15,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from statistics import median, median_low
-
-import trustme
+from statistics import median
 
 from tests.support import dashboards
 from tools import rules
@@ -30,23 +28,20 @@ from tools.bench import (
     panel_cost,
     rule_cost,
     rule_series,
-    serving,
     status_page,
 )
-from tools.bench.polling import Figures, measure_fleet, measure_requests
+from tools.bench.builds import Build, Figures, Rows, in_turn
+from tools.bench.job_cost import Load
+from tools.bench.polling import measure_fleet
 from tools.bench.rest import measure_rest
 
 CLIENT, SERVER = "2.0.5/healthy/c1-client", "2.0.5/healthy/s2-leader"
 """The recorded agents of which the fleets consist."""
 
-TLS_CLIENTS = 1000
-"""The size of the fleet over TLS: a larger one keeps a core busy for minutes with its first handshakes."""
+JOBS_OF_LARGEST_FLEET = 10_000
 
-CHURN = 20
-"""How many nodes are replaced every five seconds in the row about replacements."""
-
-PAGE_SECONDS = 3.0
-"""How long each page is requested."""
+BROKEN_JOBS = 1000
+"""The size of the region in which no job finds a client."""
 
 RULE_FILES = "*.rules.yml"
 
@@ -60,91 +55,67 @@ Table = Mapping[str, Sequence[Figures]]
 """The figures of each repeat, by what was measured."""
 
 
-def measure_pages(repeats: int, folder: Path, other: Path | None) -> Table:
-    """Measure the pages about one server, beside the references and the ``other`` build, if there is one."""
-    programs = {
-        "bare server": serving.bare_server,
-        "prometheus_client": serving.prometheus_client,
-        **({"nginx": serving.nginx} if _has("nginx") else {}),
-    }
-    with fleet.running(SERVER) as port, ExitStack() as stack:
-        exporter = stack.enter_context(serving.ready_exporter(port))
-        serving.save_pages(exporter, folder)
-        urls = {name: stack.enter_context(program(exporter, folder)) for name, program in programs.items()}
-        if other:
-            urls[serving.OTHER_BUILD] = stack.enter_context(serving.ready_exporter(port, other)).url
-        pages = {page: partial(serving.measure_page, exporter, urls, page, PAGE_SECONDS) for page in serving.PAGES}
-        return repeat(pages, repeats)
-
-
-def measure_agents(repeats: int, other: Path | None) -> Table:
+def measure_agents(repeats: int, others: Sequence[Path]) -> Table:
     """Measure an exporter beside one client, and one beside a server."""
-    with fleet.running(CLIENT) as client, fleet.running(SERVER) as server:
-        return repeat(
-            {"client": partial(measure_rest, client, other), "server": partial(measure_rest, server, other)}, repeats
-        )
+    table: dict[str, Sequence[Figures]] = {}
+    for name, recording in {"client": CLIENT, "server": SERVER}.items():
+        with fleet.running(recording) as port:
+            table |= repeat_together(partial(measure_rest, name, port, others), repeats)
+    return table
 
 
-def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Path, other: Path | None) -> Table:
-    """Measure fleets of clients, as they are listed, hang or are polled less often, and requests alone.
+def measure_listed(sizes: Sequence[int], repeats: int, seconds: float, others: Sequence[Path]) -> Table:
+    """Measure fleets of these sizes, whose clients are listed in a file."""
+    with fleet.running(CLIENT) as port, tempfile.TemporaryDirectory() as folder:
+        configs = {f"{size:,}": fleet.write_config(Path(folder), port, size) for size in sizes}
 
-    If there is an ``other`` build, each fleet is measured with that build directly afterwards.
-    """
-    ca, certificate = _certificates(folder)
-    with fleet.running(CLIENT) as port, fleet.running(CLIENT, certificate) as tls_port:
-        config = partial(fleet.write_config, folder, port)
-        fleets = {f"{size:,}": partial(measure_fleet, config(size), seconds) for size in sizes}
-        fleets["200, of which 100 hang"] = partial(measure_fleet, config(200, hanging=100), seconds)
-        fleets[f"{max(sizes):,}, health every 15s"] = partial(
-            measure_fleet, config(max(sizes)), seconds, "--poll.client-health-interval", "15s"
-        )
-        over_tls = fleet.write_config(folder, tls_port, TLS_CLIENTS, ca=ca)
-        fleets[f"{TLS_CLIENTS:,}, over TLS"] = partial(measure_fleet, over_tls, seconds)
+        def measure(build: Build) -> Rows:
+            return {name: measure_fleet(config, seconds, build) for name, config in configs.items()}
 
-        measurements = {}
-        for name, measure in fleets.items():
-            measurements[name] = measure
-            if other:
-                measurements[f"{name}, {serving.OTHER_BUILD}"] = partial(measure, build=other)
-        measurements["requests alone"] = partial(measure_requests, port)
-        return repeat(measurements, repeats)
+        return repeat_together(partial(in_turn, measure, others, ["cores"]), repeats)
 
 
-def measure_discovered(sizes: Sequence[int], repeats: int, other: Path | None) -> Table:
-    """Measure discovered fleets of these sizes, also with the ``other`` build. The largest fleet then fails by half."""
-    return repeat_together(partial(_measure_discovered_once, sizes, other), repeats)
+def measure_discovered(sizes: Sequence[int], repeats: int, others: Sequence[Path]) -> Table:
+    """Measure discovered fleets of these sizes. The largest also has jobs, fails by half, and runs the ``others``."""
+    *smaller, largest = sorted(sizes)
+    table: dict[str, Sequence[Figures]] = {}
+    for size in smaller:
+        table |= repeat_together(partial(_measure_smaller_fleet, size), repeats)
+    measure = partial(in_turn, partial(_measure_largest_fleet, largest), others, ["cores", "peak MB", "scrape max s"])
+    return {**table, **repeat_together(measure, repeats)}
 
 
-def _measure_discovered_once(sizes: Sequence[int], other: Path | None) -> Mapping[str, Figures]:
-    rows: dict[str, Figures] = {}
-    for size in sizes:
-        name = f"{size:,}"
-        with discovered.running_setup(SERVER, CLIENT, size) as setup:
-            rows[name] = {**discovered.measure_cost(setup), **discovered.measure_delays(setup)}
-            if size == max(sizes):
-                rows[f"{name}, half frozen"] = discovered.measure_mass_failure(setup, fleet.Fault.FROZEN)
-        if other:
-            with discovered.running_setup(SERVER, CLIENT, size, build=other) as setup:
-                reference = discovered.measure_cost(setup)
-            rows[name] = {**rows[name], f"of {serving.OTHER_BUILD}": rows[name]["cores"] / reference["cores"]}
-            rows[f"{name}, {serving.OTHER_BUILD}"] = reference
-    middle = median_low(sizes)
-    with discovered.running_setup(SERVER, CLIENT, middle, churn=CHURN) as setup:
-        rows[f"{middle:,}, 4 replaced each second"] = discovered.measure_cost(setup)
+def _measure_smaller_fleet(size: int) -> Rows:
+    with discovered.running_setup(SERVER, CLIENT, size, jobs=0, build=None) as setup:
+        return {f"{size:,}": {**discovered.measure_cost(setup), **discovered.measure_delays(setup)}}
+
+
+def _measure_largest_fleet(size: int, build: Build) -> Rows:
+    name = f"{size:,} with {JOBS_OF_LARGEST_FLEET:,} jobs"
+    running = partial(discovered.running_setup, SERVER, CLIENT, size, JOBS_OF_LARGEST_FLEET, build)
+    with running() as setup:
+        rows = {
+            name: discovered.measure_cost(setup),
+            "half dead": discovered.measure_mass_failure(setup, fleet.Fault.DEAD),
+            "half lost": discovered.measure_mass_loss(setup),
+        }
+    if build is None:
+        with running() as setup:
+            rows["half frozen"] = discovered.measure_mass_failure(setup, fleet.Fault.FROZEN)
     return rows
 
 
-def measure_jobs(sizes: Sequence[int], repeats: int) -> Table:
-    """Measure exporters whose jobs are at rest or change, all at the same time."""
-    loads = [job_cost.Load(size, changes) for size in sizes for changes in (0, job_cost.CHANGES_PER_SECOND)]
+def measure_status_page(repeats: int, others: Sequence[Path]) -> Table:
+    """Measure the pages about a large fleet."""
+    return repeat_together(partial(in_turn, partial(status_page.measure, SERVER, CLIENT), others, ["ms"]), repeats)
+
+
+def measure_jobs(sizes: Sequence[int], repeats: int, others: Sequence[Path]) -> Table:
+    """Measure exporters whose jobs are at rest, change or are broken, all at once. The ``others`` get broken jobs."""
+    loads = [Load(size, changes) for size in sizes for changes in (0, job_cost.CHANGES_PER_SECOND)]
+    loads += [Load(BROKEN_JOBS, are_queued=True, build=build) for build in (None, *others)]
     with job_cost.running_together(SERVER, loads) as setups:
         return repeat_together(partial(job_cost.measure_costs, setups), repeats)
-
-
-def measure_job_probes(sizes: Sequence[int], repeats: int) -> Table:
-    """Measure the probes of an exporter without jobs, and of exporters whose jobs change."""
-    loads = [job_cost.WITHOUT_JOBS, *(job_cost.Load(size, job_cost.CHANGES_PER_SECOND) for size in sizes)]
-    return repeat({str(load): partial(job_cost.measure_probes, SERVER, load) for load in loads}, repeats)
 
 
 def measure_broken_jobs(size: int, repeats: int) -> Table:
@@ -205,14 +176,6 @@ def measure_panels(repeats: int, other: Path | None) -> Table:
     return slowest
 
 
-def _certificates(folder: Path) -> tuple[Path, Path]:
-    """Write a CA, and a certificate with its key for all agents; return the files."""
-    made, files = trustme.CA(), (folder / "ca.pem", folder / "agent.pem")
-    made.cert_pem.write_to_path(files[0])
-    made.issue_cert("localhost").private_key_and_cert_chain_pem.write_to_path(files[1])
-    return files
-
-
 def repeat(measurements: Mapping[str, Callable[[], Figures]], repeats: int) -> Table:
     """Return the figures of each measurement. The repeats are interleaved: a busy moment spoils one of each."""
     table = defaultdict(list)
@@ -224,7 +187,7 @@ def repeat(measurements: Mapping[str, Callable[[], Figures]], repeats: int) -> T
     return table
 
 
-def repeat_together(measure: Callable[[], Mapping[str, Figures]], repeats: int) -> Table:
+def repeat_together(measure: Callable[[], Rows], repeats: int) -> Table:
     """Return the figures of a measurement that yields all rows of a table at once."""
     table = defaultdict(list)
     for _ in range(repeats):
@@ -284,7 +247,7 @@ def _build(text: str) -> Path:
     # Python would silently fall back to the installed package, and this build would be compared with itself.
     if not Path(text, "nomad_exporter").is_dir():
         raise argparse.ArgumentTypeError(f"must be a folder that contains nomad_exporter/ (got {text})")
-    return Path(text)
+    return Path(text).resolve()
 
 
 def _folder_with(pattern: str, text: str) -> Path:
@@ -294,14 +257,10 @@ def _folder_with(pattern: str, text: str) -> Path:
 
 
 def _measure_agent_tables(arguments: argparse.Namespace) -> dict[str, Table]:
-    with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
-        tables = {"Response": measure_pages(arguments.repeats, folder, arguments.other)} if _has("wrk") else {}
-        tables["One agent"] = measure_agents(arguments.repeats, arguments.other)
-        tables["Clients"] = measure_polls(
-            arguments.clients, arguments.repeats, arguments.seconds, folder, arguments.other
-        )
-    return tables
+    return {
+        "One agent": measure_agents(arguments.repeats, arguments.other),
+        "Clients": measure_listed(arguments.clients, arguments.repeats, arguments.seconds, arguments.other),
+    }
 
 
 def _measure_discovered_tables(arguments: argparse.Namespace) -> dict[str, Table]:
@@ -309,17 +268,15 @@ def _measure_discovered_tables(arguments: argparse.Namespace) -> dict[str, Table
 
 
 def _measure_status_tables(arguments: argparse.Namespace) -> dict[str, Table]:
-    with status_page.running_exporter(SERVER, CLIENT) as exporter:
-        return {"Status page": repeat_together(partial(status_page.measure, exporter), arguments.repeats)}
+    return {"Status page": measure_status_page(arguments.repeats, arguments.other)}
 
 
 def _measure_job_tables(arguments: argparse.Namespace) -> dict[str, Table]:
-    return {
-        "Jobs": measure_jobs(arguments.jobs, arguments.repeats),
-        "Probes with jobs": measure_job_probes(arguments.jobs, arguments.repeats),
-        "Broken jobs": measure_broken_jobs(max(arguments.jobs), arguments.repeats),
-        **_measure_check_tables(arguments),
-    }
+    return {"Jobs": measure_jobs(arguments.jobs, arguments.repeats, arguments.other)}
+
+
+def _measure_crash_tables(arguments: argparse.Namespace) -> dict[str, Table]:
+    return {"Broken jobs": measure_broken_jobs(max(arguments.jobs), arguments.repeats)}
 
 
 def _measure_check_tables(arguments: argparse.Namespace) -> dict[str, Table]:
@@ -338,37 +295,25 @@ def _measure_panel_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     return {"Slowest panels": measure_panels(arguments.repeats, arguments.other_dashboards)}
 
 
-def _measure_tables(arguments: argparse.Namespace) -> dict[str, Table]:
-    if arguments.only_discovered:
-        return _measure_discovered_tables(arguments)
-    if arguments.only_status:
-        return _measure_status_tables(arguments)
-    if arguments.only_jobs:
-        return _measure_job_tables(arguments)
-    if arguments.only_checks:
-        return _measure_check_tables(arguments)
-    if arguments.only_rules:
-        return _measure_rule_tables(arguments)
-    if arguments.only_panels:
-        return _measure_panel_tables(arguments)
-    return (
-        _measure_agent_tables(arguments)
-        | _measure_discovered_tables(arguments)
-        | _measure_status_tables(arguments)
-        | _measure_job_tables(arguments)
-        | _measure_rule_tables(arguments)
-        | _measure_panel_tables(arguments)
-    )
+_PARTS: Mapping[str, Callable[[argparse.Namespace], dict[str, Table]]] = {
+    "agents": _measure_agent_tables,
+    "discovered": _measure_discovered_tables,
+    "status": _measure_status_tables,
+    "jobs": _measure_job_tables,
+    "crashes": _measure_crash_tables,
+    "checks": _measure_check_tables,
+    "rules": _measure_rule_tables,
+    "panels": _measure_panel_tables,
+}
+"""What measures each part of the benchmark, by its name for ``--only``."""
 
 
 def main() -> None:
     """Measure what the arguments select, and print the tables."""
     parser = argparse.ArgumentParser(prog="python -m tools.bench", description=__doc__)
     parser.add_argument("--repeats", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=20.0, help="how long each fleet is polled")
-    parser.add_argument(
-        "--clients", type=int, nargs="+", default=[1, 200, 1000, 5000, 10000], help="sizes of listed fleets"
-    )
+    parser.add_argument("--seconds", type=float, default=15.0, help="how long each listed fleet is polled")
+    parser.add_argument("--clients", type=int, nargs="+", default=[200, 5000], help="sizes of listed fleets")
     parser.add_argument(
         "--discovered", type=int, nargs="+", default=[1000, 5000, 20000], help="sizes of discovered fleets"
     )
@@ -377,14 +322,10 @@ def main() -> None:
         "--allocations", type=int, nargs="+", default=[1000, 10000], help="numbers of allocations with service checks"
     )
     parser.add_argument("--rule-clients", type=int, default=5000, help="size of the fleet for the table about rules")
-    only = parser.add_mutually_exclusive_group()
-    only.add_argument("--only-discovered", action="store_true", help="measure only the table about discovered fleets")
-    only.add_argument("--only-status", action="store_true", help="measure only the table about the status page")
-    only.add_argument("--only-jobs", action="store_true", help="measure only the tables about jobs")
-    only.add_argument("--only-checks", action="store_true", help="measure only the table about service checks")
-    only.add_argument("--only-rules", action="store_true", help="measure only the table about rules")
-    only.add_argument("--only-panels", action="store_true", help="measure only the table about dashboards")
-    parser.add_argument("--other", type=_build, help="folder with another build of the package nomad_exporter")
+    parser.add_argument("--only", nargs="+", choices=_PARTS, default=_PARTS, help="parts to measure (default: all)")
+    parser.add_argument(
+        "--other", type=_build, nargs="+", default=[], help="folders with other builds of the package nomad_exporter"
+    )
     parser.add_argument(
         "--other-rules",
         type=partial(_folder_with, RULE_FILES),
@@ -394,7 +335,7 @@ def main() -> None:
     parser.add_argument("--json", type=Path, help="file for the figures of each repeat")
     parser.add_argument("--write", type=Path, help="page whose tables are replaced")
     arguments = parser.parse_args()
-    tables = _measure_tables(arguments)
+    tables = {title: table for part in arguments.only for title, table in _PARTS[part](arguments).items()}
     texts = [to_markdown(title, table) for title, table in tables.items()]
     print("\n\n".join(texts))
     if arguments.write:

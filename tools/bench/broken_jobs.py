@@ -10,10 +10,11 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
 
+from tools.bench.builds import Figures
 from tools.bench.fleet import on_core
 from tools.bench.job_cost import JOBS_INTERVAL, Load, Setup, running_at_default_interval
 from tools.bench.jobs_server import Read
-from tools.bench.polling import INTERVAL, Figures, cpu_seconds, percentile, probing
+from tools.bench.polling import INTERVAL, cpu_seconds, percentile, probing
 
 READ_TIMEOUT = JOBS_INTERVAL / 3
 """The time after which a read has ended at the latest."""

@@ -32,9 +32,10 @@ from tests.simulation.runtime import runtime_on
 from tests.simulation.transport import LATENCY_SECONDS
 from tests.support.pages import get
 from tests.support.settings import settings
+from tools.bench.builds import Figures
 from tools.bench.job_cost import SCRAPE_HEADERS
 from tools.bench.jobs_server import JobsServer
-from tools.bench.polling import INTERVAL, Figures
+from tools.bench.polling import INTERVAL
 from tools.bench.services import ALLOCATIONS_PER_JOB, ServicesAPI
 
 MINUTES_AT_REST = 10

@@ -1,16 +1,16 @@
-"""What a discovered fleet costs while Prometheus scrapes it, and how soon the exporter notices clients that fail."""
+"""What a discovered fleet with mutual TLS costs while Prometheus scrapes it, also when its clients fail."""
 
 from __future__ import annotations
 
 import gzip
 import json
-import math
 import re
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import pairwise
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -20,20 +20,19 @@ import requests
 from nomad_exporter.nomad.sizes import MIB
 from tests.support.exporter import Exporter, running
 from tools.bench import fleet
+from tools.bench.builds import Build, Figures, variables_of_build
+from tools.bench.certificates import agent_context, exporter_settings, write_certificates
 from tools.bench.fleet import Fault, Fleet, on_core
 from tools.bench.nodes import listed_node, node_name
 from tools.bench.polling import (
     INTERVAL,
-    MAX_READY_SECONDS,
     SETTLE_SECONDS,
-    Figures,
     cpu_seconds,
     find_values,
     in_background,
     peak_bytes,
     percentile,
     timed_scrape,
-    variables_of_build,
 )
 from tools.bench.region import Region
 
@@ -43,7 +42,7 @@ MEASURED_SECONDS = 60.0
 FAILING_CLIENTS = 20
 """How many clients die, and how many freeze. Each is at another point of its interval."""
 
-MAX_NOTICE_SECONDS = 300.0
+MAX_WAIT_SECONDS = 600.0
 CHECK_SECONDS = 2.0
 HEALTH_INTERVAL = 5.0
 
@@ -68,69 +67,90 @@ class _Scrapes:
 
 
 @contextmanager
-def running_setup(
-    server: str,
-    client: str,
-    size: int,
-    churn: int = 0,
-    build: Path | None = None,
-    *,
-    make_region: Callable[[str, int, int, int], Region] = Region,
-    flags: Sequence[str] = (),
-) -> Iterator[Setup]:
-    """Run a recorded server, recorded clients and an exporter with these ``flags``, once that exporter is ready.
-
-    An exporter that is overloaded may never become ready, and is then used after ``MAX_READY_SECONDS``.
-    """
+def running_setup(server: str, client: str, size: int, jobs: int, build: Build) -> Iterator[Setup]:
+    """Run a recorded server, recorded clients and an exporter, once that has polled all agents and read all jobs."""
     for number in range(size):
-        listed_node(number)  # Fill the cache now, so that the exporter does not wait for it.
-    with fleet.controlled(client) as clients, TemporaryDirectory() as folder:
-        region = make_region(server, clients.port, size, churn)
-        config = Path(folder, "discover.yml")
-        config.write_text(json.dumps({"discover": [{"address": region.url}]}))
-        began = time.monotonic()
-        variables = variables_of_build(build)
-        arguments = ("--config.file", str(config), *flags)
-        with region.running(), on_core(0), running(*arguments, env=variables) as exporter, on_core(1):
-            seconds_to_ready = _wait_until_ready(exporter, began)
-            time.sleep(SETTLE_SECONDS)
-            yield Setup(exporter, region, clients, size, seconds_to_ready)
+        listed_node(number, is_down=False)  # Fill the cache now, so that the exporter does not wait for it.
+    with TemporaryDirectory() as name:
+        folder = Path(name)
+        write_certificates(folder)
+        with fleet.controlled(client, folder) as clients:
+            region = Region(server, clients.port, size, jobs, agent_context(folder, "server"))
+            config = folder / "discover.yml"
+            config.write_text(json.dumps({"discover": [{"address": region.url, **exporter_settings(folder)}]}))
+            began = time.monotonic()
+            exporter_process = running("--config.file", str(config), env=variables_of_build(build))
+            with region.running(), on_core(0), exporter_process as exporter, on_core(1):
+                _wait_until(partial(_is_ready, exporter), pause=0.5)
+                seconds_to_ready = time.monotonic() - began
+                _wait_until(partial(_has_read_jobs, exporter, jobs), pause=INTERVAL)
+                time.sleep(SETTLE_SECONDS)
+                yield Setup(exporter, region, clients, size, seconds_to_ready)
 
 
-def _wait_until_ready(exporter: Exporter, began: float) -> float:
-    """Return the seconds from ``began`` until the exporter has polled every agent, or infinity if it takes too long."""
-    while time.monotonic() - began < MAX_READY_SECONDS:
-        if requests.get(f"{exporter.url}/-/ready", timeout=MAX_READY_SECONDS).ok:
-            return time.monotonic() - began
-        time.sleep(0.5)
-    return math.inf
+def _is_ready(exporter: Exporter) -> bool:
+    return requests.get(f"{exporter.url}/-/ready", timeout=MAX_WAIT_SECONDS).ok
+
+
+def _has_read_jobs(exporter: Exporter, jobs: int) -> bool:
+    page = gzip.decompress(timed_scrape(exporter.url)[0])
+    return page.count(b"\nnomad_job_state{") == jobs and not re.search(rb'\nnomad_job_state{.*state="unread"', page)
 
 
 def measure_cost(setup: Setup) -> Figures:
-    """Return the cost of the exporter while it is scraped every ``INTERVAL`` seconds."""
+    """Return the cost of the exporter while nothing fails."""
+    return {**_measure(setup, lambda _: {}), "ready s": setup.seconds_to_ready}
+
+
+def measure_mass_failure(setup: Setup, fault: Fault) -> Figures:
+    """Let half of the clients fail at once. Return the cost from then until well after all have been reported."""
+    setup.clients.fail(fault, range(setup.size // 2))
+    return _measure(setup, partial(_wait_for_problems, "client_silent", setup.size // 2))
+
+
+def measure_mass_loss(setup: Setup) -> Figures:
+    """Let the server list the failed half as down. Return the cost from then until well after all are reported."""
+    setup.region.lose(setup.size // 2)
+    return _measure(setup, partial(_wait_for_problems, "node_lost", setup.size // 2))
+
+
+def _measure(setup: Setup, wait: Callable[[_Scrapes], Figures]) -> Figures:
+    """Return the figures of ``wait``, and the cost during that call and in the ``MEASURED_SECONDS`` after it."""
     pid = setup.exporter.process.pid
     with _scraping(setup.exporter) as scrapes:
         began = time.monotonic()
         cpu_before = cpu_seconds(pid)
         list_bytes_before = setup.region.list_bytes
+        figures = wait(scrapes)
         time.sleep(MEASURED_SECONDS)
         took = time.monotonic() - began
         cores = (cpu_seconds(pid) - cpu_before) / took
         list_bytes = setup.region.list_bytes - list_bytes_before
     page = gzip.decompress(scrapes.newest)
-    lateness = find_values(page, "poll_lateness_seconds")
     return {
         "cores": cores,
         "peak MB": peak_bytes(pid) / MIB,
-        "late p99 ms": 1000 * percentile(lateness, 0.99),
-        "late max ms": 1000 * max(lateness),
+        "late p99 ms": 1000 * percentile(find_values(page, "poll_lateness_seconds"), 0.99),
         "server late max ms": 1000 * _server_lateness(setup.region, began),
         "scrape max s": max(scrapes.seconds),
         "series": page.count(b"\n") - page.count(b"\n#") - 1,
-        "clients not ready": len(re.findall(rb"^nomad_agent_ready{.*} 0$", page, re.MULTILINE)),
-        "ready s": setup.seconds_to_ready,
+        "clients not ready": len(re.findall(rb"\nnomad_agent_ready{.*} 0$", page, re.MULTILINE)),
         "nodes kB in 15 s": list_bytes / 1000 * INTERVAL / took,
+        **figures,
     }
+
+
+def _wait_for_problems(kind: str, number: int, scrapes: _Scrapes) -> Figures:
+    """Return how long it takes until a scrape has so many problems of a kind."""
+    began = time.monotonic()
+    checked = 0
+    reported = 0
+    while reported < number:
+        _pause(began, CHECK_SECONDS)
+        if len(scrapes.seconds) > checked:
+            checked = len(scrapes.seconds)
+            reported = gzip.decompress(scrapes.newest).count(b'kind="%b"' % kind.encode())
+    return {"all reported s": time.monotonic() - began}
 
 
 def measure_delays(setup: Setup) -> Figures:
@@ -144,30 +164,11 @@ def measure_delays(setup: Setup) -> Figures:
         setup.clients.fail(fault, clients)
     delays: dict[str, float] = {}
     while len(delays) < len(numbers):
-        _wait_for_next_check(began)
+        _pause(began, CHECK_SECONDS)
         for fault, clients in numbers.items():
             if _count_ready(setup.exporter, clients) == 0:
                 delays.setdefault(f"{fault} s", time.monotonic() - began)
     return delays
-
-
-def measure_mass_failure(setup: Setup, fault: Fault) -> Figures:
-    """Let half of the clients fail at once. Return how long it takes to report all, and the cost that follows."""
-    failing = setup.size // 2
-    with _scraping(setup.exporter) as scrapes:
-        began = time.monotonic()
-        setup.clients.fail(fault, range(failing))
-        reported = 0
-        checked = b""
-        while reported < failing:
-            _wait_for_next_check(began)
-            if scrapes.newest is not checked:
-                checked = scrapes.newest
-                reported = gzip.decompress(checked).count(b'kind="client_silent"')
-        seconds_to_all = time.monotonic() - began
-    figures = measure_cost(setup)
-    server_lateness = 1000 * _server_lateness(setup.region, began)
-    return {**figures, "server late max ms": server_lateness, "all reported s": seconds_to_all}
 
 
 @contextmanager
@@ -186,10 +187,16 @@ def _scraping(exporter: Exporter) -> Iterator[_Scrapes]:
         yield scrapes
 
 
-def _wait_for_next_check(began: float) -> None:
-    if time.monotonic() - began > MAX_NOTICE_SECONDS:
-        raise RuntimeError(f"the exporter has not reported the clients after {MAX_NOTICE_SECONDS:g} s")
-    time.sleep(CHECK_SECONDS)
+def _wait_until(is_done: Callable[[], bool], pause: float) -> None:
+    began = time.monotonic()
+    while not is_done():
+        _pause(began, pause)
+
+
+def _pause(waiting_since: float, seconds: float) -> None:
+    if time.monotonic() - waiting_since > MAX_WAIT_SECONDS:
+        raise RuntimeError(f"the exporter has not caught up after {MAX_WAIT_SECONDS:g} s")
+    time.sleep(seconds)
 
 
 def _count_ready(exporter: Exporter, numbers: range) -> int:

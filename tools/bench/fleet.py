@@ -1,8 +1,8 @@
 """A fleet of agents that respond at once with recorded bytes, so that only the exporter's own cost is measured.
 
 One process serves all agents, each at an address of its own in 127.0.0.0/8. ``python -m tools.bench.fleet RECORDING``
-prints the port, and ends with its standard input. With a certificate and its key in one file as second argument, the
-agents speak TLS. A line of input such as ``dead 0 20`` lets the agents with the numbers 0 to 19 fail.
+prints the port, and ends with its standard input. With a folder of certificates as second argument, the agents require
+mutual TLS. A line of input such as ``dead 0 20`` lets the agents with the numbers 0 to 19 fail.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ import json
 import os
 import re
 import resource
-import ssl
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping
@@ -26,7 +25,8 @@ import uvloop
 
 from nomad_exporter.nodes.read.source import FIRST_PAGE
 from tests.support.recordings import NO_NODES, situation
-from tools.bench.nodes import node_id
+from tools.bench.certificates import agent_context
+from tools.bench.nodes import node_host, node_id
 
 Responses = dict[bytes, Iterator[bytes]]
 """The responses to each path, in turn without end."""
@@ -64,16 +64,16 @@ def on_core(number: int) -> Iterator[None]:
 
 
 @contextmanager
-def running(recording: str, *certificate: Path) -> Iterator[int]:
+def running(recording: str) -> Iterator[int]:
     """Run a fleet of a recorded agent within the block, and return its port."""
-    with controlled(recording, *certificate) as fleet:
+    with controlled(recording) as fleet:
         yield fleet.port
 
 
 @contextmanager
-def controlled(recording: str, *certificate: Path) -> Iterator[Fleet]:
+def controlled(recording: str, *certificates: Path) -> Iterator[Fleet]:
     """Run a fleet of a recorded agent on the second core within the block."""
-    command = [sys.executable, "-m", "tools.bench.fleet", recording, *map(str, certificate)]
+    command = [sys.executable, "-m", "tools.bench.fleet", recording, *map(str, certificates)]
     with on_core(1):
         process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     with process:
@@ -83,16 +83,11 @@ def controlled(recording: str, *certificate: Path) -> Iterator[Fleet]:
         process.stdin.close()
 
 
-def write_config(folder: Path, port: int, agents: int, hanging: int = 0, ca: Path | None = None) -> Path:
-    """Write a configuration file with ``agents`` agents; the first ``hanging`` of them accept requests in silence.
-
-    With a ``ca``, they are polled over TLS.
-    """
-    hosts = (f"127.{2 if n < hanging else 1}.{n // 250}.{n % 250 + 1}" for n in range(agents))
-    file, scheme = folder / f"{agents}-{hanging}-{port}.yml", "https" if ca else "http"
-    fleet = [{"name": f"c{n}", "address": f"{scheme}://{host}:{port}"} for n, host in enumerate(hosts)]
-    defaults = {"ca_file": str(ca), "server_name": "localhost"} if ca else {}
-    file.write_text(json.dumps({"agents": fleet, "defaults": defaults}))  # JSON is YAML, too.
+def write_config(folder: Path, port: int, agents: int) -> Path:
+    """Write a configuration file that lists so many ``agents``."""
+    file = folder / f"{agents}-{port}.yml"
+    fleet = [{"name": f"c{number}", "address": f"http://{node_host(number)}:{port}"} for number in range(agents)]
+    file.write_text(json.dumps({"agents": fleet}))  # JSON is YAML, too.
     return file
 
 
@@ -118,7 +113,6 @@ class _Connection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.WriteTransport, transport)
         host = transport.get_extra_info("sockname")[0]
-        self._hangs = host.startswith("127.2.")
         _, _, high, low = map(int, host.split("."))
         self._number = high * 250 + low - 1
         self._node_id = node_id(self._number).encode()  # A discovered client must have the ID of its node.
@@ -127,23 +121,17 @@ class _Connection(asyncio.Protocol):
         fault = self._faults.get(self._number)
         if fault is Fault.DEAD:
             self._transport.abort()
-        elif fault is None and not self._hangs:
+        elif fault is None:
             response = next(self._responses[data.split(b" ", 2)[1]])
             self._transport.write(response.replace(_ANY_NODE_ID, self._node_id))
 
 
-def _context(certificate: str) -> ssl.SSLContext:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(certificate)
-    return context
-
-
-async def _serve(recording: str, *certificate: str) -> None:
+async def _serve(recording: str, *certificates: str) -> None:
     answers = {**situation(recording).answers, FIRST_PAGE: NO_NODES}
     responses = {path.encode(): _variants(each.status, each.body) for path, each in answers.items()}
     faults: dict[int, Fault] = {}
     loop = asyncio.get_running_loop()
-    context = _context(*certificate) if certificate else None
+    context = agent_context(Path(*certificates), "client") if certificates else None
     server = await loop.create_server(
         lambda: _Connection(responses, faults),
         "0.0.0.0",  # noqa: S104  # 127/8

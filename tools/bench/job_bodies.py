@@ -10,7 +10,7 @@ from uuid import UUID
 
 from tools.bench.job_model import NANOSECONDS, Job, Kind, Task
 
-_STATUSES = {Kind.ENDED_BATCH: "dead", Kind.QUEUED_BATCH: "pending"}
+_STATUSES = {Kind.ENDED_BATCH: "dead", Kind.QUEUED_BATCH: "pending", Kind.QUEUED_SERVICE: "pending"}
 
 
 def list_item(job: Job) -> dict[str, Any]:
@@ -23,7 +23,7 @@ def list_item(job: Job) -> dict[str, Any]:
         "Complete": complete,
         "Failed": int(job.kind is Kind.DEGRADED_SERVICE),
         "Lost": 0,
-        "Queued": int(job.kind is Kind.QUEUED_BATCH),
+        "Queued": job.queued,
         "Running": job.running,
         "Starting": job.placed - job.running,
         "Unknown": 0,

@@ -7,7 +7,7 @@ import json
 import re
 import signal
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from http.client import HTTPConnection
@@ -16,10 +16,12 @@ from statistics import median
 from tempfile import TemporaryDirectory
 
 from tests.support.exporter import Exporter, running
+from tools.bench.builds import Build, Figures, Rows, side_by_side, variables_of_build
 from tools.bench.fleet import on_core
+from tools.bench.job_model import make_job, make_queued_service
 from tools.bench.jobs import JobsAPI
 from tools.bench.jobs_server import JobsServer
-from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, Figures, cpu_seconds, peak_bytes, percentile, probing
+from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, cpu_seconds, peak_bytes
 
 CHANGES_PER_SECOND = 10
 
@@ -27,26 +29,30 @@ JOBS_INTERVAL = 30.0
 """The default interval between reads of jobs."""
 
 SHORT_INTERVAL = 5.0
-"""The interval between reads while the exporter is probed, and at its start, when 10,000 jobs need several reads."""
+"""The interval between reads at the exporter's start, when 10,000 jobs need several reads."""
 
 SCRAPES = 4
 """The scrapes of one measurement. Their intervals add up to whole intervals of all polls."""
-
-PROBED_READS = 2
 
 SCRAPE_HEADERS = {"Accept": "application/openmetrics-text;version=1.0.0", "Accept-Encoding": "gzip"}
 
 
 @dataclass(frozen=True)
 class Load:
-    """The jobs of a region. Without jobs, the exporter does not ask for them."""
+    """The jobs of a region, and the build that monitors them. Without jobs, the exporter does not ask for them."""
 
     jobs: int = 0
     changes_per_second: int = 0
+    are_queued: bool = False
+    """Whether all jobs are services that find no client."""
+
+    build: Build = None
 
     def __str__(self) -> str:
         if not self.jobs:
             return "without jobs"
+        if self.are_queued:
+            return f"{self.jobs:,}, all broken"
         if not self.changes_per_second:
             return f"{self.jobs:,}, at rest"
         return f"{self.jobs:,}, {self.changes_per_second} changes a second"
@@ -87,12 +93,14 @@ class Setup:
 def _started(recording: str, load: Load) -> Iterator[Setup]:
     """Run a setup with ``SHORT_INTERVAL`` within the block, which begins when all jobs have been read."""
     with ExitStack() as stack:
-        server = JobsServer(recording, JobsAPI(load.jobs, time.time()), load.changes_per_second)
+        api = JobsAPI(load.jobs, time.time(), make_queued_service if load.are_queued else make_job)
+        server = JobsServer(recording, api, load.changes_per_second)
         stack.enter_context(server.running())
         config = Path(stack.enter_context(TemporaryDirectory()), "config.yml")
         _write_config(config, load, SHORT_INTERVAL)
         with on_core(0):
-            exporter = stack.enter_context(running("--config.file", str(config), "--nomad.address", server.url))
+            flags = "--config.file", str(config), "--nomad.address", server.url
+            exporter = stack.enter_context(running(*flags, env=variables_of_build(load.build)))
         connection = stack.enter_context(closing(HTTPConnection(exporter.url.removeprefix("http://"), timeout=60)))
         setup = Setup(load, server, exporter, connection, config)
         deadline = time.monotonic() + MAX_READY_SECONDS
@@ -126,7 +134,7 @@ def running_together(recording: str, loads: Sequence[Load]) -> Iterator[Sequence
         yield setups
 
 
-def measure_costs(setups: Sequence[Setup]) -> Mapping[str, Figures]:
+def measure_costs(setups: Sequence[Setup]) -> Rows:
     """Return the figures of all setups, which are measured at the same time, with ratios to the first setup."""
     before = [_usage(setup) for setup in setups]
     scrapes = _scrape_in_turn(setups, SCRAPES)
@@ -142,7 +150,11 @@ def measure_costs(setups: Sequence[Setup]) -> Mapping[str, Figures]:
     ]
     for setup in setups:
         setup.check()
-    return {str(setup.load): _figures(cost, costs[0]) for setup, cost in zip(setups, costs, strict=True)}
+    by_build: dict[Build, dict[str, Figures]] = {}
+    for setup, cost in zip(setups, costs, strict=True):
+        by_build.setdefault(setup.load.build, {})[str(setup.load)] = _figures(cost, costs[0])
+    others = {build: rows for build, rows in by_build.items() if build}
+    return side_by_side(by_build[None], others, ["CPU ms in 15 s", "scrape ms"])
 
 
 def _scrape_in_turn(setups: Sequence[Setup], rounds: int) -> list[list[float]]:
@@ -192,22 +204,4 @@ def _figures(cost: _Cost, reference: _Cost) -> Figures:
         "of scrape without jobs": cost.scrape_seconds / reference.scrape_seconds,
         "kB in 15 s": cost.sent_bytes / 1000,
         "added MB": (cost.peak_bytes - reference.peak_bytes) / 1e6,
-    }
-
-
-def measure_probes(recording: str, load: Load) -> Figures:
-    """Return how long probes take while the exporter reads all jobs and is scraped every ``SHORT_INTERVAL``."""
-    with _started(recording, load) as setup, on_core(1):
-        url = setup.exporter.url
-        with probing(f"{url}/health/live") as live, probing(f"{url}/health/jobs") as jobs:
-            for _ in range(PROBED_READS):
-                setup.scrape()
-                time.sleep(SHORT_INTERVAL)
-        setup.check()
-    return {
-        "live p50 ms": 1000 * percentile(live, 0.5),
-        "live p99 ms": 1000 * percentile(live, 0.99),
-        "live max ms": 1000 * max(live),
-        "jobs p50 ms": 1000 * percentile(jobs, 0.5),
-        "jobs p99 ms": 1000 * percentile(jobs, 0.99),
     }

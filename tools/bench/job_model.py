@@ -16,6 +16,7 @@ class Kind(Enum):
 
     SERVICE = auto()
     DEGRADED_SERVICE = auto()
+    QUEUED_SERVICE = auto()
     SYSTEM = auto()
     ENDED_BATCH = auto()
     QUEUED_BATCH = auto()
@@ -40,7 +41,12 @@ _KINDS = (
 )
 """The kinds of a hundred jobs. Each periodic job also has one ended run in the list."""
 
-_TYPES = {Kind.SERVICE: "service", Kind.DEGRADED_SERVICE: "service", Kind.SYSTEM: "system"}
+_TYPES = {
+    Kind.SERVICE: "service",
+    Kind.DEGRADED_SERVICE: "service",
+    Kind.QUEUED_SERVICE: "service",
+    Kind.SYSTEM: "system",
+}
 """The scheduler of each kind that is no batch job."""
 
 _NAMESPACES = ("default", "billing", "data", "platform", "shop")
@@ -118,6 +124,11 @@ class Job:
         return 0
 
     @property
+    def queued(self) -> int:
+        """The allocations of each group that find no client."""
+        return {Kind.QUEUED_SERVICE: self.count, Kind.QUEUED_BATCH: 1}.get(self.kind, 0)
+
+    @property
     def running(self) -> int:
         """The allocations of each group in which any task runs."""
         if not self.is_main_task_looping:
@@ -154,6 +165,11 @@ def make_job(number: int, now: float) -> Job:
         launch=(int(now) - rng.randrange(_HOUR, 4 * _HOUR)) // 60 * 60,
         launches=int(kind is Kind.PERIODIC),
     )
+
+
+def make_queued_service(number: int, now: float) -> Job:
+    """Return the job with this number as a service that finds no client."""
+    return replace(make_job(number, now), kind=Kind.QUEUED_SERVICE, launches=0)
 
 
 def last_run(job: Job) -> Job:

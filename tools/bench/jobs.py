@@ -120,7 +120,7 @@ class JobsAPI:
 
     def _deployments(self, query: Query) -> list[object]:
         if "per_page" in query:
-            return [job_bodies.deployment(self._jobs[self._services[0]])]
+            return [job_bodies.deployment(self._jobs[key]) for key in self._services[:1]]
         return []  # All deployments have succeeded.
 
     def _restless_allocations(self, query: Query) -> list[object]:
@@ -137,11 +137,11 @@ class JobsAPI:
     def _evaluations(self, query: Query) -> list[object]:
         if "prefix" in query or query.get("status") == "pending":
             return []  # The scheduler keeps up.
-        queued = [job for job in self._jobs.values() if job.kind is Kind.QUEUED_BATCH]
+        queued = [job for job in self._jobs.values() if job.queued]
         if "filter" in query:
-            # Only dispatched runs are queued, and the filter leaves out those that it does not name.
+            # The filter leaves out the dispatched runs that it does not name.
             expression = query["filter"].encode().decode("unicode_escape")
-            queued = [job for job in queued if f'JobID == "{job.id}"' in expression]
+            queued = [job for job in queued if not job.parent_id or f'JobID == "{job.id}"' in expression]
         return [job_bodies.blocked_evaluation(job) for job in queued]
 
 

@@ -39,6 +39,9 @@ _FIRST_START = int(datetime(2026, 1, 1, tzinfo=UTC).timestamp())
 _START_SPREAD_SECONDS = 90 * 86400
 """The clients were started at random times within this span after ``_FIRST_START``."""
 
+_LAST_REGISTRATION = 1_000_000
+"""A Raft index. The nodes go down after it, so that no node passes for the replacement of another."""
+
 _NANOSECONDS = 10**9
 
 
@@ -52,15 +55,20 @@ def node_name(number: int) -> str:
     return "worker-" + hashlib.sha256(b"name %d" % number).hexdigest()[:10]
 
 
+def node_host(number: int) -> str:
+    """Return the IP address of the client with this number."""
+    return f"127.1.{number // 250}.{number % 250 + 1}"
+
+
 @cache
-def listed_node(number: int) -> bytes:
+def listed_node(number: int, *, is_down: bool) -> bytes:
     """Return the client with this number as an item of ``GET /v1/nodes``."""
     rng = random.Random(number)  # noqa: S311  # Made-up data, not a secret.
     started = _FIRST_START + rng.randrange(_START_SPREAD_SECONDS)
-    create_index = rng.randrange(1_000_000)
+    create_index = rng.randrange(_LAST_REGISTRATION)
     drivers = {name: _driver(attributes, started, rng) for name, attributes in _DRIVERS.items()}
     node = {
-        "Address": f"127.1.{number // 250}.{number % 250 + 1}",
+        "Address": node_host(number),
         "CreateIndex": create_index,
         "Datacenter": f"dc{rng.randint(1, 3)}",
         "Drain": False,
@@ -68,16 +76,23 @@ def listed_node(number: int) -> bytes:
         "HostVolumes": {},
         "ID": node_id(number),
         "LastDrain": None,
-        "ModifyIndex": create_index + rng.randint(1, 20),
+        "ModifyIndex": (_LAST_REGISTRATION + number if is_down else create_index) + rng.randint(1, 20),
         "Name": node_name(number),
         "NodeClass": "",
         "NodePool": "default",
         "SchedulingEligibility": "eligible",
-        "Status": "ready",
+        "Status": "down" if is_down else "ready",
         "StatusDescription": "",
         "Version": "2.0.5",
     }
     return json.dumps(node, separators=(",", ":")).encode()
+
+
+def lost_node(number: int, lost_at: float) -> bytes:
+    """Return the body of ``GET /v1/node/ID`` for a client that has missed its heartbeat, without the skipped fields."""
+    event = {"Message": "Node heartbeat missed", "Timestamp": datetime.fromtimestamp(lost_at, UTC).isoformat()}
+    node = {"Events": [event], "HTTPAddr": node_host(number), "Status": "down", "StatusUpdatedAt": int(lost_at)}
+    return json.dumps(node).encode()
 
 
 def _driver(attributes: Mapping[str, str], started: int, rng: random.Random) -> dict[str, Any]:

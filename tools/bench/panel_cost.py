@@ -13,7 +13,8 @@ import requests
 from tests.support.dashboards import Json, expand_to_all, load, panels
 from tests.support.demo import running_demo
 from tests.support.waiting import eventually
-from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, Figures
+from tools.bench.builds import Figures
+from tools.bench.polling import INTERVAL, MAX_READY_SECONDS
 from tools.bench.remote_write import Series
 from tools.bench.rule_cost import Prometheus
 

@@ -1,4 +1,4 @@
-"""What polls cost: those of a whole fleet by the exporter, and the same requests by requests alone."""
+"""What the polls of listed agents cost, and the means by which all tables measure an exporter."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import gzip
 import re
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -14,11 +14,9 @@ import requests
 
 from tests.support.exporter import running
 from tests.support.waiting import eventually
+from tools.bench.builds import Build, Figures, variables_of_build
 from tools.bench.fleet import on_core
 from tools.soak import vitals
-
-Figures = Mapping[str, float]
-"""The figures of one measurement, by name and unit."""
 
 MAX_READY_SECONDS = 300.0
 SETTLE_SECONDS = 5.0
@@ -31,19 +29,11 @@ INTERVAL = 15.0
 """The default interval: each source is polled at least once in it."""
 
 
-def variables_of_build(build: Path | None) -> dict[str, str]:
-    """Return the environment variables with which Python imports the exporter from the folder ``build``, if given."""
-    if build is None:
-        return {}
-    # Without PYTHONSAFEPATH, the package in the working directory would come first.
-    return {"PYTHONPATH": str(build.resolve()), "PYTHONSAFEPATH": "1"}
-
-
-def measure_fleet(config: Path, seconds: float, *flags: str, build: Path | None = None) -> Figures:
+def measure_fleet(config: Path, seconds: float, build: Build) -> Figures:
     """Return what the polls of the agents in a file cost alone, and how long scrapes and probes take afterwards."""
     began = time.monotonic()
     variables = variables_of_build(build)
-    with on_core(0), running("--config.file", str(config), *flags, env=variables) as exporter, on_core(1):
+    with on_core(0), running("--config.file", str(config), env=variables) as exporter, on_core(1):
         eventually(lambda: exporter.get("/-/ready").ok, MAX_READY_SECONDS)
         ready = time.monotonic() - began
         time.sleep(SETTLE_SECONDS)
@@ -73,15 +63,6 @@ def measure_fleet(config: Path, seconds: float, *flags: str, build: Path | None 
         "RSS MB": after.rss_mb,
         "ready s": ready,
     }
-
-
-def measure_requests(port: int, number: int = 2000) -> Figures:
-    """Return the CPU time of requests alone for the same polls: three of ``health`` for one of ``self``."""
-    session, url = requests.Session(), f"http://127.1.0.1:{port}/v1/agent"
-    began = time.process_time()
-    for n in range(number):
-        session.get(f"{url}/self" if n % 4 == 0 else f"{url}/health?stale").json()
-    return {"CPU ms/poll": 1000 * (time.process_time() - began) / number}
 
 
 @contextmanager

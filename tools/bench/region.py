@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import gzip
 import json
+import ssl
 import threading
 import time
 from functools import lru_cache
 from urllib.parse import parse_qsl
 
 from tests.support.recordings import situation
-from tools.bench.nodes import listed_node
-from tools.bench.server import GZIP_LEVEL, Server, format_response
-
-CHURN_SECONDS = 5.0
-"""How often nodes are replaced."""
+from tools.bench.jobs import JobsAPI
+from tools.bench.jobs_server import ABOUT_JOBS, JobsServer
+from tools.bench.nodes import listed_node, lost_node, node_id
+from tools.bench.server import GZIP_LEVEL, format_response
 
 FIRST_INDEX = 2_000_000
 """The index of the list at the start, which is above the indexes of all nodes."""
@@ -23,28 +23,35 @@ ALLOCATION_UPDATES_PER_SECOND = 100
 """How fast the index of the list moves. In Nomad, each update of an allocation moves it, although no node changes."""
 
 _EMPTY_LISTS = ("/v1/jobs", "/v1/deployments", "/v1/evaluations", "/v1/allocations")
-"""The region has no jobs."""
+"""What is asked about a region without jobs."""
 
 
-class Region(Server):
-    """The seed. It has ``size`` nodes, which listen on ``port``. Every ``CHURN_SECONDS``, it replaces ``churn`` nodes.
+class Region(JobsServer):
+    """The seed. It has ``size`` nodes, which listen on ``port``, and so many ``jobs`` at rest.
 
+    With a ``context``, it speaks TLS, and says that its nodes do so, too.
     ``list_bytes`` counts the bytes of all its responses about the list of nodes, headers included.
     ``health_polls`` has the monotonic time at which each poll of its health began.
     """
 
-    def __init__(self, recording: str, port: int, size: int, churn: int) -> None:
-        super().__init__()
+    def __init__(
+        self, recording: str, port: int, size: int, jobs: int = 0, context: ssl.SSLContext | None = None
+    ) -> None:
+        super().__init__(recording, JobsAPI(jobs, time.time()), changes_per_second=0)
+        if context:
+            self.use_tls(context)
         self.list_bytes = 0
         self.health_polls: list[float] = []
-        self._lock = threading.Lock()
+        self._list_lock = threading.Lock()
         self._size = size
-        self._churn = churn
-        self._began = time.monotonic()
+        self._has_jobs = jobs > 0
+        self._started = time.monotonic()
+        self._lost_nodes: dict[str, bytes] = {}
         self._bodies = {path: answer.body for path, answer in situation(recording).answers.items()}
         own = json.loads(self._bodies["/v1/agent/self"])
         # The nodes have the advertised port. The RPC ports are such that the server is found at its real one.
         own["config"]["AdvertiseAddrs"] = {"HTTP": f"127.0.0.1:{port}", "RPC": f"127.0.0.1:{port}"}
+        own["config"]["TLSConfig"]["EnableHTTP"] = context is not None
         member = {
             **own["member"],
             "Addr": "127.0.0.1",
@@ -57,42 +64,46 @@ class Region(Server):
         self._bodies["/v1/agent/self"] = json.dumps(own).encode()
         self._bodies["/v1/agent/members"] = json.dumps({"Members": [member]}).encode()
 
+    def lose(self, number: int) -> None:
+        """List the first so many nodes as down from now on."""
+        now = time.time()
+        self._lost_nodes = {f"/v1/node/{node_id(each)}": lost_node(each, now) for each in range(number)}
+
     def respond(self, target: str, *, accepts_gzip: bool) -> bytes:
         """Return the whole response to ``GET target``."""
         path, _, query = target.partition("?")
         if target == "/v1/agent/health?stale":
             self.health_polls.append(time.monotonic())
+        if self._has_jobs and target.startswith(ABOUT_JOBS):
+            return super().respond(target, accepts_gzip=accepts_gzip)
         if path in _EMPTY_LISTS:
             return format_response(b"[]", {"X-Nomad-Index": "1"})
         if path != "/v1/nodes":
-            return format_response(self._bodies[target], {})
+            return format_response(self._lost_nodes.get(path) or self._bodies[target], {})
         response = self._list_nodes(dict(parse_qsl(query)), accepts_gzip)
-        with self._lock:
+        with self._list_lock:
             self.list_bytes += len(response)
         return response
 
     def _list_nodes(self, query: dict[str, str], accepts_gzip: bool) -> bytes:
         """Return one page. Its token is a position in the list. No node matches a filter or a prefix."""
-        elapsed = time.monotonic() - self._began
+        elapsed = time.monotonic() - self._started
         size = 0 if "filter" in query or "prefix" in query else self._size
         start = int(query.get("next_token", 0))
         end = min(start + int(query.get("per_page", size)), size)
-        replaced = self._churn * int(elapsed / CHURN_SECONDS)
-        # A new node takes the position of the oldest one, so that most pages stay the same and need no compression.
-        numbers = tuple(replaced + (position - replaced) % size for position in range(start, end))
 
         headers = {"X-Nomad-Index": str(FIRST_INDEX + int(elapsed * ALLOCATION_UPDATES_PER_SECOND))}
         if end < size:
             headers["X-Nomad-NextToken"] = str(end)
         if accepts_gzip:
             headers["Content-Encoding"] = "gzip"
-        return format_response(_page(numbers, accepts_gzip), headers)
+        return format_response(_page(range(start, end), len(self._lost_nodes), accepts_gzip), headers)
 
 
 # Cached, because this server shares its core with the fleet and the probes. Compression would delay both.
 @lru_cache(maxsize=100)
-def _page(numbers: tuple[int, ...], is_compressed: bool) -> bytes:
-    body = b"[%b]" % b",".join(map(listed_node, numbers))
+def _page(numbers: range, lost: int, is_compressed: bool) -> bytes:
+    body = b"[%b]" % b",".join(listed_node(number, is_down=number < lost) for number in numbers)
     if is_compressed:
         return gzip.compress(body, GZIP_LEVEL)
     return body

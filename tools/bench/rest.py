@@ -1,42 +1,39 @@
-"""What an exporter costs that monitors one agent and is not scraped, beside another build at the same time."""
+"""What an exporter costs that monitors one agent, beside other builds at the same time."""
 
 from __future__ import annotations
 
-import subprocess
 import time
 from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
-from tests.support.exporter import command, environment
-from tools.bench.polling import INTERVAL, Figures, variables_of_build
+from tests.support.exporter import running
+from tools.bench.builds import Rows, side_by_side, variables_of_build
+from tools.bench.polling import INTERVAL, cpu_seconds, peak_bytes, timed_scrape
 
-INTERVALS = 2
+INTERVALS = 4
 
 
-def measure_rest(port: int, other: Path | None) -> Figures:
-    """Return CPU time and wakes in one interval; with the folder of an ``other`` build, also the ratio to that."""
-    flags = "--web.listen-address=127.0.0.1:0", f"--nomad.address=http://127.0.0.1:{port}", "--log.level=error"
+def measure_rest(name: str, port: int, others: Sequence[Path]) -> Rows:
+    """Return the row ``name`` of each build, with the cost of polling the agent at ``port`` and of being scraped."""
+    builds = [None, *others]
     with ExitStack() as stack:
-        processes: list[subprocess.Popen[bytes]] = []
-        builds = [None, other] if other else [None]
-        for build in builds:
-            # Other names have other phases, so that neither finds the processor awake and its caches warm.
-            name = f"--nomad.agent-name=a{len(processes)}"
-            process = subprocess.Popen(command(*flags, name), env=environment(variables_of_build(build)))
-            processes.append(stack.enter_context(process))
-            stack.callback(processes[-1].terminate)
-        time.sleep(INTERVAL + 2)
-        before = [_usage(process.pid) for process in processes]
-        time.sleep(INTERVALS * INTERVAL)
-        (cpu, wakes), *others = (
-            [(new - old) / INTERVALS for new, old in zip(_usage(process.pid), first, strict=True)]
-            for process, first in zip(processes, before, strict=True)
+        exporters = []
+        for number, build in enumerate(builds):
+            # Other names have other phases, so that no exporter finds the processor awake and its caches warm.
+            flags = f"--nomad.address=http://127.0.0.1:{port}", f"--nomad.agent-name=a{number}"
+            exporters.append(stack.enter_context(running(*flags, env=variables_of_build(build))))
+
+        def scrape_in_turn() -> list[float]:
+            for exporter in exporters:
+                time.sleep(INTERVAL / len(exporters))
+                timed_scrape(exporter.url)
+            return [cpu_seconds(exporter.process.pid) for exporter in exporters]
+
+        before = scrape_in_turn()
+        *_, after = (scrape_in_turn() for _ in range(INTERVALS))
+        own, *theirs = (
+            {name: {"CPU ms in 15 s": 1000 * (new - old) / INTERVALS, "peak MB": peak_bytes(each.process.pid) / 1e6}}
+            for each, old, new in zip(exporters, before, after, strict=True)
         )
-    return {"CPU ms in 15 s": cpu, "wakes in 15 s": wakes, **({"of other build": cpu / others[0][0]} if others else {})}
-
-
-def _usage(pid: int) -> Sequence[float]:
-    """Return the milliseconds that the threads of a process have computed, and how often they got a core."""
-    threads = [file.read_text().split() for file in Path(f"/proc/{pid}/task").glob("*/schedstat")]
-    return sum(int(ran) for ran, _, _ in threads) / 1e6, sum(int(slices) for _, _, slices in threads)
+    return side_by_side(own, dict(zip(others, theirs, strict=True)), ["CPU ms in 15 s"])

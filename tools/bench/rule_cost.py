@@ -20,7 +20,8 @@ import requests
 
 from nomad_exporter.config.parsers import duration
 from tests.support.waiting import eventually
-from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, Figures, cpu_seconds
+from tools.bench.builds import Figures
+from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, cpu_seconds
 from tools.bench.remote_write import HEADERS, Series, encode_request
 from tools.rules import Group, Rule
 

@@ -38,7 +38,7 @@ _VALUES_OF_LOST_CLIENT: Sequence[tuple[Mapping[str, str], float]] = (
 def scrape_exporter(server: str, client: str, size: int) -> Sequence[Series]:
     """Return the series of an exporter that has discovered a recorded server and ``size`` recorded clients."""
     with fleet.running(client) as port, TemporaryDirectory() as folder:
-        region = Region(server, port, size, churn=0)
+        region = Region(server, port, size)
         config = Path(folder, "discover.yml")
         config.write_text(json.dumps({"discover": [{"address": region.url}]}))
         with region.running(), running("--config.file", str(config), *POLL_ONCE) as exporter:

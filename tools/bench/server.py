@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ssl
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping
@@ -19,11 +20,18 @@ class Server(ThreadingHTTPServer, ABC):
 
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
+        self._scheme = "http"
+
+    def use_tls(self, context: ssl.SSLContext) -> None:
+        """Speak TLS on all further connections."""
+        # The thread of a connection makes the handshake, so that a slow handshake delays no other connection.
+        self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
+        self._scheme = "https"
 
     @property
     def url(self) -> str:
         """The address of the server."""
-        return f"http://127.0.0.1:{self.server_port}"
+        return f"{self._scheme}://127.0.0.1:{self.server_port}"
 
     @abstractmethod
     def respond(self, target: str, *, accepts_gzip: bool) -> bytes:

@@ -1,0 +1,47 @@
+"""Other builds of the exporter, which are measured in the same run as this checkout."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from pathlib import Path
+
+Figures = Mapping[str, float]
+"""The figures of one measurement, by name and unit."""
+
+Rows = Mapping[str, Figures]
+"""The figures of some rows of a table, by what was measured."""
+
+Build = Path | None
+"""A folder with the package ``nomad_exporter``, which is named after that folder. None stands for this checkout."""
+
+
+def variables_of_build(build: Build) -> dict[str, str]:
+    """Return the environment variables with which Python imports the exporter from a build."""
+    if build is None:
+        return {}
+    # Without PYTHONSAFEPATH, the package in the working directory would come first.
+    return {"PYTHONPATH": str(build.resolve()), "PYTHONSAFEPATH": "1"}
+
+
+def in_turn(measure: Callable[[Build], Rows], others: Sequence[Path], compared: Collection[str]) -> Rows:
+    """Measure this checkout and then each other build, and return the rows as ``side_by_side`` does."""
+    own = measure(None)
+    return side_by_side(own, {build: measure(build) for build in others}, compared)
+
+
+def side_by_side(own: Rows, others: Mapping[Path, Rows], compared: Collection[str]) -> Rows:
+    """Return each ``own`` row, followed by the same row of the other builds.
+
+    For each of the ``compared`` columns, an own row also gets its ratio to each other build.
+    """
+    rows: dict[str, Figures] = {}
+    for name, figures in own.items():
+        references = {build.name: theirs[name] for build, theirs in others.items() if name in theirs}
+        ratios = {
+            f"{column}, of {build}": figures[column] / reference[column]
+            for build, reference in references.items()
+            for column in compared
+        }
+        rows[name] = {**figures, **ratios}
+        rows |= {f"{name}, {build}": reference for build, reference in references.items()}
+    return rows
