@@ -262,17 +262,19 @@ class Agent:
     """
 
     key: AgentKey = field(init=False, compare=False, repr=False)
-    """The cluster and the name. It is stored, because every pass over the fleet needs it."""
+    """The cluster and the name."""
+    is_client: bool = field(init=False, compare=False, repr=False)
+    """Whether the agent is discovered or configured as a client only, by its role or its ``server_name``.
+
+    Such an agent never counts as a server, whatever it claims.
+    """
 
     def __post_init__(self) -> None:
+        # These two are stored, because every pass over the fleet needs them.
         object.__setattr__(self, "key", (self.cluster, self.name))
+        object.__setattr__(self, "is_client", self._is_only_client())
 
-    @property
-    def is_client(self) -> bool:
-        """Whether the agent is discovered or configured as a client only, by its role or its ``server_name``.
-
-        Such an agent never counts as a server, whatever it claims.
-        """
+    def _is_only_client(self) -> bool:
         if self.roles:
             return self.roles == {Role.CLIENT}
         name = self.tls.server_name or ""

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import itertools
 import math
+import select
 import socket
 import ssl
 import time
@@ -72,6 +73,8 @@ def simulate(peer: Peer, monkeypatch: pytest.MonkeyPatch) -> FakeClock:
             raise TimeoutError
 
     class SimulatedSocket(socket.socket):
+        has_hello = False
+
         def connect(self, _: object) -> None:
             wait(self, peer.connect)
             self.pieces = iter(peer.pieces())
@@ -87,13 +90,23 @@ def simulate(peer: Peer, monkeypatch: pytest.MonkeyPatch) -> FakeClock:
         def getpeercert(self, binary_form: bool) -> None:
             """Return no certificate."""
 
-    def shake_hands(_: ssl.SSLContext, sock: socket.socket, **unused: object) -> socket.socket:
-        wait(sock, peer.handshake)
-        return sock
+        def do_handshake(self) -> None:
+            if not self.has_hello:
+                raise ssl.SSLWantReadError
+
+    class SimulatedPoll:
+        def register(self, sock: SimulatedSocket, _: int) -> None:
+            self.sock = sock
+
+        def poll(self, milliseconds: float) -> bool:
+            clock.advance(min(peer.handshake, milliseconds / 1000))
+            self.sock.has_hello = peer.handshake <= milliseconds / 1000
+            return self.sock.has_hello
 
     monkeypatch.setattr(time, "monotonic", lambda: clock().monotonic)
     monkeypatch.setattr(socket, "socket", SimulatedSocket)
-    monkeypatch.setattr(ssl.SSLContext, "wrap_socket", shake_hands)
+    monkeypatch.setattr(select, "poll", SimulatedPoll)
+    monkeypatch.setattr(ssl.SSLContext, "wrap_socket", lambda _, sock, **unused: sock)
     return clock
 
 
