@@ -30,5 +30,7 @@ def agent_context(folder: Path, role: str) -> ssl.SSLContext:
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=folder / _CA_FILE)
     context.verify_mode = ssl.CERT_REQUIRED
     context.num_tickets = 1  # As in Go.
+    # One process makes the handshakes of all clients, and must not fall behind if the system prefers a slower group.
+    context.set_ecdh_curve("X25519")
     context.load_cert_chain(folder / f"{role}.pem")
     return context

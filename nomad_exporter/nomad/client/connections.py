@@ -7,6 +7,7 @@ import ssl
 import time
 import weakref
 from contextlib import ExitStack, suppress
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from requests import PreparedRequest
@@ -87,9 +88,9 @@ class Connections(HTTPAdapter):
         # Connect outside the except block, so that a second failure does not have the first failure as its context.
         context = self.trust.context if self.trust else None
         cpu_before = time.thread_time()
-        sock = self._open(context, limits.deadline)
+        sock, deadline = self._open(context, limits.deadline)
         self._network.ages.record(time.thread_time() - cpu_before)
-        return self._exchange(self._with_expiry(sock), message, limits)
+        return self._exchange(self._with_expiry(sock), message, replace(limits, deadline=deadline))
 
     def close(self) -> None:
         """Close the idle connections now, and each connection in use after its request."""
@@ -116,7 +117,8 @@ class Connections(HTTPAdapter):
         """
         self._record_certificate(None)
         try:
-            self._open(unverified_context(), deadline).close()
+            sock, _ = self._open(unverified_context(), deadline)
+            sock.close()
         except TimeoutError:
             return False
         except Exception:  # noqa: BLE001, S110  # Anything can be wrong with a certificate that could not be verified.
@@ -192,23 +194,28 @@ class Connections(HTTPAdapter):
         if self._is_closed:
             self.close()
 
-    def _open(self, context: ssl.SSLContext | None, deadline: float) -> socket.socket:
-        """Return a new socket to the agent. With a ``context``, the TLS handshake is complete."""
+    def _open(self, context: ssl.SSLContext | None, deadline: float) -> tuple[socket.socket, float]:
+        """Return a new socket to the agent. With a ``context``, the TLS handshake is complete.
+
+        Also return the deadline, extended by the time for which other polls have kept this one from computing.
+        """
         with ExitStack() as on_error:
             with self._network.waiting():
                 sock = on_error.enter_context(self._open_plain(deadline))
                 self._track(sock)
                 if context and self._agent.proxy:
                     open_tunnel(sock, self._agent.proxy, self._agent.address, deadline)
+                connected_at = time.monotonic()
+            deadline += time.monotonic() - connected_at
             if context:
                 server_name = (self._agent.tls.server_name or self._agent.address.http_host).rstrip(".")
                 tls_socket = context.wrap_socket(sock, server_hostname=server_name, do_handshake_on_connect=False)
                 sock = on_error.enter_context(tls_socket)
                 self._track(sock)
-                shake_hands(tls_socket, deadline, self._network.waiting)
+                deadline = shake_hands(tls_socket, deadline, self._network.waiting)
                 self._record_certificate(tls_socket.getpeercert(binary_form=True))
             on_error.pop_all()
-        return sock
+        return sock, deadline
 
     def _open_plain(self, deadline: float) -> socket.socket:
         if self._agent.proxy:
@@ -227,5 +234,5 @@ class Connections(HTTPAdapter):
 
 
 def _without_tls(connection: _Connection) -> _Connection:
-    """Drop the state of TLS, but leave the connection open. Its end may be the only sign that a client has restarted."""
+    """Drop the state of TLS, but leave the connection open. Its end may be the only sign of a client's restart."""
     return connection._replace(sock=socket.socket(fileno=connection.sock.detach()), is_usable=False)

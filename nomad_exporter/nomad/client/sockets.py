@@ -74,10 +74,13 @@ def _connect(target: Target, seconds: float, max_descriptor: float) -> socket.so
     return sock
 
 
-def shake_hands(sock: ssl.SSLSocket, deadline: float, waiting: Waiting) -> None:
-    """Make the TLS handshake before ``deadline`` (monotonic seconds). Raises OSError, such as TimeoutError."""
-    # A handshake computes for milliseconds. If it did so inside ``waiting``, ever more polls would start on a busy core,
-    # until healthy agents seemed to time out.
+def shake_hands(sock: ssl.SSLSocket, deadline: float, waiting: Waiting) -> float:
+    """Make the TLS handshake before ``deadline`` (monotonic seconds). Raises OSError, such as TimeoutError.
+
+    Return the deadline, extended by the time for which the handshake has waited for its turn to compute.
+    """
+    # A handshake computes for milliseconds. If it did so inside ``waiting``, ever more polls would start on a busy
+    # core, until healthy agents seemed to time out.
     sock.setblocking(False)
     while True:
         try:
@@ -87,10 +90,12 @@ def shake_hands(sock: ssl.SSLSocket, deadline: float, waiting: Waiting) -> None:
         except ssl.SSLWantWriteError:
             event = select.POLLOUT
         else:
-            return
+            return deadline
         with waiting():
             if not _poll(sock, event, remaining(deadline)):
                 raise TimeoutError("handshake deadline exceeded")
+            arrived_at = time.monotonic()
+        deadline += time.monotonic() - arrived_at
 
 
 def has_input(sock: socket.socket) -> bool:

@@ -12,7 +12,7 @@ import socket
 import ssl
 import time
 from collections.abc import Iterable
-from contextlib import closing
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 
 import pytest
@@ -110,11 +110,21 @@ def simulate(peer: Peer, monkeypatch: pytest.MonkeyPatch) -> FakeClock:
     return clock
 
 
-def timed_request(agent: Agent, peer: Peer) -> tuple[Reply | Failure, float]:
-    """Send one request to ``peer``, and return its outcome and the simulated seconds that it took."""
+def timed_request(agent: Agent, peer: Peer, turn: float = 0.0) -> tuple[Reply | Failure, float]:
+    """Send one request to ``peer``, and return its outcome and the simulated seconds that it took.
+
+    After each wait for the peer, the request waits for so many seconds until it is its ``turn`` to compute.
+    """
+
+    @contextmanager
+    def waiting():
+        yield
+        clock.advance(turn)
+
     credentials = fresh_credentials()
     credentials.trust(agent.tls, time.monotonic() + 60.0)  # Loading the TLS context takes real time.
-    with pytest.MonkeyPatch.context() as monkeypatch, closing(Transport(agent, credentials, Network())) as transport:
+    network = Network(waiting=waiting)
+    with pytest.MonkeyPatch.context() as monkeypatch, closing(Transport(agent, credentials, network)) as transport:
         clock = simulate(peer, monkeypatch)
         began = clock()
         outcome = transport.get("/v1/agent/self", TIMEOUT)
@@ -157,3 +167,10 @@ def test_response_just_before_the_deadline_is_read() -> None:
 
     assert isinstance(outcome, Reply)
     assert seconds == pytest.approx(3.99)
+
+
+def test_time_that_other_polls_take_does_not_count_against_the_agent() -> None:
+    outcome, seconds = timed_request(WITH_TLS, Peer(handshake=0.1, pause=0.1, first=COMPLETE), turn=TIMEOUT / 2)
+
+    assert isinstance(outcome, Reply)
+    assert seconds == pytest.approx(0.2 + 3 * TIMEOUT / 2)
