@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from typing import NamedTuple
 
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.reasons import VerdictReason
@@ -21,6 +22,8 @@ from nomad_exporter.situation.situation import Situation
 
 NOTICE_SECONDS = 120.0
 """How long after the loss of an allocation the list of nodes may first show the loss of its node."""
+
+_MISSING_NODES = (Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
 
 
 @dataclass(frozen=True)
@@ -72,7 +75,10 @@ _REASONS_WITHOUT_LEADER = (
 def connect_causes(problems: Sequence[Problem], situation: Situation) -> list[Problem]:
     """Return the problems in the same order, each with its cause if there is evidence for one."""
     connected = list(problems)
-    for effects, find_cause in _RULES:
+    kinds = {problem.kind for problem in problems}
+    for effects, causes, find_cause in _RULES:
+        if kinds.isdisjoint(effects) or kinds.isdisjoint(causes):
+            continue
         suspects = _Suspects(situation, tuple(connected))
         for position, problem in enumerate(connected):
             cause = find_cause(problem, suspects) if problem.kind in effects and not problem.cause else None
@@ -153,7 +159,7 @@ def _missing_node(problem: Problem, suspects: _Suspects) -> Problem | None:
     client = suspects.situation.silent_clients.get((problem.region.cluster, problem.name))
     if client is None:
         return None
-    return suspects.find([Kind.NODE_LOST, Kind.NODE_DISCONNECTED], client.region, client.judged.node.name)
+    return suspects.find(_MISSING_NODES, client.region, client.judged.node.name)
 
 
 def _node_of_lost_allocation(problem: Problem, suspects: _Suspects) -> Problem | None:
@@ -162,7 +168,7 @@ def _node_of_lost_allocation(problem: Problem, suspects: _Suspects) -> Problem |
     if trouble is None or trouble.cause not in (Cause.NODE_LOST, Cause.NODE_DISCONNECTED):
         return None
     began = trouble.began - suspects.situation.node_skews.get(problem.region, 0)
-    for kind in (Kind.NODE_LOST, Kind.NODE_DISCONNECTED):
+    for kind in _MISSING_NODES:
         node = suspects.by_node.get((kind, trouble.origin.node_id))
         # A batch job stays failed after its node is back. It says nothing about a later absence of that node.
         if node and node.since and (not node.since.is_exact or node.since.time <= began + NOTICE_SECONDS):
@@ -241,17 +247,28 @@ _WITH_REMEDY_OF_CAUSE = (
 )
 """The rules whose effects have advice that would lead away from the cause, such as to raise a deadline."""
 
-_RULES: Sequence[tuple[frozenset[Kind], Callable[[Problem, _Suspects], Problem | None]]] = (
-    (frozenset({*OUTAGES, Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED}), _broken_server),
-    (frozenset({Kind.AGENT_NOT_READY, Kind.NODES_UNREAD, Kind.JOBS_UNREAD}), _missing_leader),
-    (frozenset({Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD}), _unseen_server),
-    (frozenset({Kind.JOBS_UNREAD}), _failed_discovery),
-    (frozenset({Kind.DISCOVERY_FAILING}), _lost_only_server),
-    (frozenset({Kind.CLIENT_SILENT}), _missing_node),
-    (_BROKEN_JOBS, _node_of_lost_allocation),
-    (_BROKEN_JOBS | {Kind.JOB_ROLLED_BACK}, _failing_client),
-    (_BROKEN_JOBS, _unhealthy_driver),
-    (_BROKEN_JOBS, _driver_of_returned_client),
-    (_BROKEN_JOBS | {Kind.PERIODIC_JOB_OVERDUE}, _stalled_scheduler),
+
+class _Rule(NamedTuple):
+    """Kinds of effects, the kinds that their cause can have, and what finds that cause."""
+
+    effects: Collection[Kind]
+    causes: Collection[Kind]
+    find_cause: Callable[[Problem, _Suspects], Problem | None]
+
+
+_RULES = (
+    _Rule(
+        (*OUTAGES, Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED), [Kind.AGENT_SILENT, Kind.AGENT_NOT_READY], _broken_server
+    ),
+    _Rule([Kind.AGENT_NOT_READY, Kind.NODES_UNREAD, Kind.JOBS_UNREAD], OUTAGES, _missing_leader),
+    _Rule([Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD], [Kind.AGENT_SILENT, Kind.AGENT_UNKNOWN], _unseen_server),
+    _Rule([Kind.JOBS_UNREAD], [Kind.NOT_DISCOVERED], _failed_discovery),
+    _Rule([Kind.DISCOVERY_FAILING], [Kind.QUORUM_LOST], _lost_only_server),
+    _Rule([Kind.CLIENT_SILENT], _MISSING_NODES, _missing_node),
+    _Rule(_BROKEN_JOBS, _MISSING_NODES, _node_of_lost_allocation),
+    _Rule(_BROKEN_JOBS | {Kind.JOB_ROLLED_BACK}, [Kind.NODE_FAILING], _failing_client),
+    _Rule(_BROKEN_JOBS, [Kind.DRIVER_UNHEALTHY], _unhealthy_driver),
+    _Rule(_BROKEN_JOBS, [Kind.DRIVER_UNHEALTHY], _driver_of_returned_client),
+    _Rule(_BROKEN_JOBS | {Kind.PERIODIC_JOB_OVERDUE}, [Kind.SCHEDULING_STALLED], _stalled_scheduler),
 )
-"""Kinds of effects, and what finds their cause. A kind gets its own cause before a later rule makes it a cause."""
+"""A kind gets its own cause before a later rule makes it a cause."""

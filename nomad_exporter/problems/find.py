@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from nomad_exporter.problems.causes import connect_causes
 from nomad_exporter.problems.kinds import Kind
@@ -23,28 +23,31 @@ from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Severity
 from nomad_exporter.situation.situation import Situation
 
-_FINDERS: Sequence[Callable[[Situation], Iterable[Problem]]] = (
-    problems_of_clusters,
-    problems_of_servers,
-    problems_of_agents,
-    problems_of_access,
-    problems_of_nodes,
-    problems_of_failing_clients,
-    problems_of_scheduler,
-    problems_of_critical_jobs,
-    problems_of_jobs,
-    problems_of_checks,
-    problems_of_exporter,
-    problems_of_coverage,
-)
-
 _SEVERITY_RANKS = {severity: rank for rank, severity in enumerate(Severity)}
 
 
-def find_problems(situation: Situation) -> list[Problem]:
-    """Return all problems, the worst first. Problems of one severity and kind keep the order of their finder."""
-    problems = [problem for finder in _FINDERS for problem in finder(situation)]
+def find_problems(situation: Situation, earlier: Iterable[Problem] = ()) -> list[Problem]:
+    """Return all problems, the worst first. Problems of one severity and kind keep the order of their finder.
+
+    ``earlier`` is a previous result, parts of which need not be made again.
+    """
+    problems = list(_ask_finders(situation, earlier))
     return worst_first(connect_causes(with_dependencies(_without_repeats(problems)), situation))
+
+
+def _ask_finders(situation: Situation, earlier: Iterable[Problem]) -> Iterator[Problem]:
+    yield from problems_of_clusters(situation)
+    yield from problems_of_servers(situation)
+    yield from problems_of_agents(situation)
+    yield from problems_of_access(situation)
+    yield from problems_of_nodes(situation)
+    yield from problems_of_failing_clients(situation)
+    yield from problems_of_scheduler(situation)
+    yield from problems_of_critical_jobs(situation)
+    yield from problems_of_jobs(situation, earlier)
+    yield from problems_of_checks(situation)
+    yield from problems_of_exporter(situation)
+    yield from problems_of_coverage(situation)
 
 
 def worst_first(problems: Iterable[Problem]) -> list[Problem]:

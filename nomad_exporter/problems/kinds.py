@@ -310,6 +310,9 @@ class Kind(Enum):
     )
     # fmt: on
 
+    # Every key of a problem has a kind, and an enum's own hash function is written in Python.
+    __hash__ = object.__hash__
+
     @property
     def label(self) -> str:
         """The value of the label ``kind``."""

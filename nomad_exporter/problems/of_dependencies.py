@@ -42,6 +42,8 @@ def with_dependencies(problems: Sequence[Problem]) -> list[Problem]:
     That problem lasts as long as its effects, because only the next attempt of a job can show a repair.
     """
     victims = list(_find_victims(problems))
+    if not victims:
+        return list(problems)
     jobs_by_reason = Counter(victim.reason for victim in victims)
     by_fault: dict[tuple[RegionKey, Kind], list[_Victim]] = defaultdict(list)
     for victim in victims:

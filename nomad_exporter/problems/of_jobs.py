@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.verdict import in_brackets
@@ -103,8 +103,11 @@ class _Read(NamedTuple):
     """The node pools in which a new client has replaced another client."""
 
 
-def problems_of_jobs(situation: Situation) -> Iterator[Problem]:
-    """Yield the problems of the jobs of all regions. The jobs of ``--verdict.critical-jobs`` come first."""
+def problems_of_jobs(situation: Situation, earlier: Iterable[Problem] = ()) -> Iterator[Problem]:
+    """Yield the problems of the jobs of all regions. The jobs of ``--verdict.critical-jobs`` come first.
+
+    A job that has not changed keeps its confirmed problem among the ``earlier`` ones.
+    """
     jobs: list[tuple[_Read, JudgedJob]] = []
     for entry in situation.jobs:
         read = _describe_read(entry, situation)
@@ -121,8 +124,18 @@ def problems_of_jobs(situation: Situation) -> Iterator[Problem]:
             yield from as_last_seen(_deployments(read, entry.outdated), read_at)
 
     jobs.sort(key=lambda placed: not placed[1].is_critical)
+    reusable = {problem.about.job: problem for problem in earlier if _is_reusable(problem)}
     for read, judged in jobs:
-        yield _fault(read, judged)
+        known_fault = reusable.get(judged)
+        if known_fault and known_fault.since and known_fault.since.time == judged.since - read.skew:
+            yield known_fault
+        else:
+            yield _fault(read, judged)
+
+
+def _is_reusable(problem: Problem) -> bool:
+    """Return whether a problem follows from the verdict about its job alone, so that time cannot change it."""
+    return bool(problem.is_confirmed) and problem.cause is None and problem.last_seen is None
 
 
 def _describe_read(entry: RegionJobs, situation: Situation) -> _Read:

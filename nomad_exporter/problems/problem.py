@@ -37,7 +37,8 @@ class Since(NamedTuple):
 
 def since_instant(began: Instant, now: Instant, *, is_exact: bool = True) -> Since:
     """Return the start of a problem by today's wall clock, which may have been set since the problem ``began``."""
-    return Since(now.wall - now.since(began), is_exact)
+    # The two clocks are not read at quite the same moment. Without rounding, no problem would equal its last sighting.
+    return Since(round(now.wall - now.since(began), 3), is_exact)
 
 
 def since_last_change(timeline: Timeline, now: Instant) -> Since | None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
@@ -78,13 +77,11 @@ class Record:
     courses: Courses = field(default_factory=dict)
     told: Mapping[ProblemKey, Told] = field(default_factory=dict)
 
+    findings: Sequence[Finding] = ()
+    """The problems that ``/metrics`` exports, as ``exported`` returns them."""
+
     first_look_began: Instant | None = None
     """When the exporter started. None as soon as it has seen everything once, or after ``FIRST_LOOK_SECONDS``."""
-
-    @cached_property
-    def findings(self) -> Sequence[Finding]:
-        """The problems that ``/metrics`` exports: the present ones, and those whose all-clear is not due yet."""
-        return [*to_findings(self.problems), *ended_findings(self.told.values())]
 
     def is_in_doubt(self, problem: Problem) -> bool:
         """Return whether a problem forbids a yes, although it is not confirmed.
@@ -142,16 +139,23 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
     ended = [_end(case, now) for case in closed.values() if case.is_announced or _is_worth_keeping(case.problem)]
     old = {key for key, case in cases.items() if case.is_old}
     pausing = {key for key, case in cases.items() if case.paused_at}
+    told = follow_told(before.told, problems, now, old=old, pausing=pausing)
     record = Record(
         at=now,
         problems=problems,
         ended=_next_ended(before.ended, ended, [*confirmed, *(each.problem for each in ended)], now),
         cases=cases,
         courses=courses,
-        told=follow_told(before.told, problems, now, old=old, pausing=pausing),
+        told=told,
+        findings=exported(problems, told),
         first_look_began=before.first_look_began if _is_first_look_open(before, problems, now) else None,
     )
     return Step(record, confirmed, ended)
+
+
+def exported(problems: Sequence[Problem], told: Mapping[ProblemKey, Told]) -> list[Finding]:
+    """Return the findings among the present ``problems``, and among those whose all-clear is not due yet."""
+    return [*to_findings(problems), *ended_findings(told.values())]
 
 
 def _is_first_look_open(before: Record, problems: Iterable[Problem], now: Instant) -> bool:

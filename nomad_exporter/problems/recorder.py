@@ -12,7 +12,8 @@ from nomad_exporter.problems.events import step_events
 from nomad_exporter.problems.find import find_problems, worst_first
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, as_last_seen, since_instant, with_causes_from
-from nomad_exporter.problems.record import Record, first_record, next_step
+from nomad_exporter.problems.record import Record, Step, exported, first_record, next_step
+from nomad_exporter.problems.standstill import Standstill, find_standstill
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.situation.knowledge import Knowledge
 from nomad_exporter.situation.situation import situation_of_suspects
@@ -49,6 +50,7 @@ class Recorder:
         self._clock = clock
         self._log = log
         self._record = first_record(clock())
+        self._standstill = Standstill((), self._record.at, 0.0)
         self._trouble = _NOT_YET
 
     def step(self) -> None:
@@ -60,8 +62,7 @@ class Recorder:
         if now.since(self._record.at) < _pause_after(self._record):
             return
         try:
-            found = find_problems(situation_of_suspects(self._knowledge(), now))
-            step = next_step(self._record, found, now)
+            step = self._next_step(now)
         except Exception:
             self._trouble = _FAILED
             raise
@@ -70,6 +71,14 @@ class Recorder:
         events = step_events(step)
         if events:
             self._log(events)
+
+    def _next_step(self, now: Instant) -> Step:
+        found = find_problems(situation_of_suspects(self._knowledge(), now), self._standstill.found)
+        if self._standstill.lasts(found, now):
+            return Step(replace(self._record, at=now), confirmed=(), ended=())
+        step = next_step(self._record, found, now)
+        self._standstill = find_standstill(self._record, found, step.record)
+        return step
 
     def record(self, known: Knowledge, now: Instant) -> Record:
         """Return the newest record. If that is missing or out of date, return a record that says so."""
@@ -99,4 +108,5 @@ def _as_unknown(record: Record, message: str, known: Knowledge, now: Instant) ->
         for cluster in sorted(clusters)
     ]
     faults = {problem.key: problem for problem in as_last_seen(record.problems, record.at.wall)}
-    return replace(record, problems=worst_first([*unknown, *with_causes_from(faults, faults.values())]))
+    problems = worst_first([*unknown, *with_causes_from(faults, faults.values())])
+    return replace(record, problems=problems, findings=exported(problems, record.told))

@@ -12,12 +12,13 @@ from nomad_exporter.jobs.read.model import Capability, DeploymentStatus, Ending,
 from nomad_exporter.jobs.read.troubles import Phase
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.problems.find import find_problems
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Since
 from tests.support import job_facts
 from tests.support.pages import NOW
 from tests.support.region_jobs import batch, deploying, gap, given_up, periodic, read, service, unread
-from tests.support.situations import problems_of
+from tests.support.situations import problems_of, situation_of
 
 
 def test_worst_jobs_of_all_regions_come_first_and_critical_jobs_first_among_equals():
@@ -128,3 +129,16 @@ def test_fault_outlasts_the_read_that_showed_it():
 
     assert (down.name, down.severity, unknown.kind) == ("shop/payments", "critical", Kind.JOBS_UNREAD)
     assert down.message.endswith(" This was last seen in a read that is out of date.")
+
+
+def test_unchanged_job_keeps_its_confirmed_problem_until_its_read_is_out_of_date():
+    entry = read(given_up("a/down"))
+    situation = replace(situation_of(jobs=[entry]), now=NOW + 60)
+    [confirmed] = find_problems(situation)
+    out_of_date = replace(situation, jobs=[replace(gap(GapReason.OUTDATED), outdated=entry.known)])
+
+    last_seen = find_problems(out_of_date, earlier=[confirmed])
+
+    assert find_problems(situation, earlier=[confirmed])[0] is confirmed
+    assert last_seen == find_problems(out_of_date)
+    assert find_problems(situation, earlier=last_seen) == [confirmed]

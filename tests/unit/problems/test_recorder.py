@@ -49,7 +49,7 @@ class Recorded:
         return handle(self.site, get(target), self.now).body.decode()
 
 
-def fail(_):
+def fail(*_):
     raise RuntimeError
 
 
