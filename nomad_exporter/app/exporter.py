@@ -35,6 +35,7 @@ from nomad_exporter.events.log import EventLog
 from nomad_exporter.http_server.systemd import ALIVE, READY, STOPPING, Notify, reloading
 from nomad_exporter.http_server.uvicorn import CallSoon
 from nomad_exporter.jobs.read.check_results import RegionChecks
+from nomad_exporter.metrics.page import ProblemsText
 from nomad_exporter.metrics.render import Rendered, render_agent, render_agent_minimally
 from nomad_exporter.metrics.render_region import render_listing
 from nomad_exporter.metrics.self_metrics import SelfMetrics
@@ -114,6 +115,7 @@ class Exporter:
         self._event_log = EventLog(self._clock)
         self._watch = Watch(self._event_log, lambda: self.site, self._clock, self._hasten_verdicts)
         self._recorder = Recorder(lambda: self.site, self._clock, self._watch.log_changes)
+        self._problems_text = ProblemsText()
 
         self._tokens = Tokens(self._clock)
         self._workers = runtime.workers("poll")
@@ -341,6 +343,7 @@ class Exporter:
             discoveries=self._discoveries,
             failed_reloads=self.self_metrics.failed_reloads,
             record_of=self._recorder.record,
+            problems_text=self._problems_text,
             pacer=self._pacer if config.has_large_fleet else None,
             own_agent=config.own_agent,
             ui_urls=config.ui_urls,

@@ -10,6 +10,7 @@ from typing import Any
 from nomad_exporter.metrics.families import ANSWERS
 from nomad_exporter.metrics.families.clusters import CLUSTERS
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
+from nomad_exporter.metrics.families.expiry import EXPIRY
 from nomad_exporter.metrics.families.polls import AGENT_INFO, OMITTED, OMITTED_FAMILIES, POLLS
 from nomad_exporter.metrics.families.problems import PROBLEMS
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
@@ -21,6 +22,7 @@ CATALOGUE: tuple[tuple[Family[Any], ...], ...] = (
     (AGENT_INFO,),
     CLUSTERS,
     VERDICTS,
+    EXPIRY,
     POLLS,
     (OMITTED,),
     TRANSITIONS,

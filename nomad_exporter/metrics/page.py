@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from operator import itemgetter
-from typing import Any
+from typing import Any, NamedTuple
 
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.evaluate import Evaluation
@@ -12,15 +12,16 @@ from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.metrics.catalogue import CATALOGUE
-from nomad_exporter.metrics.compression import Part
+from nomad_exporter.metrics.compression import Part, SharedText
 from nomad_exporter.metrics.families import ANSWERS
 from nomad_exporter.metrics.families.clusters import CLUSTERS
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
+from nomad_exporter.metrics.families.expiry import EXPIRY
 from nomad_exporter.metrics.families.polls import AGENT_INFO, OMITTED, OMITTED_FAMILIES, POLLS
 from nomad_exporter.metrics.families.problems import PROBLEMS, problem_lines
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.families.verdicts import VERDICTS, AgentAtScrape
-from nomad_exporter.metrics.family import Family, Header, Lifetime, Sample, T
+from nomad_exporter.metrics.family import Family, Header, Lifetime, Sample
 from nomad_exporter.metrics.formats import Chunks, Format, format_header, format_label, format_value, render_family
 from nomad_exporter.metrics.render import Rendered, RenderedAnswer
 from nomad_exporter.metrics.render_region import RenderedListing
@@ -42,22 +43,30 @@ _Section = tuple[bytes, Iterable[bytes]]
 """The header of a family, and its sample lines in chunks."""
 
 
+class _Group(NamedTuple):
+    """Agents whose verdicts and ages lead to the same samples, and the first of them, which stands for all."""
+
+    first: AgentAtScrape
+    members: Sequence[Rendered]
+
+
 def render_page(
-    entries: Sequence[Entry[Rendered]],
-    evaluations: Sequence[Evaluation],
+    groups: Iterable[tuple[Evaluation, Sequence[Entry[Rendered]]]],
     clusters: Sequence[ClusterState],
     now: Instant,
     max_age: float,
     format: Format,
 ) -> Iterator[bytes]:
-    """Render the series of all ``entries``, whose ``evaluations`` are in the same order, and of the ``clusters``.
+    """Render the series of the ``clusters``, and of the agents in ``groups``, as ``evaluate_alike`` returns them.
 
     Leave out answers that are older than ``max_age`` seconds. The result does not include the trailer of the format.
     It is made family by family, because the whole text can have a hundred megabytes.
     """
-    rendered = [entry.rendered for entry in entries]
-    agents = [AgentAtScrape(evaluation, now, max_age) for evaluation in evaluations]
-    return _texts(_sections(rendered, agents, clusters, format))
+    at_scrape = [
+        _Group(AgentAtScrape(evaluation, now, max_age), [entry.rendered for entry in entries])
+        for evaluation, entries in groups
+    ]
+    return _texts(_sections(at_scrape, clusters, format))
 
 
 def render_regions(listings: Iterable[RenderedListing], format: Format) -> list[Part]:
@@ -91,9 +100,19 @@ def render_discovery(discoveries: Sequence[Discovery], entries: Sequence[Entry[R
     return _join(sections)
 
 
-def render_problems(findings: Sequence[Finding], format: Format) -> bytes:
-    """Render the series of the problems."""
-    return _join([(_HEADERS[format][PROBLEMS.name], [problem_lines(findings)])])
+class ProblemsText:
+    """Renders the series of the problems, once for each new list of findings. Safe for threads."""
+
+    def __init__(self) -> None:
+        self._newest: tuple[Sequence[Finding], SharedText] = ((), SharedText(()))
+
+    def render(self, findings: Sequence[Finding], format: Format) -> list[Part]:
+        """Return the header and the lines, or nothing if there are no ``findings``."""
+        rendered_findings, text = self._newest
+        if findings is not rendered_findings:
+            text = SharedText((problem_lines(findings),))
+            self._newest = (findings, text)
+        return [_HEADERS[format][PROBLEMS.name], text] if text else []
 
 
 def _join(sections: Iterable[_Section]) -> bytes:
@@ -104,40 +123,41 @@ def _join(sections: Iterable[_Section]) -> bytes:
 def _texts(sections: Iterable[_Section]) -> Iterator[bytes]:
     """Yield the text of each section that has samples."""
     for header, chunks in sections:
-        text = b"".join([header, *chunks])
+        text = b"".join([header, *filter(None, chunks)])
         if len(text) > len(header):
             yield text
 
 
-def _sections(
-    rendered: Sequence[Rendered], agents: Sequence[AgentAtScrape], clusters: Sequence[ClusterState], format: Format
-) -> Iterator[_Section]:
+def _sections(groups: Sequence[_Group], clusters: Sequence[ClusterState], format: Format) -> Iterator[_Section]:
     headers = _HEADERS[format]
+    rendered = [lines for group in groups for lines in group.members]
     yield headers[AGENT_INFO.name], [lines.agent_info for lines in rendered]
     for cluster_family in CLUSTERS:
         yield headers[cluster_family.name], [render_family(cluster_family, cluster, "") for cluster in clusters]
-    labelled = [(agent, lines.labels) for agent, lines in zip(agents, rendered, strict=True)]
-    complete = [pair for pair, lines in zip(labelled, rendered, strict=True) if not lines.is_minimal]
     for family in VERDICTS:
-        yield headers[family.name], [_render_at_scrape(family, labelled if family.is_essential else complete)]
+        yield headers[family.name], [_render_at_scrape(family, groups)]
+    yield from _table_sections(EXPIRY, [lines.expiry for lines in rendered], headers)
     yield from _table_sections(POLLS, [chunks for lines in rendered for chunks in lines.polls.values()], headers)
     yield headers[OMITTED.name], [answer.omitted for lines in rendered for answer in lines.answers.values()]
     yield from _table_sections(TRANSITIONS, [lines.transitions for lines in rendered], headers)
     for source in ANSWERS:
-        yield from _answer_sections(source, rendered, agents, format)
+        yield from _answer_sections(source, groups, format)
 
 
-def _render_at_scrape(family: Family[T], agents: Iterable[tuple[T, str]]) -> bytes:
-    """Render the sample lines of ``family`` for all agents. Each agent comes with its formatted labels."""
+def _render_at_scrape(family: Family[AgentAtScrape], groups: Iterable[_Group]) -> bytes:
+    """Render the sample lines of ``family`` for all agents."""
     # This is faster than render_family for each agent, because most agents have the same samples.
     endings: dict[Sample, str] = {}
     lines = []
-    for agent, labels in agents:
-        for sample in family.samples(agent):
+    for first, members in groups:
+        if members[0].is_minimal and not family.is_essential:
+            continue
+        for sample in family.samples(first):
             ending = endings.get(sample)
             if ending is None:
                 ending = endings[sample] = _format_ending(family.labels, sample)
-            lines.append(f"{family.name}{{{labels}{ending}")
+            for member in members:
+                lines.append(f"{family.name}{{{member.labels}{ending}")
     return "".join(lines).encode()
 
 
@@ -148,13 +168,11 @@ def _format_ending(label_names: tuple[str, ...], sample: Sample) -> str:
     return f"{labels}}} {format_value(value)}\n"
 
 
-def _answer_sections(
-    source: Source[Any], rendered: Sequence[Rendered], agents: Sequence[AgentAtScrape], format: Format
-) -> Iterator[_Section]:
+def _answer_sections(source: Source[Any], groups: Sequence[_Group], format: Format) -> Iterator[_Section]:
     """Yield the sections of the families that the answers of ``source`` fill."""
-    if not any(source in lines.answers for lines in rendered):
+    exported = _answers_by_lifetime(source, groups)
+    if not exported[Lifetime.CONFIGURED]:
         return
-    exported = _answers_by_lifetime(source, rendered, agents)
     chunks_by_lifetime = {lifetime: [answer.chunks for answer in answers] for lifetime, answers in exported.items()}
     for index, family in enumerate(ANSWERS[source]):
         yield _HEADERS[format][family.name], map(itemgetter(index), chunks_by_lifetime[family.lifetime])
@@ -162,27 +180,23 @@ def _answer_sections(
         yield from _unknown_sections([answer.unknown for answer in exported[Lifetime.MAX_AGE]], format)
 
 
-def _answers_by_lifetime(
-    source: Source[Any], rendered: Sequence[Rendered], agents: Sequence[AgentAtScrape]
-) -> Mapping[Lifetime, Sequence[RenderedAnswer]]:
+def _answers_by_lifetime(source: Source[Any], groups: Sequence[_Group]) -> Mapping[Lifetime, Sequence[RenderedAnswer]]:
     """Return the answers of ``source`` that are still exported in the families of each lifetime."""
     configured = []
     fresh = []
     current = []
     current_in_term = []
-    for agent, lines in zip(agents, rendered, strict=True):
-        answer = lines.answers.get(source)
-        if answer is None:
+    for agent, members in groups:
+        answers = [lines.answers[source] for lines in members if source in lines.answers]
+        configured += answers
+        if not answers or not agent.is_fresh(source):
             continue
-        configured.append(answer)
-        if not agent.is_fresh(source):
-            continue
-        fresh.append(answer)
+        fresh += answers
         if not agent.is_current(source):
             continue
-        current.append(answer)
+        current += answers
         if not agent.has_false_claim_to_lead:
-            current_in_term.append(answer)
+            current_in_term += answers
     return {
         Lifetime.CONFIGURED: configured,
         Lifetime.MAX_AGE: fresh,

@@ -15,6 +15,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.catalogue import NAMES
 from nomad_exporter.metrics.families import ANSWERS
 from nomad_exporter.metrics.families.agent_self import INFO, registered_info, unknown
+from nomad_exporter.metrics.families.expiry import EXPIRY
 from nomad_exporter.metrics.families.polls import AGENT_INFO, OMITTED, POLLS, Omitted
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.family import Family, Header
@@ -61,6 +62,7 @@ class Rendered(Struct, frozen=True):
     labels: str
     """The formatted labels that every line has."""
     agent_info: bytes
+    expiry: Chunks
     polls: Mapping[Source[Any], Chunks]
     transitions: Chunks
     answers: Mapping[Source[Any], RenderedAnswer] = {}
@@ -101,6 +103,7 @@ def _render_everything(snapshot: Snapshot, *, is_minimal: bool) -> Rendered:
         snapshot,
         labels,
         agent_info=render_family(AGENT_INFO, agent, ",".join((labels, *configured_labels))),
+        expiry=render_table(EXPIRY, snapshot, labels),
         polls={
             state.source: render_table(POLLS, state, labels, is_minimal=is_minimal) for state in snapshot.source_states
         },
@@ -123,8 +126,13 @@ def _render_changes(snapshot: Snapshot, source: Source[Any], previous: Rendered)
     transitions = previous.transitions
     if snapshot.history.counts is not previous.snapshot.history.counts:
         transitions = render_table(TRANSITIONS, snapshot.history, previous.labels, is_minimal=previous.is_minimal)
+    expiry = previous.expiry
+    if (snapshot.certificates, snapshot.token) != (previous.snapshot.certificates, previous.snapshot.token):
+        expiry = render_table(EXPIRY, snapshot, previous.labels)
     answers = {kept: answer for kept, answer in previous.answers.items() if snapshot[kept].answer}
-    rendered = replace(previous, snapshot=snapshot, polls=polls, transitions=transitions, answers=answers)
+    rendered = replace(
+        previous, snapshot=snapshot, expiry=expiry, polls=polls, transitions=transitions, answers=answers
+    )
     if _needs_rendering(snapshot, source, previous):
         return _render_answer(rendered, source)
     return rendered

@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import Any
+from typing import Any, TypeVar
 
 from nomad_exporter.agents.judge.cluster import ClusterState, cluster_states
 from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
+from nomad_exporter.agents.judge.quorum.client import NO_KNOWN_SERVERS, find_known_servers, find_server_with_same_name
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.gaps import find_undiscovered
+from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.situation.knowledge import Knowledge
 from nomad_exporter.situation.silent_clients import with_advice
+from nomad_exporter.situation.suspects import Likeness
+
+R = TypeVar("R")
 
 
 def evaluate_agents(
@@ -36,11 +42,39 @@ def evaluate_agents(
     return evaluations
 
 
+def evaluate_alike(
+    known: Knowledge, entries: Iterable[Entry[R]], now: Instant
+) -> list[tuple[Evaluation, Sequence[Entry[R]]]]:
+    """Return the ``entries`` in groups, each with the evaluation of its first agent.
+
+    The healthy clients of a region form a few groups, whose verdicts have the same reasons. Any other agent is alone in
+    its group. The verdicts lack the advice of ``evaluate_agents``.
+    """
+    state = known.fleet_state()
+    servers_by_cluster = find_known_servers(_possible_servers(known))
+    groups: dict[Likeness | AgentKey, list[Entry[R]]] = defaultdict(list)
+    for entry in entries:
+        snapshot = entry.snapshot
+        likeness = state.likeness_at(snapshot, now, known.thresholds)
+        servers = servers_by_cluster.get(snapshot.agent.cluster, NO_KNOWN_SERVERS)
+        # A client with the name of a server must not share the "safe to stop" of the other clients.
+        if likeness and find_server_with_same_name(snapshot, servers) is None:
+            groups[likeness].append(entry)
+        else:
+            groups[snapshot.agent.key].append(entry)
+    firsts = [group[0].snapshot for group in groups.values()]
+    return list(zip(_evaluate_with_quorum(known, firsts, now, tuple(Question)), groups.values(), strict=True))
+
+
+def _possible_servers(known: Knowledge) -> list[Snapshot]:
+    """Return the agents on which a quorum verdict can depend."""
+    return [entry.snapshot for entry in known.store.entries() if not entry.snapshot.agent.is_discovered_client]
+
+
 def _evaluate_with_quorum(
     known: Knowledge, selected: Sequence[Snapshot], now: Instant, questions: Collection[Question]
 ) -> list[Evaluation]:
-    fleet = [entry.snapshot for entry in known.store.entries()]
-    evaluations = evaluate(fleet, selected, now, known.thresholds, questions)
+    evaluations = evaluate(_possible_servers(known), selected, now, known.thresholds, questions)
     gaps = {}
     for discovery in known.discoveries:
         gap = find_undiscovered(Question.QUORUM, discovery)

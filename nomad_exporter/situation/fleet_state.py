@@ -17,6 +17,7 @@ from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import Agent, AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.regions.subject import RegionSource
 from nomad_exporter.situation.suspects import Likeness, Suspects, find_suspects, likeness_of
 from nomad_exporter.situation.timeline import UNSEEN, Timeline
@@ -83,6 +84,8 @@ class Timelines(NamedTuple):
     """The timelines of the nodes of a region by their IDs, or of its jobs by their keys."""
 
     by_key: Mapping[Hashable, Timeline]
+    statuses: Mapping[Any, Any]
+    """The present status of each member, by the same keys."""
     members: object
     """The judged nodes or jobs that the timelines have seen last."""
     circumstances: Circumstances
@@ -107,6 +110,17 @@ class FleetState:
         """Return the timeline of a node by its ID, or of a job by its key."""
         timelines = self.regions.get((region, source))
         return timelines.by_key.get(key, UNSEEN) if timelines else UNSEEN
+
+    def likeness_at(self, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Likeness | None:
+        """Return the likeness of a client that was healthy at the last check, if it is certain to be healthy now.
+
+        That is so if the client has only repeated itself since, and none of its answers is overdue.
+        """
+        known = self.agents.get(snapshot.agent.key)
+        if known is None or known.likeness is None or thresholds is not self.thresholds:
+            return None
+        is_overdue = snapshot[HEALTH].age_without_rest(now) > min(thresholds.max_health_age, thresholds.max_age)
+        return known.likeness if _is_still_valid(known, snapshot, now) and not is_overdue else None
 
 
 def next_state(
@@ -170,9 +184,14 @@ def _update_agent(known: KnownAgent | None, snapshot: Snapshot, now: Instant, th
     # Nearly all agents are ready. Without a new reading, a ready agent changes only when its answers become too old.
     intervals = READY_INTERVALS if state is AgentState.READY else 1
     expires_at = now.monotonic + intervals * thresholds.max_health_interval + snapshot.rest
+    if snapshot.last_poll_ended is None:
+        expires_at = math.inf  # Nothing has an age yet, and the first polls of a large fleet take minutes.
+    likeness = likeness_of(evaluation, now)
+    if likeness:
+        expires_at = min(expires_at, now.monotonic + thresholds.max_age - snapshot[SELF].age_without_rest(now))
     is_client = snapshot.known_roles == {Role.CLIENT}
     reading = snapshot.last_significant_reading
-    return KnownAgent(snapshot.agent, verdicts, timeline, reading, expires_at, is_client, likeness_of(evaluation, now))
+    return KnownAgent(snapshot.agent, verdicts, timeline, reading, expires_at, is_client, likeness)
 
 
 def update_clusters(

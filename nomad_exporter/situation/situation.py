@@ -53,6 +53,9 @@ class Situation:
     node_ids: Container[str] | None = None
     """The nodes that the situation is about. None if it is about whole regions."""
 
+    left_out_nodes: Mapping[RegionKey, Collection[str]] = field(default_factory=dict)
+    """The IDs of the ready ``nodes`` whose healthy clients are not among the ``agents``."""
+
     jobs: Sequence[RegionJobs] = ()
     discoveries: Sequence[Discovery] = ()
     failed_reloads: Collection[str] = ()
@@ -174,6 +177,7 @@ def in_clusters(situation: Situation, names: Collection[str]) -> Situation:
         agents=[evaluation for evaluation in situation.agents if evaluation.snapshot.agent.cluster in names],
         clusters=[cluster for cluster in situation.clusters if cluster.name in names],
         nodes={region: nodes for region, nodes in situation.nodes.items() if region.cluster in names},
+        left_out_nodes={region: ids for region, ids in situation.left_out_nodes.items() if region.cluster in names},
         jobs=of_clusters(situation.jobs, names),
         discoveries=[discovery for discovery in situation.discoveries if discovery.cluster in names],
     )

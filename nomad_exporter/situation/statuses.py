@@ -25,6 +25,9 @@ class Status(Enum):
     ``is_in_service`` is False if nobody expects the machine or the job to work at present.
     """
 
+    # Thousands of statuses are counted, and an enum's own hash function is written in Python.
+    __hash__ = object.__hash__
+
     def __init__(self, text: str, tone: Tone | None, is_in_service: bool = True) -> None:
         self.text = text
         self.tone = tone

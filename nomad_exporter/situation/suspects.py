@@ -11,6 +11,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.nomad.token_excess import Excess
 from nomad_exporter.situation.expiry import expiring_certificate, expiring_token
 
@@ -38,7 +39,10 @@ class Suspects(NamedTuple):
 def likeness_of(evaluation: Evaluation, now: Instant) -> Likeness | None:
     """Return the likeness of a healthy client, or None for an agent that can have a problem of its own."""
     snapshot = evaluation.snapshot
-    if snapshot.known_roles != {Role.CLIENT} or evaluation.state is not AgentState.READY:
+    if snapshot.roles != {Role.CLIENT} or evaluation.state is not AgentState.READY:
+        return None
+    agent_self = snapshot[SELF].answer
+    if agent_self is None or agent_self.roles != {Role.CLIENT}:
         return None
     if any(state.failure for state in snapshot.states.values()):
         return None

@@ -12,9 +12,9 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.http_server.http import Request, Response
 from nomad_exporter.metrics.compression import Part, compress, join
 from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.page import render_discovery, render_page, render_problems, render_regions
+from nomad_exporter.metrics.page import render_discovery, render_page, render_regions
 from nomad_exporter.metrics.render_region import RenderedListing
-from nomad_exporter.situation.evaluations import evaluate_agents, evaluate_clusters
+from nomad_exporter.situation.evaluations import evaluate_alike, evaluate_clusters
 from nomad_exporter.web.selection import select_agents
 from nomad_exporter.web.site import Site
 
@@ -29,12 +29,13 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
     """
     exposition_format = preferred_format(request.headers.get("accept", ""))
     entries = select_agents(site, request, now)
-    evaluations = evaluate_agents(site, entries, now)
+    groups = evaluate_alike(site, entries, now)
     max_age = site.thresholds.max_age
     parts: Iterable[Part]
     if request.query_params.get("agent"):
-        parts = render_page(entries, evaluations, [], now, max_age, exposition_format)
+        parts = render_page(groups, [], now, max_age, exposition_format)
     else:
+        evaluations = [evaluation for evaluation, members in groups for _ in members]
         clusters = [cluster for cluster in evaluate_clusters(site, evaluations, now) if cluster.is_polled]
         if site.pacer and site.store.pending:
             # Some clients of a large fleet have not been polled yet, so the numbers of clients would be too low.
@@ -42,10 +43,10 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
         other_parts = [
             *render_regions(_listings_of(site, clusters, now), exposition_format),
             render_discovery(site.discoveries, entries, exposition_format),
-            render_problems(site.record(now).findings, exposition_format),
+            *site.problems_text.render(site.record(now).findings, exposition_format),
             site.self_metrics.recent_page(exposition_format, now),
         ]
-        parts = chain(render_page(entries, evaluations, clusters, now, max_age, exposition_format), other_parts)
+        parts = chain(render_page(groups, clusters, now, max_age, exposition_format), other_parts)
     parts = chain(parts, [exposition_format.trailer])
     headers = {"Vary": "Accept, Accept-Encoding"}
     if accepts_gzip(request.headers.get("accept-encoding", "")):

@@ -9,6 +9,7 @@ from dataclasses import KW_ONLY, dataclass, field
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.events.event import DatedEvent
+from nomad_exporter.metrics.page import ProblemsText
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.metrics.render_region import RenderedListing, render_listing
 from nomad_exporter.metrics.self_metrics import SelfMetrics
@@ -40,6 +41,7 @@ class Site(Knowledge):
     """Returns the newest events of the event log, the oldest first."""
     record_of: Callable[[Knowledge, Instant], Record]
     """Returns the record of problems."""
+    problems_text: ProblemsText = field(default_factory=ProblemsText)
     pacer: Pacer | None = None
     """Is told which clients the probes ask about. None unless the fleet is large."""
     own_agent: str = ""

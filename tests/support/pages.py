@@ -108,7 +108,8 @@ def page_of(entries: Sequence[Entry[Rendered]], at: Instant, max_age: float, for
     """Return the page of a fleet of exactly these agents, without clusters, evaluated with the default thresholds."""
     fleet = [entry.snapshot for entry in entries]
     evaluations = evaluate(fleet, fleet, at, Thresholds(max_age=max_age))
-    return b"".join(render_page(entries, evaluations, [], at, max_age, format))
+    groups = [(evaluation, [entry]) for evaluation, entry in zip(evaluations, entries, strict=True)]
+    return b"".join(render_page(groups, [], at, max_age, format))
 
 
 # Polls without a schedule, sockets or threads.

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from functools import lru_cache
 
 from nomad_exporter.base.text import truncate
 from nomad_exporter.metrics.family import Family, Samples
@@ -70,11 +69,6 @@ def problem_lines(findings: Sequence[Finding]) -> bytes:
 
 def _lines(finding: Finding) -> Iterator[tuple[str, str]]:
     judged = finding.problem.about.job
-    meta = [(meta_label(key), value) for key, value in judged.job.meta] if judged else []
+    meta = [format_label(meta_label(key), value) for key, value in judged.job.meta] if judged else []
     for values, start in PROBLEMS.samples(finding):
-        labels = (*zip(_LABELS, values, strict=True), *meta)
-        yield ",".join(_format_label(name, value) for name, value in labels), format_value(start)
-
-
-# Thousands of problems can have the same labels, including a long remedy.
-_format_label = lru_cache(256)(format_label)
+        yield ",".join([*map(format_label, _LABELS, values), *meta]), format_value(start)

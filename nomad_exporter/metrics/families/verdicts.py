@@ -1,4 +1,4 @@
-"""Families about an agent that depend on the instant of the scrape: its verdicts, and expiry times."""
+"""Families about an agent that depend on the instant of the scrape: its verdicts."""
 
 from __future__ import annotations
 
@@ -81,16 +81,6 @@ def _reasons(agent: AgentAtScrape) -> Samples:
     return [((question, verdict.reason), 1) for question, verdict in agent.evaluation.verdicts.items()]
 
 
-def _token_expiry(agent: AgentAtScrape) -> Samples:
-    token = agent.snapshot.token
-    return one(token.expires) if token else ()
-
-
-def _token_validity(agent: AgentAtScrape) -> Samples:
-    token = agent.snapshot.token
-    return one(token.seconds) if token else ()
-
-
 VERDICTS: tuple[Family[AgentAtScrape], ...] = (
     Family(
         "nomad_agent_up",
@@ -126,32 +116,5 @@ VERDICTS: tuple[Family[AgentAtScrape], ...] = (
         ("verdict", "reason"),
         is_essential=True,
     ),
-    Family(
-        "nomad_agent_certificate_expiry_timestamp_seconds",
-        "Expiry time of the agent's certificate.",
-        "polls",
-        lambda agent: one(agent.snapshot.certificates.peer),
-        is_essential=True,
-    ),
-    Family(
-        "nomad_exporter_client_certificate_expiry_timestamp_seconds",
-        "Expiry time of the client certificate presented to the agent.",
-        "polls",
-        lambda agent: one(agent.snapshot.certificates.own),
-        is_essential=True,
-    ),
-    Family(
-        "nomad_exporter_token_expiry_timestamp_seconds",
-        "Expiry time of the ACL token sent to the agent; absent if it has none.",
-        "polls",
-        _token_expiry,
-        is_essential=True,
-    ),
-    Family(
-        "nomad_exporter_token_validity_seconds",
-        "Lifetime of the ACL token sent to the agent, from its creation to its expiry.",
-        "polls",
-        _token_validity,
-        is_essential=True,
-    ),
 )
+"""They must not export any value in which two healthy clients can differ, because such clients share their samples."""

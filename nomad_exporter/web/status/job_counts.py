@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from nomad_exporter.base.text import format_count
@@ -10,13 +9,13 @@ from nomad_exporter.jobs.judge.region import JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.texts import name_namespaces
 from nomad_exporter.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.jobs.read.check_results import GroupChecks, RegionChecks
-from nomad_exporter.situation.statuses import JobStatus, job_status
+from nomad_exporter.situation.statuses import JobStatus
 from nomad_exporter.web.status.times import age_text
 
 
-def describe_jobs(entry: RegionJobs) -> str:
-    """Return the numbers of jobs in a region, followed by the numbers of allocations by the result of their checks."""
-    jobs = _count_jobs(entry.known)
+def describe_jobs(entry: RegionJobs, numbers: Mapping[JobStatus, int]) -> str:
+    """Return the ``numbers`` of a region's jobs, and then the numbers of allocations by the result of their checks."""
+    jobs = _count_jobs(entry.known, numbers)
     if isinstance(entry.known, JobsGap) or not entry.known.jobs.checks.by_job:
         return jobs
     return f"{jobs}. {_count_checks(entry.known.jobs.checks, entry.checks_age)}"
@@ -49,12 +48,11 @@ def _count_checks(checks: RegionChecks, age: float | None) -> str:
     return "; ".join(fragments)
 
 
-def _count_jobs(known: JudgedJobs | JobsGap) -> str:
+def _count_jobs(known: JudgedJobs | JobsGap, numbers: Mapping[JobStatus, int]) -> str:
     """Return the numbers of jobs, as in ``3 jobs in the namespace shop: 1 down, 2 running``, or the gap."""
     if isinstance(known, JobsGap):
         return known.reason.replace("_", " ")
     if not known.by_key:
         return "no job in any namespace that the token may list"
-    numbers = Counter(job_status(judged, is_outdated=False) for judged in known.by_key.values())
-    parts = list_numbers({status.text: numbers[status] for status in JobStatus})
+    parts = list_numbers({status.text: numbers.get(status, 0) for status in JobStatus})
     return f"{format_count(len(known.by_key), 'job')} in {name_namespaces(sorted(known.jobs.namespaces))}: {parts}"

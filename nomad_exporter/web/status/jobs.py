@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.tone import Tone
@@ -12,11 +13,11 @@ from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.situation.fleet_state import FleetState
-from nomad_exporter.situation.statuses import JobStatus, job_status
+from nomad_exporter.situation.region_timelines import job_statuses
+from nomad_exporter.situation.statuses import JobStatus
 from nomad_exporter.web.status.strips import JOB_LABELS, Strip, build_strip
 
 _TONES = (*Tone, None)
-_RANKS = {status: _TONES.index(status.tone) for status in JobStatus}
 
 
 class ListedJob(NamedTuple):
@@ -55,14 +56,20 @@ class JobRow(NamedTuple):
     strip: Strip
 
 
-def find_jobs(regions: Iterable[RegionJobs]) -> list[ListedJob]:
-    """Return the jobs of these regions: by the tone of their status, the worst first, then by region and name."""
-    jobs = []
-    for entry in regions:
-        is_outdated = entry.outdated is not None
-        for judged in entry.last_known.by_key.values() if entry.last_known else ():
-            jobs.append(ListedJob(entry, judged, job_status(judged, is_outdated=is_outdated)))
-    return sorted(jobs, key=lambda job: _RANKS[job.status])
+def find_jobs(regions: Sequence[RegionJobs], fleet_state: FleetState, limit: int | None = None) -> list[ListedJob]:
+    """Return the jobs of these regions: by the tone of their status, the worst first, then by region and name.
+
+    With a ``limit``, return only the first so many jobs.
+    """
+    return list(islice(_worst_first(regions, fleet_state), limit))
+
+
+def _worst_first(regions: Sequence[RegionJobs], fleet_state: FleetState) -> Iterator[ListedJob]:
+    statuses = [job_statuses(fleet_state, entry) for entry in regions]
+    for tone in _TONES:
+        for entry, by_key in zip(regions, statuses, strict=True):
+            jobs = entry.last_known.by_key if entry.last_known else {}
+            yield from (ListedJob(entry, jobs[key], status) for key, status in by_key.items() if status.tone is tone)
 
 
 def job_row(job: ListedJob, fleet_state: FleetState, now: Instant) -> JobRow:

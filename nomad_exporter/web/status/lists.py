@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Generic, TypeVar
@@ -28,7 +29,7 @@ from nomad_exporter.web.status.matching import matching_jobs, matching_machines,
 from nomad_exporter.web.status.names import region_name
 from nomad_exporter.web.status.plain_text import render_lists_text
 from nomad_exporter.web.status.rows import MachineRow, machine_row
-from nomad_exporter.web.status.tiles import count_statuses
+from nomad_exporter.web.status.tiles import worst_first
 from nomad_exporter.web.templates import accepts_html
 
 ROWS_PER_PAGE = 100
@@ -58,7 +59,7 @@ def job_list(routes: Sequence[Route], site: Site, request: Request, now: Instant
     """Return the jobs that ``?q``, ``?cluster`` and ``?state`` select. Raises HTTPError for an invalid parameter."""
     frame = build_frame(routes, site, request, now)
     regions = of_clusters(site.jobs(now), selected_clusters(site, request))
-    jobs = matching_jobs(find_jobs(regions), _words(request))
+    jobs = matching_jobs(find_jobs(regions, site.fleet_state()), _words(request))
     listed = list_jobs(site, regions, _with_status(jobs, JobStatus, request), _page(request), now)
     filters = {"State": _status_choices(frame, jobs), "Cluster": frame.links.cluster_choices()}
     return respond_with_lists(frame, "Jobs", jobs=listed, filters=filters)
@@ -85,7 +86,8 @@ def search(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
     frame = build_frame(routes, site, request, now)
     words = _words(request)
     situation = _situation(site, request, now)
-    jobs = list_jobs(site, situation.jobs, matching_jobs(find_jobs(situation.jobs), words), 1, now)
+    all_jobs = find_jobs(situation.jobs, situation.fleet_state)
+    jobs = list_jobs(site, situation.jobs, matching_jobs(all_jobs, words), 1, now)
     machines = list_machines(situation, matching_machines(find_machines(situation), words), 1)
     return respond_with_lists(frame, "Search", jobs=jobs, machines=machines)
 
@@ -154,7 +156,7 @@ def _slice(members: Sequence[Member], page: int) -> tuple[int, Sequence[Member]]
 
 
 def _status_choices(frame: Frame, members: Sequence[Member]) -> list[Link]:
-    texts = {count.status.label: str(count) for count in count_statuses(members)}
+    texts = {count.status.label: str(count) for count in worst_first(Counter(member.status for member in members))}
     return frame.links.choices("state", {"": f"all {len(members):,}", **texts})
 
 

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from functools import lru_cache
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.nodes.judge.verdict import JudgedNode
+from nomad_exporter.nodes.read.source import NODES_LIMIT
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.situation.failing_clients import failing_node_ids
@@ -94,7 +96,9 @@ def _listed_nodes(situation: Situation) -> Iterator[ListedNode]:
     failing = failing_node_ids(situation.jobs, situation.nodes, situation.now)
     for region, known in situation.nodes.items():
         newest = last_known_nodes(known)
-        for judged in filter(situation.has_node, newest.nodes if newest else ()):
+        left_out = situation.left_out_nodes.get(region, ())
+        shown = [judged for node_id, judged in newest.by_id.items() if node_id not in left_out] if newest else []
+        for judged in filter(situation.has_node, shown):
             yield ListedNode(region, judged, is_outdated=newest is not known, is_failing=judged.node.id in failing)
 
 
@@ -116,8 +120,13 @@ def _join(evaluation: Evaluation, node: ListedNode | None, situation: Situation)
 
 
 def _order(machine: Machine) -> tuple[int, bool, str]:
-    name = _NUMBER.sub(_pad, machine.name.casefold())  # So that c2 comes before c10.
-    return machine.status.rank, Role.SERVER not in machine.roles, name
+    return machine.status.rank, Role.SERVER not in machine.roles, sortable_name(machine.name)
+
+
+@lru_cache(NODES_LIMIT)  # Each page sorts all machines.
+def sortable_name(name: str) -> str:
+    """Return the text by which a name is sorted, so that ``c2`` comes before ``c10``."""
+    return _NUMBER.sub(_pad, name.casefold())
 
 
 def _pad(number: re.Match[str]) -> str:

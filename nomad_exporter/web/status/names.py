@@ -32,11 +32,12 @@ class Names:
         self._snapshots = {snapshot.agent.key: snapshot for snapshot in fleet}
         self.shared = shared_names(snapshot.agent for snapshot in self._snapshots.values())
         """The names that agents of several clusters have."""
-        regions = {snapshot.server_region for snapshot in self._snapshots.values()}
+        servers = {key: snapshot for key, snapshot in self._snapshots.items() if not snapshot.agent.is_client}
+        regions = {snapshot.server_region for snapshot in servers.values()}
         self._has_several_regions = len(regions - {None}) > 1
         self._servers: dict[tuple[str, str], AgentKey] = {}
         """The monitored servers, by cluster and gossip name, and also by cluster and RPC address."""
-        for key, snapshot in self._snapshots.items():
+        for key, snapshot in servers.items():
             answer = snapshot[SELF].answer
             if answer and answer.member:
                 self._servers[snapshot.agent.cluster, answer.member.name] = key

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
@@ -14,7 +15,9 @@ from nomad_exporter.problems.of_agents import are_all_agents_dead
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record import Record
 from nomad_exporter.problems.selection import IsSelected, only
+from nomad_exporter.situation.region_timelines import job_statuses
 from nomad_exporter.situation.situation import Situation, with_roles
+from nomad_exporter.situation.statuses import JobStatus
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.headline import Headline, headline
 from nomad_exporter.web.status.job_counts import describe_jobs
@@ -95,31 +98,35 @@ def build_overview(
         problems, situation.now, has_several_regions=has_several_regions, has_all_rows=has_all_rows
     )
     clusters = cluster_rows(situation)
-    jobs = find_jobs(situation.jobs)
+    first_jobs = find_jobs(situation.jobs, situation.fleet_state, MAX_ROWS)
+    job_numbers = {
+        entry.region: Counter(job_statuses(situation.fleet_state, entry).values()) for entry in situation.jobs
+    }
+    all_job_numbers = sum(job_numbers.values(), Counter[JobStatus]())
     has_measurement = bool(clusters or situation.agents_in_service)
 
     tone = tone_of_worst(problems) or (Tone.OK if has_measurement else Tone.UNKNOWN)
     if_fine = _describe_fine(clusters, machines)
     if are_all_agents_dead(situation):
         tone = Tone.BAD
-    if not faults.groups and _has_faulty_row(clusters, machines, jobs):
+    if not faults.groups and _has_faulty_row(clusters, machines, first_jobs):
         # The rows are newer than the record, usually by up to a second.
         tone = worst_tone([tone, Tone.UNKNOWN]) or tone
         if_fine = _JUST_CHANGED
     return Overview(
         tone=tone,
         headline=headline(problems, if_fine, has_several_regions=has_several_regions),
-        tiles=build_tiles(situation, problems, machines, jobs) if is_whole else (),
+        tiles=build_tiles(situation, problems, machines, all_job_numbers) if is_whole else (),
         problems=faults,
         notices=notices,
         ended=list_ended(ended, situation.now, has_several_regions=has_several_regions, has_all_rows=has_all_rows),
         clusters=clusters,
-        job_numbers={entry.region: describe_jobs(entry) for entry in situation.jobs},
-        job_count=len(jobs),
-        job_rows=[job_row(job, situation.fleet_state, situation.now) for job in jobs[:MAX_ROWS]],
+        job_numbers={entry.region: describe_jobs(entry, job_numbers[entry.region]) for entry in situation.jobs},
+        job_count=all_job_numbers.total(),
+        job_rows=[job_row(job, situation.fleet_state, situation.now) for job in first_jobs],
         is_filtered=bool(states) or not is_whole,
         agents=[evaluation for evaluation in situation.agents if not states or evaluation.state in states],
-        machine_count=len(selected),
+        machine_count=len(selected) + sum(map(len, situation.left_out_nodes.values())),
         machine_rows=[machine_row(machine, situation) for machine in (selected if has_all_rows else _first(selected))],
     )
 

@@ -28,8 +28,9 @@ from nomad_exporter.web.status.machine_page import build_machine_page, machines_
 from nomad_exporter.web.status.machines import find_machines
 from nomad_exporter.web.status.matching import MAX_SEARCH_LENGTH, fold, matching_jobs, matching_machines, split_words
 from nomad_exporter.web.status.names import Names
-from nomad_exporter.web.status.overview import build_overview
+from nomad_exporter.web.status.overview import MAX_ROWS, build_overview
 from nomad_exporter.web.status.plain_text import render_job_text, render_text
+from nomad_exporter.web.status.ready_clients import situation_with_few_ready_clients
 from nomad_exporter.web.status.recent_changes import recent_changes
 from nomad_exporter.web.templates import accepts_html
 
@@ -81,6 +82,8 @@ def _selected_situation(site: Site, request: Request, clusters: Collection[str],
     """Return the situation of the agents that ``?agent`` names, or of all, in these clusters."""
     if request.query_params.get("agent"):
         situation = situation_of_agents(site, select_agents(site, request, now), now)
+    elif accepts_html(request) and not request.query_params.keys() & {"state", "role", "all"}:
+        situation = situation_with_few_ready_clients(site, now, MAX_ROWS)
     else:
         situation = whole_situation(site, now)
     return in_clusters(situation, clusters)
@@ -103,7 +106,7 @@ def _machine_page(frame: Frame, site: Site, clusters: Collection[str], name: str
 def _job_page(frame: Frame, site: Site, clusters: Collection[str], selection: JobSelection) -> Response:
     """Return the page of the selected job, or else a list of the jobs that the reader may mean."""
     regions = [entry for entry in of_clusters(site.jobs(frame.now), clusters) if selection.includes(entry.region)]
-    jobs = find_jobs(regions)
+    jobs = find_jobs(regions, site.fleet_state())
     found = _jobs_named(jobs, selection)
     if len(found) == 1:
         job_page = build_job_page(

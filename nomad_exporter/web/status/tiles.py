@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.kinds import NOT_MONITORED
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Area, Severity
 from nomad_exporter.situation.situation import Situation
-from nomad_exporter.situation.statuses import Status
+from nomad_exporter.situation.statuses import JobStatus, MachineStatus, Status
 from nomad_exporter.web.status.headline import title
-from nomad_exporter.web.status.jobs import ListedJob
 from nomad_exporter.web.status.machines import Machine
 from nomad_exporter.web.status.problem_groups import tone_of_worst
+
+S = TypeVar("S", bound=Status)
 
 
 class Count(NamedTuple):
@@ -54,17 +56,20 @@ class Tile:
     """The worst problem that no count shows, such as a lost quorum. Empty if there is none."""
 
 
-def count_statuses(members: Iterable[Machine | ListedJob]) -> list[Count]:
-    """Return the number of members with each status that occurs, the worst first."""
-    numbers = Counter(member.status for member in members)
-    counts = [Count(status, number) for status, number in numbers.items()]
+def worst_first(numbers: Mapping[S, int]) -> list[Count]:
+    """Return the count of each status that occurs, the worst first."""
+    counts = [Count(status, number) for status, number in numbers.items() if number]
     return sorted(counts, key=lambda count: count.status.rank)
 
 
 def build_tiles(
-    situation: Situation, problems: Sequence[Problem], machines: Sequence[Machine], jobs: Sequence[ListedJob]
+    situation: Situation, problems: Sequence[Problem], machines: Sequence[Machine], jobs: Mapping[JobStatus, int]
 ) -> list[Tile]:
-    """Return the tile of each area. The ``problems`` are sorted, the worst first."""
+    """Return the tile of each area. The ``problems`` are sorted, the worst first. ``jobs`` has the numbers of jobs."""
+    servers = Counter(machine.status for machine in machines if Role.SERVER in machine.roles)
+    clients = Counter(machine.status for machine in machines if Role.CLIENT in machine.roles)
+    clients[MachineStatus.READY] += sum(map(len, situation.left_out_nodes.values()))
+    counts = {Area.SERVERS: worst_first(servers), Area.CLIENTS: worst_first(clients), Area.JOBS: worst_first(jobs)}
     has_list = {
         Area.SERVERS: False,
         Area.CLIENTS: any(isinstance(nodes, JudgedNodes) for nodes in situation.nodes.values()),
@@ -75,9 +80,8 @@ def build_tiles(
     ]
     tiles = []
     for area in Area:
-        members = jobs if area is Area.JOBS else [machine for machine in machines if area.value in machine.roles]
         own_problems = [problem for problem in shown if area in problem.areas]
-        tiles.append(_build_tile(area, count_statuses(members), own_problems, situation, has_list=has_list[area]))
+        tiles.append(_build_tile(area, counts[area], own_problems, situation, has_list=has_list[area]))
     return tiles
 
 

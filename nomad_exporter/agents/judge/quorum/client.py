@@ -116,7 +116,7 @@ _IDENTIFY_THE_VOTERS = (
 def client_verdict(client: Snapshot, servers: KnownServers) -> Verdict:
     """Return whether a client may be stopped: yes, unless a server of its region has or may have the same name."""
     name = client.agent.name
-    gossip_name = _find_server_with_same_name(client, servers)
+    gossip_name = find_server_with_same_name(client, servers)
     if gossip_name is not None:
         message = f"Do not stop: a client answers under the name {name}, but a server has this name, too."
         command = nomad_command("server force-leave -prune", gossip_name, region="")  # Gossip spans all regions.
@@ -144,7 +144,7 @@ def _unnamed_voters_in_region(client: Snapshot, servers: KnownServers) -> list[s
     return [address for addresses in servers.unnamed_voters.values() for address in addresses]
 
 
-def _find_server_with_same_name(client: Snapshot, servers: KnownServers) -> str | None:
+def find_server_with_same_name(client: Snapshot, servers: KnownServers) -> str | None:
     """Return the gossip name of a known server with the name under which ``client`` is monitored, or None."""
     name = client.agent.name
     registration = client.agent.registration

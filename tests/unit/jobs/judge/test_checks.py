@@ -238,7 +238,7 @@ def test_status_page_says_who_gets_the_token_before_and_after_it_is_switched_on(
     [notice] = problems_of(jobs=[read(RUNS, checks=RegionChecks(omissions={Provider.NOMAD: Omission.ACLS}))])
     assert "Clients then receive the jobs token" in notice.remedy.advice
     region = dataclasses.replace(region_with(checks(1, 4, unknown=1), is_token_passed_on=True), checks_age=28.0)
-    assert describe_jobs(region).endswith(
+    assert describe_jobs(region, {}).endswith(
         ". Service checks of 4 allocations: 1 failing, 1 unknown, 2 passing; the oldest result is 28s old; "
         "clients receive the jobs token"
     )

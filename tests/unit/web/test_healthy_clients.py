@@ -1,0 +1,125 @@
+"""Clients that the last check has found healthy are not judged again, and no output shows a difference."""
+
+from dataclasses import replace
+from functools import partial
+
+import pytest
+
+from nomad_exporter.agents.snapshot import Reading
+from nomad_exporter.events.log import EventLog
+from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.situation.watch import Watch
+from nomad_exporter.web.routes import ROUTES
+from nomad_exporter.web.status import overview, page
+from tests.support.clusters import calm_cluster
+from tests.support.discovery import Watcher
+from tests.support.pages import failed, get, record_of
+from tests.support.situations import situation_of
+from tests.support.work import work
+
+ROWS = 2
+OUTPUTS = ["/metrics", "/"]
+
+
+@pytest.fixture(autouse=True)
+def few_rows(monkeypatch):
+    monkeypatch.setattr(page, "MAX_ROWS", ROWS)
+    monkeypatch.setattr(overview, "MAX_ROWS", ROWS)
+
+
+class Checked:
+    """A discovered cluster with some clients, and a check of it."""
+
+    def __init__(self, clients=5, listed=()):
+        self.watcher = Watcher(cluster=calm_cluster(clients=clients), listed=listed).run(2)
+        self.now = self.watcher.now()
+        record = record_of(situation_of())
+        self.site = replace(self.watcher.site, record_of=lambda *_: record)
+        self.check()
+
+    def check(self):
+        watch = Watch(EventLog(lambda: self.now), lambda: self.site, lambda: self.now, lambda: None)
+        watch.check()
+        self.state = watch.fleet_state()
+
+    def record(self, name, reading):
+        self.watcher.store.record(self.watcher.store.get(name).snapshot.agent, reading)
+
+    def lines(self, path, state):
+        [route] = (route for route in ROUTES if route.path == path)
+        site = replace(self.site, fleet_state=lambda: state)
+        lines = route.handler(site, get(path, accept="text/html"), self.now).body.decode().splitlines()
+        return sorted(lines) if path == "/metrics" else lines
+
+    def assert_same_as_if_all_were_judged(self, path):
+        agents = {key: known._replace(likeness=None) for key, known in self.state.agents.items()}
+        assert self.lines(path, self.state) == self.lines(path, replace(self.state, agents=agents))
+
+
+def nothing(_):
+    pass
+
+
+def failed_poll(checked):
+    checked.record("c4", Reading(HEALTH, failed(HEALTH).outcome, checked.now, 0.0))
+
+
+def overdue_answer(overdue, checked):
+    """One answer of one client becomes too old, just after a check."""
+    checked.now += 43
+    for entry in checked.watcher.store.entries():
+        name = entry.snapshot.agent.name
+        for source in (HEALTH, SELF):
+            if (name, source) != ("c4", overdue):
+                checked.record(name, Reading(source, entry.snapshot[source].answer, checked.now, 0.0))
+    checked.check()
+    checked.now += 3
+
+
+def drained_node(checked):
+    checked.watcher.cluster.drain("c4")
+    checked.watcher.run()
+    checked.now = checked.watcher.now()
+    checked.check()
+
+
+CHANGES = {
+    "nothing": nothing,
+    "failed poll": failed_poll,
+    "health is overdue": partial(overdue_answer, HEALTH),
+    "self is overdue": partial(overdue_answer, SELF),
+    "drained node": drained_node,
+}
+
+
+@pytest.mark.parametrize("path", OUTPUTS)
+@pytest.mark.parametrize("change", CHANGES.values(), ids=CHANGES)
+def test_output_is_the_same_as_if_all_clients_were_judged(change, path):
+    checked = Checked()
+
+    change(checked)
+
+    checked.assert_same_as_if_all_were_judged(path)
+
+
+def test_client_with_the_name_of_a_server_does_not_share_the_yes_of_other_clients():
+    listed = [
+        Agent(name, Address("http", host, 4646)) for name, host in {"a": "127.0.1.101", "s1": "127.0.1.102"}.items()
+    ]
+    checked = Checked(listed=listed)
+
+    lines = checked.lines("/metrics", checked.state)
+
+    assert 'nomad_agent_safe_to_stop{agent="a",nomad_cluster="default"} 1' in lines
+    assert 'nomad_agent_safe_to_stop{agent="s1",nomad_cluster="default"} 0' in lines
+
+
+@pytest.mark.parametrize("path", OUTPUTS)
+def test_healthy_clients_are_not_judged_again(path):
+    few, many = Checked(clients=3), Checked(clients=6)
+
+    def judging(checked):
+        return work(partial(checked.lines, path, checked.state), package="nomad_exporter.agents.judge.ready")
+
+    assert judging(many) == judging(few)
