@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from functools import lru_cache
 from hashlib import sha256
 from typing import TypeVar, cast
 
@@ -66,7 +67,7 @@ class LenientDecoder:
             return None
         if isinstance(value, str):
             # A text can end up in a terminal, as part of a label, a message or the status page.
-            return cast(T, printable(value))
+            return cast(T, shared(printable(value)))
         return value
 
     def text(self, raw: msgspec.Raw, field: str) -> str:
@@ -86,6 +87,13 @@ class LenientDecoder:
         self.mark_invalid(field)
         digest = sha256(stem.encode()).hexdigest()
         return f"{stem[:NAME_PREFIX_LENGTH]}-{digest[:8]}{name[len(stem) :]}"
+
+
+@lru_cache(256)
+def shared(text: str) -> str:
+    """Return an equal text that was seen lately, if there is one. Most texts are the same for thousands of agents."""
+    # Unlike sys.intern in Python 3.12, this does not keep every text for ever.
+    return text
 
 
 def _is_too_large(value: object, text_limit: int) -> bool:

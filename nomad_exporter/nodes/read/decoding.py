@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Mapping
 from functools import lru_cache
 from typing import Annotated
 
@@ -11,7 +12,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.text import printable, truncate
 from nomad_exporter.nodes.read.node import NODE_STATUSES, Drain, Driver, Node
-from nomad_exporter.nomad.decoding import BOOLEAN, ERRORS, OBJECT, TEXT_LIMIT, LenientDecoder
+from nomad_exporter.nomad.decoding import BOOLEAN, ERRORS, OBJECT, TEXT_LIMIT, LenientDecoder, shared
 
 DRIVERS_LIMIT = 32
 """Maximum number of detected task drivers of one node. Of more drivers, the unhealthy ones are kept first."""
@@ -60,8 +61,11 @@ _DRIVERS = Decoder(dict[_Text, _Driver | None])
 _ELIGIBILITIES = {"eligible": True, "ineligible": False}
 
 
-def decode_node(raw: msgspec.Raw, decoder: LenientDecoder) -> Node | None:
-    """Decode one node. Return None if it has no valid ID. A node without a valid name is named after its ID."""
+def decode_node(raw: msgspec.Raw, decoder: LenientDecoder, known: Mapping[str, Node]) -> Node | None:
+    """Decode one node. Return None if it has no valid ID. A node without a valid name is named after its ID.
+
+    ``known`` are the nodes of an earlier list, by their IDs. A node that has not been modified stays the same object.
+    """
     try:
         fields = _NODE.decode(raw)
     except ERRORS:
@@ -72,15 +76,18 @@ def decode_node(raw: msgspec.Raw, decoder: LenientDecoder) -> Node | None:
         return None
     if fields.status not in ("", *NODE_STATUSES):
         decoder.mark_invalid("[].Status")
+    old = known.get(fields.id)
+    if old and fields.modify_index and (old.modify_index, old.status) == (fields.modify_index, fields.status):
+        return old
     return Node(
         printable(fields.id),
         printable(fields.name or fields.id),
         address=printable(fields.address),
-        datacenter=printable(fields.datacenter),
-        pool=printable(fields.node_pool),
-        node_class=printable(fields.node_class),
-        version=printable(fields.version),
-        status=fields.status if fields.status in NODE_STATUSES else "",
+        datacenter=shared(printable(fields.datacenter)),
+        pool=shared(printable(fields.node_pool)),
+        node_class=shared(printable(fields.node_class)),
+        version=shared(printable(fields.version)),
+        status=shared(fields.status) if fields.status in NODE_STATUSES else "",
         eligible=_ELIGIBILITIES.get(fields.scheduling_eligibility),
         draining=fields.drain,
         last_drain=_decode_drain(fields.last_drain, decoder),

@@ -48,6 +48,11 @@ class Nodes:
     """What happened to the nodes before the exporter first listed them."""
 
     @cached_property
+    def by_id(self) -> Mapping[str, Node]:
+        """The listed nodes by their IDs."""
+        return {node.id: node for node in self.listed}
+
+    @cached_property
     def successors(self) -> Mapping[str, str]:
         """For each dead node whose name has passed to a new node, the ID of that node, by the dead node's ID."""
         return successors_with_same_name(self.listed)

@@ -7,7 +7,9 @@ node has changed, no node is judged or rendered again, and discovery does not re
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from urllib.parse import quote
 
 import msgspec
@@ -39,28 +41,29 @@ FIRST_PAGE = f"{PATH}?stale&per_page=1"
 """The first page has a single node, because its headers may show that the list has not changed."""
 
 _BODY = Decoder(list[msgspec.Raw])
+_NO_NODES: Mapping[str, Node] = {}
 
 
-def decode(reply: Reply) -> Nodes:
+def decode(reply: Reply, known: Mapping[str, Node] = _NO_NODES) -> Nodes:
     """Decode a reply: one page, or the whole list of a Nomad before 1.3, which ignores the parameters for pages.
 
     Raises NoLeader if the server knew no leader, ValueError or a msgspec error if the body is no list, and TooMany for
-    more than ``NODES_LIMIT`` nodes.
+    more than ``NODES_LIMIT`` nodes. The ``known`` nodes are not decoded again unless they were modified.
     """
-    nodes = _decode_list(reply)
+    nodes = _decode_list(reply, known)
     if not nodes.has_leader:
         raise NoLeader  # Only a leader updates the list, so a node that has died would still be listed as ready.
     return nodes
 
 
-def _decode_list(reply: Reply) -> Nodes:
+def _decode_list(reply: Reply, known: Mapping[str, Node] = _NO_NODES) -> Nodes:
     raw_nodes = _BODY.decode(reply.body)
     if len(raw_nodes) > NODES_LIMIT:
         raise TooMany(f"more than {NODES_LIMIT} nodes")
     decoder = LenientDecoder()
     nodes: dict[str, Node] = {}
     for raw in raw_nodes:
-        node = decode_node(raw, decoder)
+        node = decode_node(raw, decoder, known)
         if node:
             nodes[node.id] = node
     return Nodes(
@@ -91,7 +94,10 @@ def read_node_list(session: Session, previous: Nodes | None) -> Nodes | Failure:
     The session's timeout is meant for a single poll, so a long list extends it.
     """
     session.request_timeout = session.timeout
-    return _read_pages(session, NODE_LIST, previous=previous, seconds_per_page=PAGE_SECONDS)
+    # An invalid field is counted while its node is decoded, so such a list is decoded anew.
+    known = previous.by_id if previous and not previous.invalid_fields else _NO_NODES
+    request = replace(NODE_LIST, decode=partial(decode, known=known))
+    return _read_pages(session, request, previous=previous, seconds_per_page=PAGE_SECONDS)
 
 
 def read_matching_nodes(expression: str, session: Session) -> Nodes | Failure:

@@ -9,7 +9,7 @@ import pytest
 
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Driver, Node
-from nomad_exporter.nodes.read.source import FIRST_PAGE, NODE_LIST, NODES_LIMIT, read_node_list
+from nomad_exporter.nodes.read.source import FIRST_PAGE, NODE_LIST, NODES_LIMIT, decode, read_node_list
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import Reply
@@ -175,3 +175,15 @@ def test_other_bodies_are_failures(body: bytes) -> None:
 
 def test_index_that_is_no_number_is_a_failure() -> None:
     assert isinstance(NODE_LIST.read(Reply(200, b"[]", {b"x-nomad-index": b"x"})), Failure)
+
+
+@pytest.mark.parametrize(
+    ("change", "is_reused"), [({}, True), ({"ModifyIndex": 8}, False), ({"Status": "down"}, False)], ids=str
+)
+def test_node_is_decoded_again_only_if_it_was_modified(change: dict[str, Any], is_reused: bool) -> None:
+    node = {"ID": "a", "Status": "ready", "ModifyIndex": 7}
+    before = decode(listing(node))
+
+    after = decode(listing(node | change), before.by_id)
+
+    assert (after.listed[0] is before.listed[0]) == is_reused
