@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from functools import partial
+from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any
 
@@ -31,11 +31,11 @@ class Fleet:
     def __init__(
         self, connect: Callable[[Agent], Transport], build_poller: Callable[[Config], Poller], pacer: Pacer
     ) -> None:
-        self._pacer = pacer
+        self.pacer = pacer
         self._connect = connect
         self._build_poller = build_poller
         self._config: Config | None = None
-        self._poller: Poller
+        self.poller: Poller
         self._transports: Mapping[AgentKey, Transport] = {}
         self._polls: Mapping[AgentKey, Sequence[ScheduledPoll]] = {}
         self._ordered_polls: list[ScheduledPoll] = []
@@ -57,7 +57,7 @@ class Fleet:
                 polls[agent.key] = self._schedule_polls(agent, poller.sources, config.poll)
         removed = [transport for key, transport in self._transports.items() if transports.get(key) is not transport]
         self._config = config
-        self._poller = poller
+        self.poller = poller
         self._transports = transports
         self._polls = polls
         self._ordered_polls = _in_first_order(polls.values())
@@ -92,30 +92,44 @@ class Fleet:
         self, agent: Agent, sources: Collection[AgentSource[Any]], poll: PollConfig
     ) -> list[ScheduledPoll]:
         has_pace = agent.is_discovered_client and poll.long_intervals is not None
-        return [
-            ScheduledPoll(
-                name=poll_name(agent, source, group),
-                interval=interval,
-                action=partial(self._poll, agent, source),
-                is_wanted=partial(self._wants, agent, source, group),
-                pace=partial(self._pacer.interval, agent, source) if has_pace else None,
-                target=(agent, has_pace),
-            )
-            for source in sources
-            if source.role is not Role.SERVER or not agent.is_client
-            for group, interval in _intervals(source, poll).items()
-        ]
+        target = (agent, has_pace)
+        polls = []
+        for source in sources:
+            if source.role is Role.SERVER and agent.is_client:
+                continue
+            for group, interval in _intervals(source, poll).items():
+                task = _Task(self, agent, source, group)
+                name = poll_name(agent, source, group)
+                pace = task.interval if has_pace else None
+                polls.append(
+                    ScheduledPoll(name, interval, task.run, is_wanted=task.is_wanted, pace=pace, target=target)
+                )
+        return polls
 
-    # A reload replaces the poller, but keeps the scheduled polls of unchanged agents. The scheduled polls therefore
-    # call these two methods, which always use the current poller.
 
-    def _poll(self, agent: Agent, source: AgentSource[Any], lateness: float) -> PollOutcome:
-        outcome = self._poller.poll(agent, source, lateness)
-        self._pacer.review(agent, source)
+@dataclass(frozen=True, slots=True)
+class _Task:
+    """The polls of one source of an agent.
+
+    A reload replaces the poller, but keeps the scheduled polls of unchanged agents. So each call asks the ``fleet`` for
+    its current poller.
+    """
+
+    fleet: Fleet
+    agent: Agent
+    source: AgentSource[Any]
+    group: PollGroup
+
+    def run(self, lateness: float) -> PollOutcome:
+        outcome = self.fleet.poller.poll(self.agent, self.source, lateness)
+        self.fleet.pacer.review(self.agent, self.source)
         return outcome
 
-    def _wants(self, agent: Agent, source: AgentSource[Any], group: PollGroup) -> bool:
-        return self._poller.wants(agent, source, group)
+    def is_wanted(self) -> bool:
+        return self.fleet.poller.wants(self.agent, self.source, self.group)
+
+    def interval(self) -> float:
+        return self.fleet.pacer.interval(self.agent, self.source)
 
 
 def poll_name(agent: Agent, source: AgentSource[Any], group: PollGroup = PollGroup.ALL) -> str:

@@ -12,7 +12,7 @@ import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.nomad import stats
-from nomad_exporter.nomad.decoding import INTEGER, OBJECT, TEXT, TEXT_LIMIT, LenientDecoder
+from nomad_exporter.nomad.decoding import INTEGER, OBJECT, TEXT, TEXT_LIMIT, LenientDecoder, shared
 from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role
 from nomad_exporter.nomad.raft_configuration import parse_configuration, parse_peers
 from nomad_exporter.nomad.reply import Reply
@@ -138,7 +138,7 @@ def _decode_texts(groups: Mapping[str, msgspec.Raw], decoder: LenientDecoder) ->
     for group in stats.GROUPS:
         raw_stats = decoder.read(groups.get(group, msgspec.Raw()), OBJECT, f"stats.{group}") or {}
         for key, raw in raw_stats.items():
-            path = f"{group}.{key}"
+            path = shared(f"{group}.{key}")
             # An unknown key is a text from the agent, so it must not appear in the name of an invalid field.
             field = f"stats.{path}" if path in _KNOWN else f"stats.{group}.(unknown)"
             text = decoder.read(raw, TEXT, field, _TEXT_LIMITS.get(path, TEXT_LIMIT))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import lru_cache
 
 import msgspec
 from msgspec.json import Decoder
@@ -42,14 +43,19 @@ def decode(reply: Reply) -> Health:
 
     Raises ValueError or a msgspec error if the body has no check of any role.
     """
-    content = _BODY.decode(reply.body)
+    return _decode(reply.status, reply.body)
+
+
+@lru_cache(16)  # Thousands of agents send the same body again and again.
+def _decode(status: int, body: bytes) -> Health:
+    content = _BODY.decode(body)
     checks = {}
     for role, check in ((Role.CLIENT, content.client), (Role.SERVER, content.server)):
         if check is not None:
             checks[role] = Check(check.ok, printable(check.message[:MESSAGE_LIMIT]))
     if not checks:
         raise ValueError("no health check of a server or a client")
-    answer = HealthAnswer(reply.status, checks)
+    answer = HealthAnswer(status, checks)
     if content.server is None:
         return Health(plain=answer, stale=answer)
     return Health(plain=answer, stale=answer, leader_reachable=content.server.ok)
