@@ -95,7 +95,7 @@ def subjects(
         timeout=config.checks.timeout,
         max_age=jobs.max_age,
         metrics=CHECK_METRICS,
-        judge=lambda answer, _previous, _now: sum_checks(answer),
+        judge=lambda answer, previous, _now: sum_checks(answer, previous),
     )
     return [nodes, jobs, checks]
 

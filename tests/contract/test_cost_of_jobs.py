@@ -432,6 +432,18 @@ def test_consul_costs_one_request_in_a_read_beside_the_index_of_allocations():
     assert unknown_allocations(region) == 0
 
 
+@pytest.mark.parametrize(("provider", "max_work"), [(Provider.NOMAD, 30), (Provider.CONSUL, 65)])
+def test_allocation_that_keeps_passing_adds_little_work_to_a_read(provider, max_work):
+    def work_at_rest(allocations):
+        region = region_with_checks(allocations, provider)
+        for _ in range(5):  # The sixth read asks 500 clients, or gets Consul's short list.
+            region.read_checks(provider)
+        assert unknown_allocations(region) == 0
+        return exporter_work(partial(region.read_checks, provider))
+
+    assert work_at_rest(2 * LARGE) - work_at_rest(LARGE) < max_work * LARGE
+
+
 @pytest.mark.parametrize("provider", Provider)
 def test_no_job_is_judged_or_rendered_while_all_checks_keep_passing(provider):
     region = region_with_checks(SMALL, provider)

@@ -86,6 +86,7 @@ class CheckServer:
         self.requests = []
         """The paths of the newest read, each with whether it had the jobs token."""
         self.previous = None
+        self._summed = None
         self._listed = (1, None)
 
     def run(self, job="web", count=2, provider="nomad", node=None, **fields):
@@ -113,7 +114,9 @@ class CheckServer:
             if isinstance(outcome, Failure):
                 return outcome
             self.previous = outcome
-        return sum_checks(self.previous)
+            self._summed = sum_checks(outcome, self._summed)
+            assert self._summed == sum_checks(outcome), "the sums that were kept differ from new sums"
+        return self._summed
 
     def read_job(self, times=1, job="web", **options):
         return self.read(times, **options).region.by_job[JobKey("default", job)]

@@ -34,6 +34,7 @@ _IS_OF_PROVIDER: Mapping[Provider, str] = {
 class CheckedAllocation(Struct, frozen=True, kw_only=True, gc=False):
     """A running allocation that is neither the canary of a service nor about to stop."""
 
+    id: str
     origin: Origin
     job: JobKey
     namespace: str
@@ -45,10 +46,6 @@ class CheckedAllocation(Struct, frozen=True, kw_only=True, gc=False):
     """How Nomad has judged the allocation's start, which it does only once. None if Nomad has not judged it."""
     changed: float
     """The Unix time of the allocation's last change. No task has started or restarted since."""
-
-    @property
-    def id(self) -> str:
-        return self.origin.allocation_id
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -113,6 +110,7 @@ def _decode(providers: frozenset[Provider], options: JobOptions, reply: Reply) -
         if entry.is_canary or entry.job_type in ("batch", "sysbatch") or not options.selects(job):
             continue
         by_id[entry.id] = CheckedAllocation(
+            id=entry.id,
             origin=entry.origin,
             job=job,
             namespace=entry.namespace,

@@ -50,7 +50,7 @@ BODY_LIMIT = 64 * MIB
 _PREFIX = "_nomad-task-"
 """What the ID of a service begins with if Nomad has registered it. The allocation's ID follows."""
 
-_ID_LENGTH = 36
+_ALLOCATION_ID = slice(len(_PREFIX), len(_PREFIX) + 36)
 _SHORT_ID = 8
 
 _AGENT_CHECK = "serfHealth"
@@ -155,8 +155,8 @@ def _read_short_list(session: Session, ids: Sequence[str], before: ConsulMemory)
 def _lacks_a_service(target: Target, checks: Sequence[_ConsulResult]) -> bool:
     """Return whether Consul leaves out a checked service of the allocation, as it does if the token may not read it."""
     listed = {check.service_name for check in checks}
-    defined = {each.service for each in target.definition.consul_checks if each.on_update != OnUpdate.IGNORE}
-    return not all(any(fnmatchcase(name, pattern) for name in listed) for pattern in defined - listed)
+    patterns = target.definition.consul_services - listed
+    return bool(patterns) and not all(any(fnmatchcase(name, pattern) for name in listed) for pattern in patterns)
 
 
 def _observe(
@@ -172,16 +172,16 @@ def _observe(
         return Sighting(is_in_maintenance=True)
     if agent not in listed.live_agents:
         return _dead_agent(agent)
-    in_maintenance = {check.service_id for check in checks if check.is_maintenance}
-    runs = (_failed_run(check, target, now) for check in checks if check.service_id not in in_maintenance)
-    failed = tuple(run for run in runs if run)
-    if failed or in_maintenance:
-        return Sighting(failed, is_in_maintenance=bool(in_maintenance))
+    if target.allocation.id in listed.not_passing:
+        in_maintenance = {check.service_id for check in checks if check.is_maintenance}
+        runs = (_failed_run(check, target, now) for check in checks if check.service_id not in in_maintenance)
+        failed = tuple(run for run in runs if run)
+        if failed or in_maintenance:
+            return Sighting(failed, is_in_maintenance=bool(in_maintenance))
     if agent in listed.critical_agents:
         return _critical_node(agent)
     # Consul does not say when a check has run.
-    longest_period = max((check.period for check in target.definition.consul_checks), default=0.0)
-    return Sighting(passed_at=now.wall - longest_period)
+    return Sighting(passed_at=now.wall - target.definition.longest_consul_period)
 
 
 def _dead_agent(agent: str) -> Failure:
@@ -246,6 +246,8 @@ class _Listed:
     """A list of checks, sorted by what they are about."""
 
     by_allocation: Mapping[str, Sequence[_ConsulResult]]
+    not_passing: frozenset[str]
+    """The IDs of the allocations that have a check with another status. The check of a maintenance is critical."""
     live_agents: frozenset[str]
     agents_in_maintenance: frozenset[str]
     critical_agents: frozenset[str]
@@ -265,16 +267,21 @@ def _decode(reply: Reply) -> _Listed:
     if reply.headers.get(b"x-consul-knownleader") == b"false":
         raise NoLeader  # Without a leader, no result changes.
     by_allocation = defaultdict(list)
+    not_passing = set()
     of_agents = []
     for check in _BODY.decode(reply.body):
         if check.service_id.startswith(_PREFIX):
-            by_allocation[check.service_id.removeprefix(_PREFIX)[:_ID_LENGTH]].append(check)
+            id_ = check.service_id[_ALLOCATION_ID]
+            by_allocation[id_].append(check)
+            if check.status != "passing":
+                not_passing.add(id_)
         elif not check.service_id:
             of_agents.append(check)
     live_agents = (check.node for check in of_agents if check.check_id == _AGENT_CHECK and check.status == "passing")
     is_filtered = reply.headers.get(b"x-consul-results-filtered-by-acls") == b"true"  # Since Consul 1.11.
     return _Listed(
         by_allocation=dict(by_allocation),
+        not_passing=frozenset(not_passing),
         live_agents=frozenset(live_agents),
         agents_in_maintenance=frozenset(check.node for check in of_agents if check.is_maintenance),
         critical_agents=frozenset(check.node for check in of_agents if check.status == "critical"),

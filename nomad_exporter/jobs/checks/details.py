@@ -51,6 +51,9 @@ class GroupDefinition(Struct, frozen=True, kw_only=True, gc=False):
     providers: frozenset[Provider] = frozenset()
     """The providers that run a check whose failure counts."""
     consul_checks: tuple[ConsulCheck, ...] = ()
+    consul_services: frozenset[str] = frozenset()
+    """The patterns of the services in Consul that have a check whose failure counts."""
+    longest_consul_period: float = 0.0
     start_seconds: float = DEFAULT_HEALTHY_DEADLINE
     """How long an allocation may take to pass its checks after a start."""
     is_health_by_checks: bool = True
@@ -93,6 +96,8 @@ class KnownDetails:
     If a job is purged and submitted again, its versions begin at 0 again. So a version's definition is kept only while
     the allocation from which it was read still runs.
     """
+    complete_for: AllocationList | None = None
+    """The list of allocations for which these details were read, if each version in that list has a sample."""
 
     def definition_of(self, allocation: CheckedAllocation) -> GroupDefinition | None:
         """Return the definition of an allocation's task group, or None if its version of the job was not read."""
@@ -110,7 +115,13 @@ class KnownDetails:
 def read_details(
     session: JobSession, allocations: AllocationList, wanted: Iterable[CheckedAllocation], previous: KnownDetails
 ) -> KnownDetails:
-    """Read the details of the ``wanted`` allocations, and of one allocation for each unknown version of a job."""
+    """Read the details of the ``wanted`` allocations, and of one allocation for each unknown version of a job.
+
+    Return ``previous`` itself if the allocations are the same and nothing is left to read.
+    """
+    unread = {each.id: each for each in wanted if previous.current(each) is None}
+    if previous.complete_for is allocations and not unread:
+        return previous
     running = allocations.by_id
     by_id = {id_: details for id_, details in previous.by_id.items() if id_ in running}
     samples = {
@@ -119,7 +130,6 @@ def read_details(
         if id_ in running and running[id_].version == version[1]
     }
     one_of_each_version = {(each.job, each.version): each for each in running.values()}
-    unread = {each.id: each for each in wanted if previous.current(each) is None}
     unread.update((each.id, each) for version, each in one_of_each_version.items() if version not in samples)
     for allocation in unread.values():
         if not session.can_get_single:
@@ -130,7 +140,8 @@ def read_details(
         elif details:
             by_id[allocation.id] = details
             samples.setdefault((allocation.job, allocation.version), allocation.id)
-    return KnownDetails(by_id=by_id, samples=samples)
+    is_complete = one_of_each_version.keys() <= samples.keys()
+    return KnownDetails(by_id=by_id, samples=samples, complete_for=allocations if is_complete else None)
 
 
 def _request(allocation: CheckedAllocation) -> JobRequest[AllocationDetails | None]:
@@ -210,6 +221,8 @@ def _definition(group: GroupBlock) -> GroupDefinition:
     return GroupDefinition(
         providers=group.check_providers,
         consul_checks=tuple(consul_checks),
+        consul_services=frozenset(_as_pattern(service.name) for service in in_consul if service.can_fail),
+        longest_consul_period=max((check.period for check in consul_checks), default=0.0),
         start_seconds=to_seconds(deadline) or DEFAULT_HEALTHY_DEADLINE,
         is_health_by_checks=all(strategy.health_check == "checks" for strategy in group.strategies),
         shutdown_delay=to_seconds(group.shutdown_delay or 0),

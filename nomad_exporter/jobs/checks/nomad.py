@@ -72,6 +72,8 @@ def ask_clients(
         observations[origin.allocation_id] = observation
         if isinstance(observation, Failure) and observation.reason is FailureReason.TIMEOUT:
             timeouts[origin.node_id] = observation
+    if not timeouts:
+        return observations
     origins = (target.allocation.origin for target in targets)
     skipped = {origin.allocation_id: timeouts[origin.node_id] for origin in origins if origin.node_id in timeouts}
     return observations | skipped
@@ -92,18 +94,21 @@ def _choose_targets(targets: Collection[Target], results: Results, options: Chec
     that were not asked about for the longest time. A client that has timed out is asked about only one allocation.
     """
 
-    def waiting_time(target: Target) -> float:
+    def asked_at(target: Target) -> float:
         result = results.get(target.allocation.id)
-        return now.since(result.asked) if result else math.inf
+        return result.asked.monotonic if result else -math.inf
 
-    by_waiting_time = sorted(targets, key=waiting_time, reverse=True)
-    silent = _find_silent_clients(by_waiting_time, results)
-    in_turn = [target for target in by_waiting_time if target.allocation.origin.node_id not in silent]
+    in_turn = sorted(targets, key=asked_at)
+    silent = _find_silent_clients(in_turn, results)
+    if silent:
+        in_turn = [target for target in in_turn if target.allocation.origin.node_id not in silent]
     urgent = _find_urgent(in_turn, results, options, now)
     chosen = {target.allocation.id: target for target in urgent[:MAX_URGENT]}
     urgent_ids = {target.allocation.id for target in urgent}
     for target in in_turn:
-        if target.allocation.id in urgent_ids or waiting_time(target) >= options.refresh_seconds:
+        if len(chosen) >= MAX_REQUESTS:
+            break
+        if target.allocation.id in urgent_ids or now.monotonic - asked_at(target) >= options.refresh_seconds:
             chosen.setdefault(target.allocation.id, target)
     # A few frozen clients would use up the time of the read, so only one of them is asked before the others.
     retries = list(silent.values())
@@ -112,6 +117,8 @@ def _choose_targets(targets: Collection[Target], results: Results, options: Chec
 
 def _find_silent_clients(by_waiting_time: Sequence[Target], results: Results) -> dict[str, Target]:
     """Return an allocation of each client whose newest request has timed out, by the client's ID, in the same order."""
+    if not any(result.failure for result in results.values()):
+        return {}
     asked = [target for target in by_waiting_time if target.allocation.id in results]
     newest = {target.allocation.origin.node_id: target for target in asked}
     failures = {node_id: results[target.allocation.id].failure for node_id, target in newest.items()}
@@ -134,6 +141,8 @@ def _find_urgent(targets: Sequence[Target], results: Results, options: CheckOpti
         elif (result and result.failure) or now.wall - allocation.changed < CHANGE_SECONDS:
             other_jobs.add(allocation.job)
     other_jobs.update(filter(options.is_critical, {target.allocation.job for target in targets}))
+    if not failing_jobs and not other_jobs:
+        return []
     urgent = [
         target for target in targets if target.allocation.job in failing_jobs or target.allocation.job in other_jobs
     ]

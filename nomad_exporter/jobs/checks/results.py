@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Mapping
 from enum import Enum, auto
-from typing import NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -25,7 +24,7 @@ REGISTRATION_SECONDS = 25.0
 """By how many seconds the provider's list of checks may be ahead of the task's events, or behind them."""
 
 
-class Target(NamedTuple):
+class Target(Struct, frozen=True, gc=False):
     """An allocation whose checks are to be read."""
 
     allocation: CheckedAllocation
@@ -41,6 +40,10 @@ class Target(NamedTuple):
             return self.has_changed_lately(now)
         is_young = now.wall - self.allocation.origin.created < self.definition.start_seconds
         return self.allocation.is_healthy and is_young and not self.definition.is_health_by_checks
+
+
+Targets = Mapping[str, Target]
+"""The allocations that are known to have checks of one provider, by their ID."""
 
 
 class FailedRun(Struct, frozen=True, kw_only=True, gc=False):
@@ -139,20 +142,20 @@ def next_result(
     target: Target, observation: Observation, previous: Result | None, details: AllocationDetails | None, now: Instant
 ) -> Result:
     """Return the result of an allocation after an attempt to see its checks. ``details`` must be current."""
-    before = replace(previous, asked=now) if previous else Result(asked=now)
-    if isinstance(observation, Failure):
-        return replace(before, failure=observation)
-    if isinstance(observation, Absence):
-        return _after_absence(target, observation, before, details, now)
-    if observation.passed_at is not None:
+    if isinstance(observation, Sighting) and observation.passed_at is not None:
         return Result(
             asked=now,
             answered=now,
             standing=Standing.PASSING,
             passed_at=observation.passed_at,
-            first_passed_at=min(before.first_passed_at, now.wall),
+            first_passed_at=min(previous.first_passed_at, now.wall) if previous else now.wall,
             has_recovered=target.allocation.is_healthy is False,
         )
+    before = replace(previous, asked=now) if previous else Result(asked=now)
+    if isinstance(observation, Failure):
+        return replace(before, failure=observation)
+    if isinstance(observation, Absence):
+        return _after_absence(target, observation, before, details, now)
     seen = replace(before, answered=now, failure=None, absent_since=None)
     if observation.failed:
         streaks = _next_streaks(before, observation.failed, now)

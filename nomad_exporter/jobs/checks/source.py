@@ -20,6 +20,7 @@ from nomad_exporter.jobs.checks.results import (
     Observation,
     Results,
     Target,
+    Targets,
     as_starting,
     needs_details,
     next_result,
@@ -54,6 +55,8 @@ class Checks:
     began: Instant
     allocations: AllocationList = field(default_factory=AllocationList)
     details: KnownDetails = field(default_factory=KnownDetails)
+    targets: Mapping[Provider, Targets] = field(default_factory=dict)
+    """The mapping stays the same object while the ``allocations`` and the ``details`` do."""
     results: Mapping[Provider, Results] = field(default_factory=dict)
     """The results of each monitored provider. An allocation is missing until it has had its turn."""
     omissions: Mapping[Provider, Omission] = field(default_factory=dict)
@@ -85,10 +88,12 @@ def read_checks(session: Session, options: CheckOptions, previous: Checks | None
         # Without read-job, the verdicts about jobs already say that checks are not monitored.
         return checks if is_token_at_fault(allocations) and not options.is_required else allocations
     details = read_details(servers, allocations, _find_open_starts(allocations, before, session.began), before.details)
+    is_unchanged = allocations is before.allocations and details is before.details
     checks = replace(
         checks,
         allocations=allocations,
         details=details,
+        targets=before.targets if is_unchanged else _find_targets(allocations, details),
         failure=servers.failure,
         is_token_passed_on=Provider.NOMAD in providers and options.may_have_acls and options.may_pass_on_jobs_token,
     )
@@ -96,19 +101,20 @@ def read_checks(session: Session, options: CheckOptions, previous: Checks | None
         timeout = min(CONSUL_SECONDS, session.timeout * _CONSUL_SHARE)
         checks = _with_consul(checks, session.branch(options.consul, timeout), options, before)
     if Provider.NOMAD in providers:
-        targets = _find_targets(checks, Provider.NOMAD)
+        targets = checks.targets[Provider.NOMAD].values()
         observations = ask_clients(session, targets, before.results.get(Provider.NOMAD, {}), options)
-        checks = _with_observations(checks, Provider.NOMAD, targets, observations, before)
+        checks = _with_observations(checks, Provider.NOMAD, observations, before)
     return checks
 
 
-def _find_targets(checks: Checks, provider: Provider) -> list[Target]:
-    """Return the allocations that are known to have checks of a provider."""
-    targets = []
-    for allocation in checks.allocations.by_id.values():
-        definition = checks.details.definition_of(allocation)
-        if definition and provider in definition.providers:
-            targets.append(Target(allocation, definition))
+def _find_targets(allocations: AllocationList, details: KnownDetails) -> dict[Provider, dict[str, Target]]:
+    """Return the allocations that are known to have checks, for each provider."""
+    targets: dict[Provider, dict[str, Target]] = {provider: {} for provider in Provider}
+    for id_, allocation in allocations.by_id.items():
+        definition = details.definition_of(allocation)
+        if definition:
+            for provider in definition.providers:
+                targets[provider][id_] = Target(allocation, definition)
     return targets
 
 
@@ -127,7 +133,9 @@ def _find_open_starts(allocations: AllocationList, before: Checks, now: Instant)
     found = []
     for results in before.results.values():
         for id_, result in results.items():
-            allocation = allocations.by_id.get(id_) if result.streaks or result.absent_since else None
+            if not result.streaks and not result.absent_since:
+                continue
+            allocation = allocations.by_id.get(id_)
             definition = before.details.definition_of(allocation) if allocation else None
             if allocation and definition and needs_details(Target(allocation, definition), result, now):
                 found.append(allocation)
@@ -135,31 +143,31 @@ def _find_open_starts(allocations: AllocationList, before: Checks, now: Instant)
 
 
 def _with_consul(checks: Checks, session: Session, options: CheckOptions, before: Checks) -> Checks:
-    targets = _find_targets(checks, Provider.CONSUL)
+    targets = checks.targets[Provider.CONSUL].values()
     if not targets:
-        return replace(_with_observations(checks, Provider.CONSUL, [], {}, before), consul=before.consul)
+        return replace(_with_observations(checks, Provider.CONSUL, {}, before), consul=before.consul)
     observations, memory = ask_consul(session, targets, before.consul)
     checks = replace(checks, consul=memory)
     is_whole_region = not (options.jobs.only_id or options.jobs.only_namespace)
     if is_whole_region and memory.is_other_consul and not all(target.awaits_health(checks.began) for target in targets):
         return replace(checks, omissions={**checks.omissions, Provider.CONSUL: Omission.OTHER_CONSUL})
-    return _with_observations(checks, Provider.CONSUL, targets, observations, before)
+    return _with_observations(checks, Provider.CONSUL, observations, before)
 
 
 def _with_observations(
-    checks: Checks, provider: Provider, targets: list[Target], observations: Mapping[str, Observation], before: Checks
+    checks: Checks, provider: Provider, observations: Mapping[str, Observation], before: Checks
 ) -> Checks:
     """Return ``checks`` with the results of a provider. An allocation that was not looked at keeps its result."""
     earlier = before.results.get(provider, {})
-    running = checks.allocations.by_id
-    results = {
-        id_: result if id_ in running else as_starting(result)
-        for id_, result in earlier.items()
-        if id_ in running or checks.began.since(result.asked) < RETURN_SECONDS
-    }
-    for target in targets:
-        id_ = target.allocation.id
-        if id_ in observations:
-            details = checks.details.current(target.allocation)
-            results[id_] = next_result(target, observations[id_], earlier.get(id_), details, checks.began)
+    results = dict(earlier)
+    for id_ in earlier.keys() - checks.allocations.by_id.keys():
+        if checks.began.since(earlier[id_].asked) < RETURN_SECONDS:
+            results[id_] = as_starting(earlier[id_])
+        else:
+            del results[id_]
+    targets = checks.targets[provider]
+    for id_, observation in observations.items():
+        target = targets[id_]
+        details = checks.details.current(target.allocation)
+        results[id_] = next_result(target, observation, earlier.get(id_), details, checks.began)
     return replace(checks, results={**checks.results, provider: results})

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from operator import attrgetter
 from typing import NamedTuple
 
 from msgspec import structs
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.checks.allocations import CheckedAllocation
-from nomad_exporter.jobs.checks.results import CheckStreak, Result, Standing
+from nomad_exporter.jobs.checks.results import CheckStreak, Result, Standing, Targets
 from nomad_exporter.jobs.checks.source import Checks
 from nomad_exporter.jobs.read.check_results import FailingCheck, GroupChecks, JobChecks, Provider, RegionChecks
 from nomad_exporter.jobs.read.model import JobKey
@@ -40,6 +41,8 @@ class SummedChecks:
     """The monitored providers that run checks in the region."""
     oldest: Instant | None = None
     """When the oldest of the known results was read. None if no result is known."""
+    targets: Mapping[Provider, Targets] = field(default_factory=dict, compare=False, repr=False)
+    """The targets of the read, whose identity shows whether the next read is about the same allocations."""
 
 
 class _Seen(NamedTuple):
@@ -76,26 +79,59 @@ class _Member(NamedTuple):
     faults: Sequence[_CheckFault]
 
 
-def sum_checks(checks: Checks) -> SummedChecks:
-    """Return the results of each task group that has monitored checks, or that may have some."""
+def sum_checks(checks: Checks, previous: SummedChecks | None = None) -> SummedChecks:
+    """Return the results of each task group that has monitored checks, or that may have some.
+
+    While the allocations stay the same, a job whose checks keep passing keeps its sum of the ``previous`` read.
+    """
+    known, other_jobs = _split_off_passing(checks)
+    kept: Mapping[tuple[str, str], JobChecks] = {}
+    allocations: Iterable[CheckedAllocation] = checks.allocations.by_id.values()
+    if previous and previous.targets is checks.targets and previous.region.monitored == checks.results.keys():
+        kept = previous.region.by_job
+        changed = other_jobs | {key for key, job in kept.items() if not _is_all_passing(job)}
+        allocations = [each for each in allocations if each.job in changed] if changed else ()
+
     members: dict[JobKey, dict[str, list[_Member]]] = defaultdict(lambda: defaultdict(list))
-    providers: set[Provider] = set()
-    known = []
-    for allocation in checks.allocations.by_id.values():
+    providers = {provider for provider in checks.results if checks.targets[provider]}
+    for allocation in allocations:
         seen = _look_up(allocation, checks)
         member = _Member(allocation, seen, list(_find_faults(allocation, seen)))
         members[allocation.job][allocation.group].append(member)
         providers.update(each.provider for each in seen if each.provider)
         known += [each.result.answered for each in seen if each.result and not each.is_unknown]
-    by_job = {key: _sum_job(groups) for key, groups in members.items()}
+    summed = {key: _sum_job(groups) for key, groups in members.items()}
     region = RegionChecks(
-        by_job={key: job for key, job in by_job.items() if job.groups},
+        by_job={**kept, **{key: job for key, job in summed.items() if job.groups}},
         monitored=frozenset(checks.results),
         omissions=checks.omissions,
         is_token_passed_on=checks.is_token_passed_on,
     )
-    oldest = min(filter(None, known), key=lambda instant: instant.monotonic, default=None)
-    return SummedChecks(region=region, providers=frozenset(providers), oldest=oldest)
+    oldest = min(filter(None, known), key=attrgetter("monotonic"), default=None)
+    return SummedChecks(region=region, providers=frozenset(providers), oldest=oldest, targets=checks.targets)
+
+
+def _split_off_passing(checks: Checks) -> tuple[list[Instant | None], set[tuple[str, str]]]:
+    """Return when each result was read that is known and simply passes, and the jobs that have any other result."""
+    answered = []
+    other_jobs: set[tuple[str, str]] = set()
+    expired = checks.began.monotonic - MAX_RESULT_AGE
+    passing = Standing.PASSING  # Looking up the member of an enum takes as long as the rest of the loop.
+    for provider, results in checks.results.items():
+        for id_, target in checks.targets[provider].items():
+            result = results.get(id_)
+            if result is None or result.failure or result.asked.monotonic < expired:
+                other_jobs.add(target.allocation.job)
+            elif result.standing is passing and not result.has_recovered:
+                answered.append(result.answered)
+            else:
+                other_jobs.add(target.allocation.job)
+    return answered, other_jobs
+
+
+def _is_all_passing(job: JobChecks) -> bool:
+    """Return whether a sum consists only of results that are known and simply pass."""
+    return all(group.passing == group.allocations and not group.recovered for group in job.groups)
 
 
 def as_outdated(checks: RegionChecks, failure: Failure | None) -> RegionChecks:
