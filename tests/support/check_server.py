@@ -56,6 +56,9 @@ class Running:
     changed: float = START - 86400
     judged: float = START - 86000
     is_listed: bool = True
+    status: str = "running"
+    is_outdated: bool = False
+    """Whether the newest version of the job has no checks."""
     task_state: str = "running"
     shutdown_delay: int = 0
     events: list = field(default_factory=lambda: [("Started", START - 86400)])
@@ -133,6 +136,10 @@ class CheckServer:
     def paths_with(self, text):
         return [path for path, _ in self.requests if text in path]
 
+    def scans(self):
+        """Return the requests of the newest read for which the server has scanned its allocations."""
+        return [path for path in self.paths_with("/v1/allocations") if "&filter=" in path]
+
     def asked(self):
         """Return the allocations about which a client was asked in the newest read."""
         by_id = {each.id: each for each in self.allocations}
@@ -147,6 +154,10 @@ class CheckServer:
         url = urlsplit(path)
         if url.path == "/v1/allocations":
             return self._list(parse_qs(url.query))
+        if url.path == "/v1/jobs":
+            providers = _providers_in(parse_qs(url.query))
+            current = (each for each in self.allocations if each.is_listed and not each.is_outdated)
+            return json_reply([{"ID": each.job} for each in current if each.checks and each.provider in providers])
         segments = url.path.split("/")
         allocation = self.allocations[int(segments[segments.index("allocation") + 1][:8], 16)]
         if segments[2] != "client":
@@ -157,14 +168,12 @@ class CheckServer:
         return json_reply({each["Name"]: self._nomad_result(allocation, each) for each in allocation.checks})
 
     def _list(self, query):
-        stubs = [_stub(each) for each in self.allocations if each.is_listed]
+        listed = [each for each in self.allocations if each.is_listed]
+        stubs = [_stub(each) for each in listed]
         index, before = self._listed
         self._listed = (index if stubs == before else index + 1, stubs)
-        expression = query.get("filter", [""])[0]
-        providers = {"nomad", "consul"} if expression else set()
-        if "s.Provider" in expression:
-            providers = {"nomad"} if "s.Provider ==" in expression else {"consul"}
-        found = [stub for stub in stubs if stub["provider"] in providers]
+        providers = _providers_in(query)
+        found = [_stub(each) for each in listed if each.checks and each.provider in providers]
         return json_reply(found, self._listed[0])
 
     def _nomad_result(self, allocation, defined):
@@ -219,6 +228,14 @@ def _consul_checks(allocation):
         yield consul_check(allocation, f"{allocation.id}-{number}", status, name=each["Name"])
 
 
+def _providers_in(query):
+    """Return the providers whose checks the filter of a query selects."""
+    expression = query.get("filter", [""])[0]
+    if "s.Provider" in expression:
+        return {"nomad"} if "s.Provider ==" in expression else {"consul"}
+    return {"nomad", "consul"} if expression else set()
+
+
 def _stub(allocation):
     return {
         "ID": allocation.id,
@@ -232,7 +249,7 @@ def _stub(allocation):
         "DeploymentStatus": {"Healthy": allocation.healthy, "Canary": allocation.canary},
         "CreateTime": int(allocation.events[0][1]) * SECOND,
         "ModifyTime": int(allocation.changed) * SECOND,
-        "provider": allocation.provider,
+        "ClientStatus": allocation.status,
     }
 
 

@@ -81,8 +81,8 @@ class JobsAPI:
         """Return the body of the response to ``GET target``. Raise LookupError for an unknown target."""
         path, _, query_text = target.partition("?")
         query = dict(parse_qsl(query_text))
-        if path == "/v1/allocations" and "Checks" in query.get("filter", ""):
-            return self._allocations_with_checks(query)
+        if "Checks" in query.get("filter", ""):
+            return self._with_checks(path, query)
         if path == "/v1/jobs":
             return b"[%b]" % b",".join(self._list_items[job.key] for job in self._listed_jobs(query))
         lists = {
@@ -131,7 +131,8 @@ class JobsAPI:
         looping = [job for job in self._jobs.values() if job.loop]
         return [allocation for job in looping for allocation in allocations(job, has_tasks=False)]
 
-    def _allocations_with_checks(self, _query: Query) -> bytes:
+    def _with_checks(self, _path: str, _query: Query) -> bytes:
+        """Return the list of the jobs or of the allocations that have checks."""
         return b"[]"
 
     def _evaluations(self, query: Query) -> list[object]:

@@ -75,11 +75,14 @@ class ServicesAPI(JobsAPI):
             consul_items = b",".join(map(encode, check_bodies.consul_checks(body)))
             self._allocations[body["ID"]] = _Allocation(job, body, list_item, consul_items)
 
-    def _allocations_with_checks(self, query: Query) -> bytes:
+    def _with_checks(self, path: str, query: Query) -> bytes:
         other_provider = 's.Provider != "nomad"' if self._provider is Provider.NOMAD else 's.Provider == "nomad"'
         if self._provider is None or other_provider in query["filter"]:
             return b"[]"
-        items = [allocation.list_item for _, allocation in sorted(self._allocations.items())]
+        if path == "/v1/jobs":
+            items = list(self._list_items.values())
+        else:
+            items = [allocation.list_item for _, allocation in sorted(self._allocations.items())]
         return b"[%b]" % b",".join(items[: int(query.get("per_page", len(items)))])
 
     def _consul_checks(self, expression: str) -> bytes:

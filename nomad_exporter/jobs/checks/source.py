@@ -11,7 +11,13 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.jobs.checks.allocations import AllocationList, CheckedAllocation, is_provider_used, read_allocations
+from nomad_exporter.jobs.checks.allocations import (
+    AllocationList,
+    CheckedAllocation,
+    is_provider_used,
+    may_jobs_have_checks,
+    read_allocations,
+)
 from nomad_exporter.jobs.checks.consul import CONSUL_SECONDS, ConsulMemory, ask_consul
 from nomad_exporter.jobs.checks.details import KnownDetails, read_details
 from nomad_exporter.jobs.checks.nomad import ask_clients
@@ -45,7 +51,8 @@ class Usage(NamedTuple):
     """Whether jobs have, or may have, checks of a provider."""
 
     is_used: bool
-    asked: Instant
+    asked: Instant | None
+    """None if the next read is to ask again."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -107,6 +114,12 @@ def read_checks(session: Session, options: CheckOptions, previous: Checks | None
     return checks
 
 
+def without_results(checks: Checks) -> Checks:
+    """Return only what spares the server a scan of its allocations. A read that follows asks about every check anew."""
+    usage = {provider: Usage(known.is_used, asked=None) for provider, known in checks.usage.items()}
+    return Checks(began=checks.began, allocations=checks.allocations, usage=usage)
+
+
 def _find_targets(allocations: AllocationList, details: KnownDetails) -> dict[Provider, dict[str, Target]]:
     """Return the allocations that are known to have checks, for each provider."""
     targets: dict[Provider, dict[str, Target]] = {provider: {} for provider in Provider}
@@ -119,8 +132,10 @@ def _find_targets(allocations: AllocationList, details: KnownDetails) -> dict[Pr
 
 
 def _read_usage(servers: JobSession, provider: Provider, before: Usage | None) -> Usage:
-    if before and servers.began.since(before.asked) < USAGE_SECONDS:
+    if before and before.asked and servers.began.since(before.asked) < USAGE_SECONDS:
         return before
+    if before and not before.is_used and not may_jobs_have_checks(servers, frozenset({provider})):
+        return Usage(is_used=False, asked=servers.began)
     is_used = is_provider_used(servers, provider)
     if not isinstance(is_used, Failure):
         return Usage(is_used, servers.began)

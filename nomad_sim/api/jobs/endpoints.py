@@ -116,11 +116,18 @@ def _serve(
 
 def _list_jobs(query: Query) -> ApiResponse:
     has_meta = parse_bool(query.request.first("meta")) is True
+
+    def fields(job: Job) -> Json:
+        # Most filters do not test the task groups, and would take much longer with them.
+        if "TaskGroups" in query.request.first("filter"):
+            return query.whole_job(job)
+        return bodies.filterable_job(job, query.version)
+
     items = (
         Item(
             job.spec.key.id,
             ".".join(job.spec.key),
-            partial(bodies.filterable_job, job, query.version),
+            partial(fields, job),
             partial(bodies.job_stub, job, query.version, has_meta=has_meta),
         )
         for job in query.jobs()

@@ -24,16 +24,26 @@ _INDEX = JobRequest(f"{ALLOCATIONS_PATH}&prefix=00000000", decode_index, Capabil
 def read_if_changed(
     session: JobSession, known_index: int | None, request: JobRequest[T], *, fallback: JobRequest[T]
 ) -> T | Failure | None:
-    """Return a filtered list of allocations, or None if no allocation has changed since the Raft index ``known_index``.
-
-    Before 1.4.14, 1.5.10 and 1.6.3, Nomad rejects a filter that has ``any``. The ``fallback`` is sent in that case.
-    """
+    """Return what ``read_filtered`` does, or None if no allocation has changed since the Raft index ``known_index``."""
     if known_index is not None:
-        index = session.get(_INDEX)
+        index = read_index(session)
         if isinstance(index, Failure):
             return index
         if index == known_index:
             return None
+    return read_filtered(session, request, fallback=fallback)
+
+
+def read_index(session: JobSession) -> int | Failure | None:
+    """Return the Raft index of the newest change of any allocation, or None if the server names no index."""
+    return session.get(_INDEX)
+
+
+def read_filtered(session: JobSession, request: JobRequest[T], *, fallback: JobRequest[T]) -> T | Failure:
+    """Return a filtered list, for which the server scans all allocations of the region.
+
+    Before 1.4.14, 1.5.10 and 1.6.3, Nomad rejects a filter that has ``any``. The ``fallback`` is sent in that case.
+    """
     outcome = session.get(request)
     if isinstance(outcome, Failure) and outcome.reason is FailureReason.STATUS and outcome.status == 400:
         return session.get(fallback)

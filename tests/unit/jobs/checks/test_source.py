@@ -2,6 +2,7 @@
 
 import pytest
 
+from nomad_exporter.jobs.checks.allocations import RESCAN_SECONDS
 from nomad_exporter.jobs.checks.source import USAGE_SECONDS
 from nomad_exporter.jobs.checks.summary import as_outdated
 from nomad_exporter.jobs.read.check_results import Omission, RegionChecks
@@ -52,6 +53,49 @@ def test_allocations_whose_job_cannot_be_read_are_unknown_and_keep_their_fault(s
 def test_nomad_without_any_in_filters_lists_all_running_allocations(server):
     server.run()
     server.faults["TaskGroups"] = Reply(400, b"failed to read filter expression")
+    assert server.counts() == (2, 0, 0)
+
+
+def test_region_without_checks_is_not_scanned_again(server):
+    server.read(consul=None)
+    server.run(checks=[])
+    server.now += USAGE_SECONDS
+    server.read(consul=None)
+    assert server.scans() == []
+    server.read(consul=None)
+    assert [path for path, _ in server.requests] == server.paths_with("&prefix=")
+
+
+def test_first_check_of_a_region_is_read_at_once(server, provider):
+    server.read()
+    server.run("api", checks=[])
+    server.read()
+    server.run(provider=provider)
+    assert server.counts() == (2, 0, 0)
+
+
+@pytest.mark.parametrize("reply", [Reply(400, b"failed to read filter expression"), DENIED])
+def test_allocations_are_scanned_if_the_jobs_cannot_tell(server, reply):
+    server.read()
+    server.faults["/v1/jobs"] = reply
+    server.run()
+    assert server.counts() == (2, 0, 0)
+
+
+@pytest.mark.parametrize("fields", [{"status": "pending"}, {"canary": True}])
+def test_allocation_of_an_older_version_with_checks_counts_as_soon_as_it_serves(server, fields):
+    [old] = server.run(count=1, is_outdated=True, **fields)
+    assert server.read().region.by_job == {}
+    old.status = "running"
+    old.canary = False
+    assert server.counts() == (1, 0, 0)
+
+
+def test_version_that_had_checks_only_between_two_reads_is_found_by_a_later_scan(server):
+    server.read()
+    server.run(is_outdated=True)
+    server.read()
+    server.now += RESCAN_SECONDS
     assert server.counts() == (2, 0, 0)
 
 
