@@ -10,8 +10,8 @@ from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.reads import MIN_READ_SECONDS, READ_SECONDS, JobsRead
 from nomad_exporter.config.checks import ChecksConfig
 from nomad_exporter.jobs.checks.options import CheckOptions, may_have_acls
-from nomad_exporter.jobs.checks.source import Checks, read_checks
-from nomad_exporter.jobs.checks.summary import SummedChecks, sum_checks
+from nomad_exporter.jobs.checks.source import Checks, read_checks, without_results
+from nomad_exporter.jobs.checks.summary import sum_checks
 from nomad_exporter.jobs.read.check_results import JobChecks, RegionChecks
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -36,17 +36,22 @@ class CheckReader:
     clock: Clock
     sleep: Callable[[float], None]
 
-    def add_to(self, read: JobsRead, deadline: Instant) -> JobsRead:
-        """Return a read of jobs with the results of their checks, which are read through the same agent."""
+    def add_to(self, read: JobsRead, deadline: Instant, previous: Checks | None = None) -> JobsRead:
+        """Return a read of jobs with the results of their checks, which are read through the same agent.
+
+        ``previous`` has the checks of the previous attempt. None of its results counts.
+        """
         if read.jobs.obstacle:
             return read
-        summed = self._read_all(read, deadline)
-        if isinstance(summed, Failure):
-            unknown = RegionChecks(is_current=False, failure=summed.at(read.agent.agent.name))
+        checks = self._read_all(read, deadline, without_results(previous) if previous else None)
+        if isinstance(checks, Failure):
+            unknown = RegionChecks(is_current=False, failure=checks.at(read.agent.agent.name))
             return replace(read, jobs=replace(read.jobs, checks=unknown))
-        return replace(read, jobs=replace(read.jobs, checks=_blame_time(summed.region)), oldest_check=summed.oldest)
+        summed = sum_checks(checks)
+        jobs = replace(read.jobs, checks=_blame_time(summed.region))
+        return replace(read, jobs=jobs, oldest_check=summed.oldest, checks=checks)
 
-    def _read_all(self, read: JobsRead, deadline: Instant) -> SummedChecks | Failure:
+    def _read_all(self, read: JobsRead, deadline: Instant, start: Checks | None) -> Checks | Failure:
         """Repeat the read while further reads can tell more. A failure of a later read leaves the earlier results."""
         send = self.connect(read.agent.agent).get
         options = CheckOptions(
@@ -56,17 +61,15 @@ class CheckReader:
             consul=self.connect(self.config.consul).get if self.config.consul else None,
         )
         before = None
-        summed = None
         while True:
             session = Session(send, self.clock, min(READ_SECONDS, deadline.since(self.clock())))
-            checks = read_checks(session, options, before)
+            checks = read_checks(session, options, before or start)
             if isinstance(checks, Failure):
-                return summed or checks
-            summed = sum_checks(checks)
+                return before or checks
             has_got_further = _count_answers(checks) > (_count_answers(before) if before else 0)
             pause = 0.0 if has_got_further else PAUSE_SECONDS
-            if not _needs_more_reads(summed.region) or deadline.since(self.clock()) < pause + MIN_READ_SECONDS:
-                return summed
+            if not _needs_more_reads(checks) or deadline.since(self.clock()) < pause + MIN_READ_SECONDS:
+                return checks
             self.sleep(pause)
             before = checks
 
@@ -75,8 +78,8 @@ def _count_answers(checks: Checks) -> int:
     return len(checks.details.by_id) + sum(map(len, checks.results.values()))
 
 
-def _needs_more_reads(checks: RegionChecks) -> bool:
-    return any(job.unknown and not job.failure for job in checks.by_job.values())
+def _needs_more_reads(checks: Checks) -> bool:
+    return any(job.unknown and not job.failure for job in sum_checks(checks).region.by_job.values())
 
 
 def _blame_time(checks: RegionChecks) -> RegionChecks:

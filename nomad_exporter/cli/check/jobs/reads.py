@@ -9,6 +9,7 @@ from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.regions import Access, is_server
+from nomad_exporter.jobs.checks.source import Checks
 from nomad_exporter.jobs.read.model import Job, JobKind, Jobs
 from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.jobs.read.source import read_jobs
@@ -46,6 +47,8 @@ class JobsRead:
     ended: Instant
     oldest_check: Instant | None = None
     """When the oldest known result of a service check was read."""
+    checks: Checks | None = None
+    """The newest read of service checks, if it has succeeded."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -120,12 +120,13 @@ class JobsCheck:
     def _read_safely(self, access: Access, before: JobsRead | Failure | None, deadline: Instant) -> JobsRead | Failure:
         """Read one region. Return an internal error as a failure, too."""
         previous = before.jobs if isinstance(before, JobsRead) else None
+        previous_checks = before.checks if isinstance(before, JobsRead) else None
         nomad_clock = skewed(self._clock, find_skew(access.agents, self._clock()))
         reader = JobReader(self._jobs, self._connect, nomad_clock)
         checks = replace(self._checks, clock=nomad_clock)
         try:
             read = reader.read(access, previous, deadline)
-            return read if isinstance(read, Failure) else checks.add_to(read, deadline)
+            return read if isinstance(read, Failure) else checks.add_to(read, deadline, previous_checks)
         except Exception as error:  # noqa: BLE001  # An error that ended the thread would look like a timeout.
             _log.internal_error(error, during="poll", source="jobs")
             return Failure(FailureReason.INTERNAL, f"internal error: {type(error).__name__}")

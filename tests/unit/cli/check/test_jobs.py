@@ -329,6 +329,7 @@ def test_next_attempt_asks_only_for_changes(nomad: Nomad) -> None:
     assert check.attempt(30.0).answer.ok
     assert len(nomad.requests) < 30
     assert not any("/v1/agent/" in path for _, path in nomad.requests)
+    assert not any(path.startswith("/v1/allocations") and "Checks" in path for _, path in nomad.requests)
 
 
 def test_earlier_answer_is_not_reported_after_a_failure(nomad: Nomad) -> None:

@@ -24,8 +24,8 @@ def server():
     return CheckServer()
 
 
-def read_checks(server):
-    """Return the checks that a check with 30 seconds finds, and the seconds that it has waited."""
+def attempt(server, previous=None, consul=CONSUL):
+    """Return the read of an attempt with 30 seconds, which follows the ``previous`` read."""
 
     def sleep(seconds):
         server.now += seconds
@@ -33,10 +33,16 @@ def read_checks(server):
     def connect(agent):
         return SimpleNamespace(get=server.ask_consul if agent is CONSUL else server.send)
 
+    server.requests = []
+    reader = CheckReader(ChecksConfig(nomad=True, consul=consul), connect, lambda: server.now, sleep)
+    read = JobsRead(Jobs(), Snapshot(SERVER), JobOptions(), server.now)
+    return reader.add_to(read, server.now + 30.0, previous.checks if previous else None)
+
+
+def read_checks(server):
+    """Return the checks that a check with 30 seconds finds, and the seconds that it has waited."""
     began = server.now
-    reader = CheckReader(ChecksConfig(nomad=True, consul=CONSUL), connect, lambda: server.now, sleep)
-    read = reader.add_to(JobsRead(Jobs(), Snapshot(SERVER), JobOptions(), began), began + 30.0)
-    return read.jobs.checks, server.now.since(began)
+    return attempt(server).jobs.checks, server.now.since(began)
 
 
 def counts(checks):
@@ -73,3 +79,17 @@ def test_failed_read_is_not_repeated(server, fault):
     checks, seconds = read_checks(server)
     assert seconds == 0.0
     assert not checks.is_current or counts(checks) == (0, 0, 2)
+
+
+def test_next_attempt_asks_about_each_check_again_without_a_scan(server):
+    allocations = server.run()
+    first = attempt(server, consul=None)
+    allocations[0].fail()
+    assert counts(attempt(server, first, consul=None).jobs.checks) == (1, 1, 0)
+    assert server.scans() == []
+
+
+def test_next_attempt_notices_checks_that_are_not_monitored(server):
+    first = attempt(server, consul=None)
+    server.run(provider="consul")
+    assert list(attempt(server, first, consul=None).jobs.checks.omissions) == ["consul"]
