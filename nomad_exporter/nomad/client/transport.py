@@ -54,6 +54,8 @@ class _PreparedHeaders(NamedTuple):
 
     token: str | None
     headers: dict[str, str]
+    is_identity: bool
+    """Whether the token is a workload identity."""
 
 
 class Transport:
@@ -166,7 +168,8 @@ class Transport:
         return self._send(path, kind, new_token, limits)
 
     def _send(self, path: str, kind: _TokenKind, token: str | None, limits: Limits) -> Reply:
-        headers = self._prepare_headers(kind, token)
+        prepared = self._prepare_headers(kind, token)
+        headers = prepared.headers
         if limits.accepts_gzip:
             headers = {**headers, "Accept-Encoding": "gzip"}
         request = requests.PreparedRequest()
@@ -179,21 +182,22 @@ class Transport:
             response.content,
             response.headers,
             has_sent_token=bool(token),
-            has_sent_identity=is_identity(Secret(token or "")),
+            has_sent_identity=prepared.is_identity,
             # Tests that mock the adapter with the package "responses" get a requests.Response, which lacks this field.
             compressed_size=getattr(response, "compressed_size", None),
         )
 
-    def _prepare_headers(self, kind: _TokenKind, token: str | None) -> dict[str, str]:
+    def _prepare_headers(self, kind: _TokenKind, token: str | None) -> _PreparedHeaders:
         """Return the headers of all requests with ``token``. Raises InvalidURL for an invalid host name."""
         # The headers are cached, because preparing them takes as long as sending a request.
         prepared = self._prepared.get(kind)
         if prepared and prepared.token == token:
-            return prepared.headers
+            return prepared
         request = requests.Request("GET", self._base_url, {**_HEADERS, **_auth_headers(self.agent, token)}).prepare()
         headers = {"Host": urlsplit(str(request.url)).netloc, **request.headers}
-        self._prepared[kind] = _PreparedHeaders(token, headers)
-        return headers
+        prepared = _PreparedHeaders(token, headers, is_identity(Secret(token or "")))
+        self._prepared[kind] = prepared
+        return prepared
 
     def _current_connections(self, deadline: float) -> Connections:
         """Return the connections to the agent. Replace them if the TLS files have changed."""
