@@ -432,7 +432,7 @@ def test_consul_costs_one_request_in_a_read_beside_the_index_of_allocations():
     assert unknown_allocations(region) == 0
 
 
-@pytest.mark.parametrize(("provider", "max_work"), [(Provider.NOMAD, 30), (Provider.CONSUL, 65)])
+@pytest.mark.parametrize(("provider", "max_work"), [(Provider.NOMAD, 10), (Provider.CONSUL, 65)])
 def test_allocation_that_keeps_passing_adds_little_work_to_a_read(provider, max_work):
     def work_at_rest(allocations):
         region = region_with_checks(allocations, provider)

@@ -6,8 +6,7 @@ about a limited number of allocations.
 
 from __future__ import annotations
 
-import math
-from collections.abc import Collection, Sequence
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -16,8 +15,18 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.checks.options import CheckOptions
-from nomad_exporter.jobs.checks.results import Absence, FailedRun, Observation, Results, Sighting, Target
+from nomad_exporter.jobs.checks.results import (
+    Absence,
+    FailedRun,
+    Observation,
+    Result,
+    Results,
+    Sighting,
+    Target,
+    Targets,
+)
 from nomad_exporter.jobs.read.endpoints.fields import Count, Name, escape, shown
+from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.jobs.read.session import has_time_for_single
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
@@ -51,9 +60,7 @@ _NO_RESULTS = Failure(FailureReason.DECODE, "no results for an allocation that h
 _NOT_CONNECTED = Failure(FailureReason.STATUS, "not connected to the servers", status=404)
 
 
-def ask_clients(
-    session: Session, targets: Collection[Target], results: Results, options: CheckOptions
-) -> dict[str, Observation]:
+def ask_clients(session: Session, targets: Targets, results: Results, options: CheckOptions) -> dict[str, Observation]:
     """Return what the clients say about the allocations whose turn it is, by the ID of the allocation.
 
     After a timeout, the client is not asked again in this read, and all its allocations get that failure.
@@ -74,7 +81,7 @@ def ask_clients(
             timeouts[origin.node_id] = observation
     if not timeouts:
         return observations
-    origins = (target.allocation.origin for target in targets)
+    origins = (target.allocation.origin for target in targets.by_id.values())
     skipped = {origin.allocation_id: timeouts[origin.node_id] for origin in origins if origin.node_id in timeouts}
     return observations | skipped
 
@@ -87,38 +94,35 @@ def _ask(session: Session, target: Target, options: CheckOptions) -> Observation
     return _blame_client(outcome, client) if isinstance(outcome, Failure) else outcome
 
 
-def _choose_targets(targets: Collection[Target], results: Results, options: CheckOptions, now: Instant) -> list[Target]:
+def _choose_targets(targets: Targets, results: Results, options: CheckOptions, now: Instant) -> list[Target]:
     """Return the allocations to ask about in one read, in the order in which to ask.
 
     The jobs with a failing check come first, then those that have changed or are critical, and then the allocations
     that were not asked about for the longest time. A client that has timed out is asked about only one allocation.
     """
-
-    def asked_at(target: Target) -> float:
-        result = results.get(target.allocation.id)
-        return result.asked.monotonic if result else -math.inf
-
-    in_turn = sorted(targets, key=asked_at)
-    silent = _find_silent_clients(in_turn, results)
-    if silent:
+    in_turn = [target for id_, target in targets.by_id.items() if id_ not in results.by_id]
+    in_turn += [targets.by_id[id_] for id_ in results.by_id if id_ in targets.by_id]
+    silent: dict[str, Target] = {}
+    if any(result.failure for result in results.notable.values()):
+        silent = _find_silent_clients(in_turn, results.by_id)
         in_turn = [target for target in in_turn if target.allocation.origin.node_id not in silent]
-    urgent = _find_urgent(in_turn, results, options, now)
+    ranks = _rank_urgent_jobs(targets, results, silent, options, now)
+    urgent = [target for target in in_turn if target.allocation.job in ranks] if ranks else []
+    urgent.sort(key=lambda target: ranks[target.allocation.job])
     chosen = {target.allocation.id: target for target in urgent[:MAX_URGENT]}
-    urgent_ids = {target.allocation.id for target in urgent}
     for target in in_turn:
         if len(chosen) >= MAX_REQUESTS:
             break
-        if target.allocation.id in urgent_ids or now.monotonic - asked_at(target) >= options.refresh_seconds:
+        result = results.by_id.get(target.allocation.id)
+        if result is None or target.allocation.job in ranks or now.since(result.asked) >= options.refresh_seconds:
             chosen.setdefault(target.allocation.id, target)
     # A few frozen clients would use up the time of the read, so only one of them is asked before the others.
     retries = list(silent.values())
     return [*retries[:1], *chosen.values(), *retries[1:]][:MAX_REQUESTS]
 
 
-def _find_silent_clients(by_waiting_time: Sequence[Target], results: Results) -> dict[str, Target]:
+def _find_silent_clients(by_waiting_time: Sequence[Target], results: Mapping[str, Result]) -> dict[str, Target]:
     """Return an allocation of each client whose newest request has timed out, by the client's ID, in the same order."""
-    if not any(result.failure for result in results.values()):
-        return {}
     asked = [target for target in by_waiting_time if target.allocation.id in results]
     newest = {target.allocation.origin.node_id: target for target in asked}
     failures = {node_id: results[target.allocation.id].failure for node_id, target in newest.items()}
@@ -129,24 +133,27 @@ def _find_silent_clients(by_waiting_time: Sequence[Target], results: Results) ->
     }
 
 
-def _find_urgent(targets: Sequence[Target], results: Results, options: CheckOptions, now: Instant) -> list[Target]:
-    """Return the allocations that are asked about in every read. Those of a job with a failing check come first."""
-    failing_jobs = set()
-    other_jobs = set()
-    for target in targets:
-        allocation = target.allocation
-        result = results.get(allocation.id)
-        if result and result.streaks:
-            failing_jobs.add(allocation.job)
-        elif (result and result.failure) or now.wall - allocation.changed < CHANGE_SECONDS:
-            other_jobs.add(allocation.job)
-    other_jobs.update(filter(options.is_critical, {target.allocation.job for target in targets}))
-    if not failing_jobs and not other_jobs:
-        return []
-    urgent = [
-        target for target in targets if target.allocation.job in failing_jobs or target.allocation.job in other_jobs
-    ]
-    return sorted(urgent, key=lambda target: target.allocation.job not in failing_jobs)
+def _rank_urgent_jobs(
+    targets: Targets, results: Results, silent: Container[str], options: CheckOptions, now: Instant
+) -> dict[JobKey, int]:
+    """Return the jobs that are asked about in every read. A job with a failing check has the rank 0, any other 1.
+
+    The results on the ``silent`` clients make no job urgent.
+    """
+    ranks = {
+        job: 1
+        for job, changed in targets.last_changes.items()
+        if now.wall - changed < CHANGE_SECONDS or options.is_critical(job)
+    }
+    for id_, result in results.notable.items():
+        target = targets.by_id.get(id_)
+        if target is None or target.allocation.origin.node_id in silent:
+            continue
+        if result.streaks:
+            ranks[target.allocation.job] = 0
+        elif result.failure:
+            ranks.setdefault(target.allocation.job, 1)
+    return ranks
 
 
 def _blame_client(failure: Failure, client: str) -> Failure:

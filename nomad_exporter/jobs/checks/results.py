@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
 from enum import Enum, auto
+from operator import attrgetter
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -12,6 +14,7 @@ from msgspec.structs import replace
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.checks.allocations import CheckedAllocation
 from nomad_exporter.jobs.checks.details import AllocationDetails, GroupDefinition
+from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.nomad.failures import Failure
 
 MIN_RESTART_SECONDS = 90.0
@@ -22,6 +25,9 @@ RESTART_FACTOR = 2
 
 REGISTRATION_SECONDS = 25.0
 """By how many seconds the provider's list of checks may be ahead of the task's events, or behind them."""
+
+RETURN_SECONDS = 300.0
+"""For how long the result of an allocation is kept while the allocation does not run, as during a restart."""
 
 
 class Target(Struct, frozen=True, gc=False):
@@ -42,8 +48,19 @@ class Target(Struct, frozen=True, gc=False):
         return self.allocation.is_healthy and is_young and not self.definition.is_health_by_checks
 
 
-Targets = Mapping[str, Target]
-"""The allocations that are known to have checks of one provider, by their ID."""
+@dataclass(frozen=True, slots=True, eq=False)
+class Targets:
+    """The allocations that are known to have checks of one provider."""
+
+    by_id: Mapping[str, Target]
+    last_changes: Mapping[JobKey, float]
+    """The jobs of these allocations, each with the Unix time at which one of its allocations last changed."""
+
+    @classmethod
+    def of(cls, targets: Iterable[Target]) -> Targets:
+        by_id = {target.allocation.id: target for target in targets}
+        allocations = sorted((target.allocation for target in by_id.values()), key=attrgetter("changed"))
+        return cls(by_id, {allocation.job: allocation.changed for allocation in allocations})
 
 
 class FailedRun(Struct, frozen=True, kw_only=True, gc=False):
@@ -127,9 +144,46 @@ class Result(Struct, frozen=True, kw_only=True, gc=False):
     failure: Failure | None = None
     """Why the newest attempt has given no sighting. The other fields are then those of an earlier sighting."""
 
+    @property
+    def is_plain(self) -> bool:
+        """Whether the checks have passed in the newest attempt, and there is nothing else to say."""
+        return self.standing is Standing.PASSING and self.failure is None and not self.has_recovered
 
-Results = Mapping[str, Result]
-"""The results of one provider, by the ID of the allocation."""
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Results:
+    """The results of one provider, by the ID of the allocation. A read need not look at the many plain results."""
+
+    by_id: Mapping[str, Result] = field(default_factory=dict)
+    """All results, beginning with the one that was asked for longest ago."""
+    notable: Mapping[str, Result] = field(default_factory=dict)
+    """The results that are not plain."""
+
+    def with_answers(self, answers: Mapping[str, Result]) -> Results:
+        """Return these results with the newer ``answers``."""
+        by_id = dict(self.by_id)
+        for id_ in answers:
+            by_id.pop(id_, None)  # So that the answer goes to the end.
+        by_id.update(answers)
+        notable = {id_: result for id_, result in self.notable.items() if id_ not in answers}
+        notable.update((id_, result) for id_, result in answers.items() if not result.is_plain)
+        return Results(by_id, notable)
+
+    def with_stopped(self, stopped: Iterable[str], now: Instant) -> Results:
+        """Return these results if the allocations with these IDs do not run. They count as starting for a while."""
+        by_id = dict(self.by_id)
+        notable = dict(self.notable)
+        for id_ in stopped:
+            if now.since(by_id[id_].asked) < RETURN_SECONDS:
+                by_id[id_] = as_starting(by_id[id_])
+                notable[id_] = by_id[id_]
+            else:
+                del by_id[id_]
+                notable.pop(id_, None)
+        return Results(by_id, notable)
+
+
+NO_RESULTS = Results()
 
 
 class _Start(Enum):

@@ -23,11 +23,11 @@ from nomad_exporter.jobs.checks.details import KnownDetails, read_details
 from nomad_exporter.jobs.checks.nomad import ask_clients
 from nomad_exporter.jobs.checks.options import CheckOptions
 from nomad_exporter.jobs.checks.results import (
+    NO_RESULTS,
     Observation,
     Results,
     Target,
     Targets,
-    as_starting,
     needs_details,
     next_result,
 )
@@ -39,9 +39,6 @@ from nomad_exporter.nomad.session import Session
 
 USAGE_SECONDS = 60.0
 """How often the servers are asked whether any job has checks of a provider that is not monitored."""
-
-RETURN_SECONDS = 300.0
-"""For how long the result of an allocation is kept while the allocation does not run, as during a restart."""
 
 _CONSUL_SHARE = 0.4
 """The largest share of a read's timeout that Consul may take, so that a frozen Consul leaves time for the clients."""
@@ -108,8 +105,8 @@ def read_checks(session: Session, options: CheckOptions, previous: Checks | None
         timeout = min(CONSUL_SECONDS, session.timeout * _CONSUL_SHARE)
         checks = _with_consul(checks, session.branch(options.consul, timeout), options, before)
     if Provider.NOMAD in providers:
-        targets = checks.targets[Provider.NOMAD].values()
-        observations = ask_clients(session, targets, before.results.get(Provider.NOMAD, {}), options)
+        earlier = before.results.get(Provider.NOMAD, NO_RESULTS)
+        observations = ask_clients(session, checks.targets[Provider.NOMAD], earlier, options)
         checks = _with_observations(checks, Provider.NOMAD, observations, before)
     return checks
 
@@ -120,15 +117,15 @@ def without_results(checks: Checks) -> Checks:
     return Checks(began=checks.began, allocations=checks.allocations, usage=usage)
 
 
-def _find_targets(allocations: AllocationList, details: KnownDetails) -> dict[Provider, dict[str, Target]]:
+def _find_targets(allocations: AllocationList, details: KnownDetails) -> dict[Provider, Targets]:
     """Return the allocations that are known to have checks, for each provider."""
-    targets: dict[Provider, dict[str, Target]] = {provider: {} for provider in Provider}
-    for id_, allocation in allocations.by_id.items():
+    found: dict[Provider, list[Target]] = {provider: [] for provider in Provider}
+    for allocation in allocations.by_id.values():
         definition = details.definition_of(allocation)
         if definition:
             for provider in definition.providers:
-                targets[provider][id_] = Target(allocation, definition)
-    return targets
+                found[provider].append(Target(allocation, definition))
+    return {provider: Targets.of(targets) for provider, targets in found.items()}
 
 
 def _read_usage(servers: JobSession, provider: Provider, before: Usage | None) -> Usage:
@@ -147,10 +144,8 @@ def _find_open_starts(allocations: AllocationList, before: Checks, now: Instant)
     """Return the allocations whose checks were failing or absent, perhaps only because they are starting."""
     found = []
     for results in before.results.values():
-        for id_, result in results.items():
-            if not result.streaks and not result.absent_since:
-                continue
-            allocation = allocations.by_id.get(id_)
+        for id_, result in results.notable.items():
+            allocation = allocations.by_id.get(id_) if result.streaks or result.absent_since else None
             definition = before.details.definition_of(allocation) if allocation else None
             if allocation and definition and needs_details(Target(allocation, definition), result, now):
                 found.append(allocation)
@@ -158,7 +153,7 @@ def _find_open_starts(allocations: AllocationList, before: Checks, now: Instant)
 
 
 def _with_consul(checks: Checks, session: Session, options: CheckOptions, before: Checks) -> Checks:
-    targets = checks.targets[Provider.CONSUL].values()
+    targets = checks.targets[Provider.CONSUL].by_id.values()
     if not targets:
         return replace(_with_observations(checks, Provider.CONSUL, {}, before), consul=before.consul)
     observations, memory = ask_consul(session, targets, before.consul)
@@ -173,16 +168,17 @@ def _with_observations(
     checks: Checks, provider: Provider, observations: Mapping[str, Observation], before: Checks
 ) -> Checks:
     """Return ``checks`` with the results of a provider. An allocation that was not looked at keeps its result."""
-    earlier = before.results.get(provider, {})
-    results = dict(earlier)
-    for id_ in earlier.keys() - checks.allocations.by_id.keys():
-        if checks.began.since(earlier[id_].asked) < RETURN_SECONDS:
-            results[id_] = as_starting(earlier[id_])
-        else:
-            del results[id_]
-    targets = checks.targets[provider]
+    earlier = before.results.get(provider, NO_RESULTS)
+    targets = checks.targets[provider].by_id
+    answers = {}
     for id_, observation in observations.items():
         target = targets[id_]
         details = checks.details.current(target.allocation)
-        results[id_] = next_result(target, observation, earlier.get(id_), details, checks.began)
+        answers[id_] = next_result(target, observation, earlier.by_id.get(id_), details, checks.began)
+    results = earlier.with_answers(answers)
+    # The result of an allocation that had already stopped is not plain.
+    candidates = earlier.notable if checks.allocations is before.allocations else earlier.by_id
+    stopped = [id_ for id_ in candidates if id_ not in checks.allocations.by_id]
+    if stopped:
+        results = results.with_stopped(stopped, checks.began)
     return replace(checks, results={**checks.results, provider: results})

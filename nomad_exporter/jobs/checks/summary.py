@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from operator import attrgetter
+from itertools import takewhile
 from typing import NamedTuple
 
 from msgspec import structs
@@ -43,6 +43,8 @@ class SummedChecks:
     """When the oldest of the known results was read. None if no result is known."""
     targets: Mapping[Provider, Targets] = field(default_factory=dict, compare=False, repr=False)
     """The targets of the read, whose identity shows whether the next read is about the same allocations."""
+    unsettled: frozenset[JobKey] = field(default=frozenset(), compare=False, repr=False)
+    """The jobs whose sums do not consist of plain results alone."""
 
 
 class _Seen(NamedTuple):
@@ -82,24 +84,22 @@ class _Member(NamedTuple):
 def sum_checks(checks: Checks, previous: SummedChecks | None = None) -> SummedChecks:
     """Return the results of each task group that has monitored checks, or that may have some.
 
-    While the allocations stay the same, a job whose checks keep passing keeps its sum of the ``previous`` read.
+    While the allocations stay the same, a job whose results stay plain keeps its sum of the ``previous`` read.
     """
-    known, other_jobs = _split_off_passing(checks)
     kept: Mapping[tuple[str, str], JobChecks] = {}
     allocations: Iterable[CheckedAllocation] = checks.allocations.by_id.values()
     if previous and previous.targets is checks.targets and previous.region.monitored == checks.results.keys():
         kept = previous.region.by_job
-        changed = other_jobs | {key for key, job in kept.items() if not _is_all_passing(job)}
+        changed = previous.unsettled.union(_find_notable_jobs(checks))
         allocations = [each for each in allocations if each.job in changed] if changed else ()
 
     members: dict[JobKey, dict[str, list[_Member]]] = defaultdict(lambda: defaultdict(list))
-    providers = {provider for provider in checks.results if checks.targets[provider]}
+    providers = {provider for provider in checks.results if checks.targets[provider].by_id}
     for allocation in allocations:
         seen = _look_up(allocation, checks)
         member = _Member(allocation, seen, list(_find_faults(allocation, seen)))
         members[allocation.job][allocation.group].append(member)
         providers.update(each.provider for each in seen if each.provider)
-        known += [each.result.answered for each in seen if each.result and not each.is_unknown]
     summed = {key: _sum_job(groups) for key, groups in members.items()}
     region = RegionChecks(
         by_job={**kept, **{key: job for key, job in summed.items() if job.groups}},
@@ -107,30 +107,36 @@ def sum_checks(checks: Checks, previous: SummedChecks | None = None) -> SummedCh
         omissions=checks.omissions,
         is_token_passed_on=checks.is_token_passed_on,
     )
-    oldest = min(filter(None, known), key=attrgetter("monotonic"), default=None)
-    return SummedChecks(region=region, providers=frozenset(providers), oldest=oldest, targets=checks.targets)
+    oldest = (_find_oldest_known(checks, provider) for provider in checks.results)
+    return SummedChecks(
+        region=region,
+        providers=frozenset(providers),
+        oldest=min(filter(None, oldest), key=lambda instant: instant.monotonic, default=None),
+        targets=checks.targets,
+        unsettled=frozenset(key for key, job in summed.items() if not _is_settled(job)),
+    )
 
 
-def _split_off_passing(checks: Checks) -> tuple[list[Instant | None], set[tuple[str, str]]]:
-    """Return when each result was read that is known and simply passes, and the jobs that have any other result."""
-    answered = []
-    other_jobs: set[tuple[str, str]] = set()
-    expired = checks.began.monotonic - MAX_RESULT_AGE
-    passing = Standing.PASSING  # Looking up the member of an enum takes as long as the rest of the loop.
+def _find_notable_jobs(checks: Checks) -> Iterator[JobKey]:
+    """Yield the job of each result that is not plain, or is too old."""
     for provider, results in checks.results.items():
-        for id_, target in checks.targets[provider].items():
-            result = results.get(id_)
-            if result is None or result.failure or result.asked.monotonic < expired:
-                other_jobs.add(target.allocation.job)
-            elif result.standing is passing and not result.has_recovered:
-                answered.append(result.answered)
-            else:
-                other_jobs.add(target.allocation.job)
-    return answered, other_jobs
+        targets = checks.targets[provider].by_id
+        too_old = takewhile(lambda item: _is_too_old(item[1], checks.began), results.by_id.items())
+        for id_, _ in (*results.notable.items(), *too_old):
+            if id_ in targets:
+                yield targets[id_].allocation.job
 
 
-def _is_all_passing(job: JobChecks) -> bool:
-    """Return whether a sum consists only of results that are known and simply pass."""
+def _find_oldest_known(checks: Checks, provider: Provider) -> Instant | None:
+    """Return when the oldest known result of a provider was read, or None if no result is known."""
+    targets = checks.targets[provider].by_id
+    for id_, result in checks.results[provider].by_id.items():
+        if id_ in targets and not _judge_age(provider, result, checks.began).is_unknown:
+            return result.answered
+    return None
+
+
+def _is_settled(job: JobChecks) -> bool:
     return all(group.passing == group.allocations and not group.recovered for group in job.groups)
 
 
@@ -150,11 +156,11 @@ def _look_up(allocation: CheckedAllocation, checks: Checks) -> list[_Seen]:
     definition = checks.details.definition_of(allocation)
     if definition is None:
         # After an update in place, the results of the previous version are the best that is known.
-        earlier = [(provider, results.get(allocation.id)) for provider, results in checks.results.items()]
+        earlier = [(provider, results.by_id.get(allocation.id)) for provider, results in checks.results.items()]
         seen = [_Seen(provider, result, True, checks.failure) for provider, result in earlier if result]
         return seen or [_Seen(None, None, is_unknown=True, failure=checks.failure)]
     return [
-        _judge_age(provider, results.get(allocation.id), checks.began)
+        _judge_age(provider, results.by_id.get(allocation.id), checks.began)
         for provider, results in checks.results.items()
         if provider in definition.providers
     ]
@@ -164,9 +170,13 @@ def _judge_age(provider: Provider, result: Result | None, now: Instant) -> _Seen
     if result is None:
         return _Seen(provider, None, is_unknown=True)
     failure = result.failure
-    if failure is None and now.since(result.asked) > MAX_RESULT_AGE:
+    if failure is None and _is_too_old(result, now):
         failure = _TOO_OLD
     return _Seen(provider, result, failure is not None or result.standing is Standing.UNDECIDED, failure)
+
+
+def _is_too_old(result: Result, now: Instant) -> bool:
+    return now.since(result.asked) > MAX_RESULT_AGE
 
 
 def _find_faults(allocation: CheckedAllocation, seen: Sequence[_Seen]) -> Iterator[_CheckFault]:

@@ -75,7 +75,7 @@ class CheckReader:
 
 
 def _count_answers(checks: Checks) -> int:
-    return len(checks.details.by_id) + sum(map(len, checks.results.values()))
+    return len(checks.details.by_id) + sum(len(results.by_id) for results in checks.results.values())
 
 
 def _needs_more_reads(checks: Checks) -> bool:

@@ -23,7 +23,7 @@ def test_real_answer(server, answer, failed, is_passing):
     [only] = server.run(count=1)
     server.faults["/v1/client/"] = recorded(answer)
     assert server.counts()[0] == is_passing
-    result = server.previous.results["nomad"][only.id]
+    result = server.previous.results["nomad"].by_id[only.id]
     assert {(streak.newest.service, streak.newest.name) for streak in result.streaks} == failed
     assert result.failure is None
     assert "MADE-UP" not in repr(server.previous)
