@@ -36,7 +36,7 @@ from nomad_exporter.regions.store import RegionStore
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, CONFIG
 from tests.support.work import work
-from tools.bench.job_model import Kind, Task
+from tools.bench.job_model import Kind, Task, make_queued_service
 from tools.bench.jobs import JobsAPI
 from tools.bench.services import ServicesAPI
 
@@ -178,6 +178,20 @@ def test_read_at_rest_keeps_the_budget_of_requests_and_bytes():
 
     assert len(region.bodies) == INDEXES + SCALE_REFRESHES == 22
     assert region.sent_bytes < MAX_BYTES_AT_REST
+
+
+def test_blocked_evaluations_are_read_again_only_if_an_evaluation_has_changed():
+    region = Region(SMALL, make_api=partial(JobsAPI, make=make_queued_service))
+    verdicts = region.verdicts
+
+    region.read()
+    at_rest = region.paths
+    region.api._write("/v1/evaluations")
+    region.read()
+
+    assert [any("status=blocked" in path for path in paths) for paths in (at_rest, region.paths)] == [False, True]
+    assert region.verdicts == verdicts
+    assert {verdict.cause for verdict in verdicts.values()} == {"no_memory"}
 
 
 @pytest.mark.parametrize("changes", [1, 50])

@@ -61,7 +61,8 @@ class JobsServer(Server):
 
     def respond(self, target: str, *, accepts_gzip: bool) -> bytes:
         """Return the whole response to ``GET target``, with the headers that Nomad sends."""
-        headers = {"Content-Type": "application/json", "Vary": "Accept-Encoding", "Date": formatdate(usegmt=True)}
+        date = formatdate(self._clock().wall, usegmt=True)
+        headers = {"Content-Type": "application/json", "Vary": "Accept-Encoding", "Date": date}
         if target.startswith(_JOBS_INDEX):
             self._begin_read()
         body = self._recorded.get(target)

@@ -13,7 +13,7 @@ from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.endpoints.restless import Restless, read_restless
 from nomad_exporter.jobs.read.model import JobKind
 from nomad_exporter.jobs.read.run_lists import KINDS_WITH_RUNS, RunLists
-from nomad_exporter.jobs.read.session import JobSession, is_token_at_fault
+from nomad_exporter.jobs.read.session import JobRequest, JobSession, is_token_at_fault
 from nomad_exporter.nomad.failures import Failure
 
 _DENIAL_REMEDY = (
@@ -41,6 +41,8 @@ class RegionDetails:
     deployments: Deployments = _NO_DEPLOYMENTS
     restless: Restless = _NO_RESTLESS
     placement_reasons: PlacementReasons = field(default_factory=dict)
+    placement_path: str = ""
+    """The path of the request that has returned the ``placement_reasons``. Empty if there was none."""
     queue: Queue = _NO_QUEUE
     is_token_accepted: bool = False
     """Whether the token has ``read-job`` in any namespace."""
@@ -72,14 +74,15 @@ def read_details(
     deployments = _read_deployments(session, index, granted, previous.deployments)
     if isinstance(deployments, Failure):
         return deployments
-    return RegionDetails(
+    details = RegionDetails(
         access=access,
         deployments=deployments,
         restless=_read_restless(session, granted, previous.restless),
-        placement_reasons=_read_placement_reasons(session, jobs, run_lists),
         queue=read_queue(session, granted, run_lists.job_list.jobs, previous.queue),
         is_token_accepted=True,
     )
+    request = _placement_request(jobs, run_lists)
+    return _with_placement_reasons(session, details, request, previous) if request else details
 
 
 def _read_deployments(
@@ -101,8 +104,23 @@ def _read_restless(session: JobSession, namespaces: frozenset[str], previous: Re
     return restless
 
 
-def _read_placement_reasons(session: JobSession, jobs: Sequence[ListedJob], run_lists: RunLists) -> PlacementReasons:
-    """Return the reasons, or none after a failure. The counts alone still show that allocations are queued."""
+def _with_placement_reasons(
+    session: JobSession, details: RegionDetails, request: JobRequest[PlacementReasons], previous: RegionDetails
+) -> RegionDetails:
+    """Add the reasons, or none after a failure. The counts alone still show that allocations are queued."""
+    has_read_queue = details.queue is not previous.queue
+    has_same_evaluations = has_read_queue and details.queue.pending is previous.queue.pending
+    if has_same_evaluations and request.path == previous.placement_path:
+        return replace(details, placement_reasons=previous.placement_reasons, placement_path=request.path)
+    reasons = session.get(request)
+    if isinstance(reasons, Failure):
+        session.report(reasons)
+        return details
+    return replace(details, placement_reasons=reasons, placement_path=request.path)
+
+
+def _placement_request(jobs: Sequence[ListedJob], run_lists: RunLists) -> JobRequest[PlacementReasons] | None:
+    """Return the request for the reasons why allocations are queued, or None if no allocation is queued."""
     is_anything_queued = any(job.is_queued for job in jobs)
     samples = []
     for job in jobs:
@@ -113,12 +131,8 @@ def _read_placement_reasons(session: JobSession, jobs: Sequence[ListedJob], run_
         if job.kind is JobKind.PARAMETERIZED:
             samples += queued_runs[:1]
     if not is_anything_queued:
-        return {}
+        return None
     dispatched = sum(
         job.active_launches for job in run_lists.job_list.jobs.values() if job.kind is JobKind.PARAMETERIZED
     )
-    reasons = session.get(placement_reasons_request(samples[:MAX_SAMPLES] if dispatched > MANY_RUNS else None))
-    if isinstance(reasons, Failure):
-        session.report(reasons)
-        return {}
-    return reasons
+    return placement_reasons_request(samples[:MAX_SAMPLES] if dispatched > MANY_RUNS else None)

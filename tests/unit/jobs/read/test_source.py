@@ -371,6 +371,7 @@ def test_reason_for_a_failed_placement_changes_although_the_job_does_not(server)
         server.evaluations = [
             {"Namespace": "default", "JobID": "web", "Status": "blocked", "FailedTGAllocs": placements}
         ]
+        server.evaluations_index += 1
         reasons.append(server.read_job("web").groups[0].placement_reason)
 
     assert reasons == ["cpu", "memory"]
@@ -381,6 +382,7 @@ def block(server, job_id, filtered):
     server.tasks[job_id] = [{"Name": "a", "Driver": "exec"}, {"Name": "b", "Driver": "docker"}, {"Driver": "exec"}]
     placements = {"app": {"ConstraintFiltered": {filtered: 1}}}
     server.evaluations = [{"Namespace": "default", "JobID": job_id, "Status": "blocked", "FailedTGAllocs": placements}]
+    server.evaluations_index += 1
 
 
 def test_drivers_are_read_once_and_only_if_they_are_the_reason_for_a_failed_placement(server):
