@@ -91,18 +91,9 @@ def _measure_smaller_fleet(size: int) -> Rows:
 
 
 def _measure_largest_fleet(size: int, build: Build) -> Rows:
-    name = f"{size:,} with {JOBS_OF_LARGEST_FLEET:,} jobs"
-    running = partial(discovered.running_setup, SERVER, CLIENT, size, JOBS_OF_LARGEST_FLEET, build)
-    with running() as setup:
-        rows = {
-            name: discovered.measure_cost(setup),
-            "half dead": discovered.measure_mass_failure(setup, fleet.Fault.DEAD),
-            "half lost": discovered.measure_mass_loss(setup),
-        }
-    if build is None:
-        with running() as setup:
-            rows["half frozen"] = discovered.measure_mass_failure(setup, fleet.Fault.FROZEN)
-    return rows
+    with discovered.running_setup(SERVER, CLIENT, size, JOBS_OF_LARGEST_FLEET, build) as setup:
+        at_rest = discovered.measure_cost(setup)
+        return {f"{size:,} with {JOBS_OF_LARGEST_FLEET:,} jobs": at_rest, **discovered.measure_outage(setup)}
 
 
 def measure_status_page(repeats: int, others: Sequence[Path]) -> Table:

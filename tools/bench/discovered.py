@@ -4,23 +4,25 @@ from __future__ import annotations
 
 import gzip
 import json
+import math
 import re
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import partial
 from itertools import pairwise
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import NamedTuple
 
 import requests
 
 from nomad_exporter.nomad.sizes import MIB
 from tests.support.exporter import Exporter, running
 from tools.bench import fleet
-from tools.bench.builds import Build, Figures, variables_of_build
+from tools.bench.builds import Build, Figures, Rows, variables_of_build
 from tools.bench.certificates import agent_context, exporter_settings, write_certificates
 from tools.bench.fleet import Fault, Fleet, on_core
 from tools.bench.nodes import listed_node, node_name
@@ -28,7 +30,6 @@ from tools.bench.polling import (
     INTERVAL,
     SETTLE_SECONDS,
     cpu_seconds,
-    find_values,
     in_background,
     peak_bytes,
     percentile,
@@ -38,6 +39,9 @@ from tools.bench.region import Region
 
 MEASURED_SECONDS = 60.0
 """How long the cost is measured: two rounds of discovery, and four scrapes."""
+
+FAILURE_SECONDS = 210.0
+"""How long the cost of a mass failure is measured: one interval of health, and the time to report the last client."""
 
 FAILING_CLIENTS = 20
 """How many clients die, and how many freeze. Each is at another point of its interval."""
@@ -58,12 +62,12 @@ class Setup:
     seconds_to_ready: float
 
 
-@dataclass
-class _Scrapes:
-    """The duration of each scrape so far, and the newest compressed response."""
+class _Scrape(NamedTuple):
+    """A compressed response, how long it took, and the monotonic time of its end."""
 
-    seconds: list[float] = field(default_factory=list)
-    newest: bytes = b""
+    body: bytes
+    seconds: float
+    ended: float
 
 
 @contextmanager
@@ -99,58 +103,50 @@ def _has_read_jobs(exporter: Exporter, jobs: int) -> bool:
 
 def measure_cost(setup: Setup) -> Figures:
     """Return the cost of the exporter while nothing fails."""
-    return {**_measure(setup, lambda _: {}), "ready s": setup.seconds_to_ready}
+    return {**_measure(setup, MEASURED_SECONDS), "ready s": setup.seconds_to_ready}
 
 
-def measure_mass_failure(setup: Setup, fault: Fault) -> Figures:
-    """Let half of the clients fail at once. Return the cost from then until well after all have been reported."""
-    setup.clients.fail(fault, range(setup.size // 2))
-    return _measure(setup, partial(_wait_for_problems, "client_silent", setup.size // 2))
+def measure_outage(setup: Setup) -> Rows:
+    """Return the cost while half of the clients die at once, then hang, and then are listed as down."""
+    half = setup.size // 2
+    setup.clients.fail(Fault.DEAD, range(half))
+    dead = _measure(setup, FAILURE_SECONDS, awaited=(b'kind="client_silent"', half))
+    setup.clients.fail(Fault.FROZEN, range(half))
+    frozen = _measure(setup, MEASURED_SECONDS)
+    setup.region.lose(half)
+    lost = _measure(setup, 2 * MEASURED_SECONDS, awaited=(b'kind="node_lost"', half))
+    return {"half dead": dead, "half frozen": frozen, "half lost": lost}
 
 
-def measure_mass_loss(setup: Setup) -> Figures:
-    """Let the server list the failed half as down. Return the cost from then until well after all are reported."""
-    setup.region.lose(setup.size // 2)
-    return _measure(setup, partial(_wait_for_problems, "node_lost", setup.size // 2))
-
-
-def _measure(setup: Setup, wait: Callable[[_Scrapes], Figures]) -> Figures:
-    """Return the figures of ``wait``, and the cost during that call and in the ``MEASURED_SECONDS`` after it."""
+def _measure(setup: Setup, seconds: float, awaited: tuple[bytes, int] | None = None) -> Figures:
+    """Return the cost in the next ``seconds``, and when a scrape first has the ``awaited`` text often enough."""
     pid = setup.exporter.process.pid
     with _scraping(setup.exporter) as scrapes:
         began = time.monotonic()
         cpu_before = cpu_seconds(pid)
         list_bytes_before = setup.region.list_bytes
-        figures = wait(scrapes)
-        time.sleep(MEASURED_SECONDS)
+        time.sleep(seconds)
         took = time.monotonic() - began
         cores = (cpu_seconds(pid) - cpu_before) / took
         list_bytes = setup.region.list_bytes - list_bytes_before
-    page = gzip.decompress(scrapes.newest)
+    delay = {"all reported s": _first_with(scrapes, *awaited) - began} if awaited else {}
+    page = gzip.decompress(scrapes[-1].body)
     return {
         "cores": cores,
         "peak MB": peak_bytes(pid) / MIB,
-        "late p99 ms": 1000 * percentile(find_values(page, "poll_lateness_seconds"), 0.99),
+        "health late p99 s": percentile(_health_lateness(page), 0.99),
         "server late max ms": 1000 * _server_lateness(setup.region, began),
-        "scrape max s": max(scrapes.seconds),
+        "scrape max s": max(scrape.seconds for scrape in scrapes),
         "series": page.count(b"\n") - page.count(b"\n#") - 1,
         "clients not ready": len(re.findall(rb"\nnomad_agent_ready{.*} 0$", page, re.MULTILINE)),
         "nodes kB in 15 s": list_bytes / 1000 * INTERVAL / took,
-        **figures,
+        **delay,
     }
 
 
-def _wait_for_problems(kind: str, number: int, scrapes: _Scrapes) -> Figures:
-    """Return how long it takes until a scrape has so many problems of a kind."""
-    began = time.monotonic()
-    checked = 0
-    reported = 0
-    while reported < number:
-        _pause(began, CHECK_SECONDS)
-        if len(scrapes.seconds) > checked:
-            checked = len(scrapes.seconds)
-            reported = gzip.decompress(scrapes.newest).count(b'kind="%b"' % kind.encode())
-    return {"all reported s": time.monotonic() - began}
+def _first_with(scrapes: Iterable[_Scrape], text: bytes, number: int) -> float:
+    """Return the end of the first scrape that has a text so many times, or infinity if there is no such scrape."""
+    return next((scrape.ended for scrape in scrapes if gzip.decompress(scrape.body).count(text) >= number), math.inf)
 
 
 def measure_delays(setup: Setup) -> Figures:
@@ -172,15 +168,15 @@ def measure_delays(setup: Setup) -> Figures:
 
 
 @contextmanager
-def _scraping(exporter: Exporter) -> Iterator[_Scrapes]:
+def _scraping(exporter: Exporter) -> Iterator[list[_Scrape]]:
     """Scrape the exporter in a thread within the block: at once, and then every ``INTERVAL`` seconds."""
-    scrapes = _Scrapes()
+    scrapes: list[_Scrape] = []
 
     def scrape(is_over: threading.Event) -> None:
         pause = 0.1  # The measurement of the block begins first.
         while not is_over.wait(pause):
-            scrapes.newest, seconds = timed_scrape(exporter.url)
-            scrapes.seconds.append(seconds)
+            body, seconds = timed_scrape(exporter.url)
+            scrapes.append(_Scrape(body, seconds, time.monotonic()))
             pause = max(0.0, INTERVAL - seconds)
 
     with in_background(scrape):
@@ -205,6 +201,11 @@ def _count_ready(exporter: Exporter, numbers: range) -> int:
     query = "&".join(f"agent={node_name(number)}" for number in numbers)
     page = exporter.get(f"/metrics?{query}").text
     return len(re.findall(r"^nomad_agent_ready{.*} 1$", page, re.MULTILINE))
+
+
+def _health_lateness(page: bytes) -> list[float]:
+    found = re.findall(rb'\nnomad_exporter_poll_lateness_seconds{.*source="health"} (\S+)', page)
+    return [float(seconds) for seconds in found]
 
 
 def _server_lateness(region: Region, since: float) -> float:

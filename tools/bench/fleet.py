@@ -13,10 +13,11 @@ import json
 import os
 import re
 import resource
+import socket
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Awaitable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from enum import StrEnum
 from pathlib import Path
 from typing import IO, NamedTuple, cast
@@ -112,9 +113,7 @@ class _Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.WriteTransport, transport)
-        host = transport.get_extra_info("sockname")[0]
-        _, _, high, low = map(int, host.split("."))
-        self._number = high * 250 + low - 1
+        self._number = _number_at(transport.get_extra_info("sockname")[0])
         self._node_id = node_id(self._number).encode()  # A discovered client must have the ID of its node.
 
     def data_received(self, data: bytes) -> None:
@@ -126,20 +125,38 @@ class _Connection(asyncio.Protocol):
             self._transport.write(response.replace(_ANY_NODE_ID, self._node_id))
 
 
+def _number_at(host: str) -> int:
+    _, _, high, low = map(int, host.split("."))
+    return high * 250 + low - 1
+
+
+async def _ignoring_resets(connect: Awaitable[object]) -> None:
+    with suppress(OSError):  # An overloaded exporter gives up in the middle of a handshake.
+        await connect
+
+
 async def _serve(recording: str, *certificates: str) -> None:
     answers = {**situation(recording).answers, FIRST_PAGE: NO_NODES}
     responses = {path.encode(): _variants(each.status, each.body) for path, each in answers.items()}
     faults: dict[int, Fault] = {}
     loop = asyncio.get_running_loop()
     context = agent_context(Path(*certificates), "client") if certificates else None
-    server = await loop.create_server(
-        lambda: _Connection(responses, faults),
-        "0.0.0.0",  # noqa: S104  # 127/8
-        0,
-        backlog=4096,
-        ssl=context,
-    )
-    print(server.sockets[0].getsockname()[1], flush=True)
+    listener = socket.create_server(("0.0.0.0", 0), backlog=4096)  # noqa: S104  # 127/8
+    listener.setblocking(False)
+    tasks = set()
+
+    async def accept() -> None:
+        while True:
+            sock, _ = await loop.sock_accept(listener)
+            # An agent that has failed makes no handshake either.
+            own_context = None if _number_at(sock.getsockname()[0]) in faults else context
+            connect = loop.connect_accepted_socket(lambda: _Connection(responses, faults), sock, ssl=own_context)
+            task = loop.create_task(_ignoring_resets(connect))
+            tasks.add(task)
+            task.add_done_callback(tasks.discard)
+
+    tasks.add(loop.create_task(accept()))
+    print(listener.getsockname()[1], flush=True)
     while line := await loop.run_in_executor(None, sys.stdin.readline):
         fault, start, stop = line.split()
         faults.update(dict.fromkeys(range(int(start), int(stop)), Fault(fault)))

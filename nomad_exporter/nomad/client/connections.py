@@ -48,12 +48,15 @@ class Connections(HTTPAdapter):
     """The connections to one agent. Each concurrent request has its own connection.
 
     Between requests, one connection stays open until it expires. Without ``can_keep``, no connection stays open.
+    ``is_new`` says that the agent has never been polled, so that a second request will follow the first at once.
 
     ``trust`` is None without TLS. ``certificates`` has the expiry times of the newest connection's certificates.
     ``closures`` is how often the agent has closed an idle connection, as it does when its process ends.
     """
 
-    def __init__(self, agent: Agent, trust: Trust | None, network: Network, *, can_keep: bool = True) -> None:
+    def __init__(
+        self, agent: Agent, trust: Trust | None, network: Network, *, can_keep: bool = True, is_new: bool = False
+    ) -> None:
         super().__init__()
         self.trust = trust
         self.certificates = Certificates()
@@ -62,6 +65,7 @@ class Connections(HTTPAdapter):
         self._agent = agent
         self._network = network
         self._can_keep = can_keep
+        self._is_new = is_new
         self._idle: list[_Connection] = []
         self._is_closed = False
         self._is_aborted = False
@@ -185,12 +189,14 @@ class Connections(HTTPAdapter):
         # The system hands out the lowest free descriptor, so a high one means that few are left.
         descriptor = connection.sock.fileno()
         is_scarce = self._agent.is_client and descriptor > self._network.max_idle_descriptor
+        is_memory_scarce = self.trust and self._agent.is_discovered_client and descriptor > MAX_TLS_DESCRIPTOR
         if self._idle or is_scarce:
             connection.sock.close()
-        elif self.trust and self._agent.is_discovered_client and descriptor > MAX_TLS_DESCRIPTOR:
+        elif is_memory_scarce and not self._is_new:
             self._idle.append(_without_tls(connection))
         else:
             self._idle.append(connection)
+        self._is_new = False
         if self._is_closed:
             self.close()
 

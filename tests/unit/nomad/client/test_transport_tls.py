@@ -285,16 +285,16 @@ def discovered_client(address: Address, ca_file: Path) -> contextlib.closing[Tra
     return contextlib.closing(Transport(agent, fresh_credentials(), Network()))
 
 
-@pytest.mark.parametrize(("max_descriptor", "handshakes"), [(10**6, 1), (0, 2)])
-def test_client_beyond_the_limit_gets_a_handshake_for_each_request(
+@pytest.mark.parametrize(("max_descriptor", "handshakes"), [(10**6, 1), (0, 3)])
+def test_client_beyond_the_limit_gets_a_handshake_for_each_request_after_its_first_two(
     monkeypatch: pytest.MonkeyPatch, ca_file: Path, server_context: ServerContext, max_descriptor: int, handshakes: int
 ) -> None:
     monkeypatch.setattr(connections, "MAX_TLS_DESCRIPTOR", max_descriptor)
     context = server_context()
     with tls_agent(context) as address, discovered_client(address, ca_file) as wire:
-        replies = [wire.get(SELF.path, PATIENCE) for _ in range(2)]
+        replies = [wire.get(SELF.path, PATIENCE) for _ in range(4)]
 
-    assert replies == [recorded(SERVER)] * 2
+    assert replies == [recorded(SERVER)] * 4
     assert context.session_stats()["accept_good"] == handshakes
     assert wire.closures == 0
 
@@ -308,13 +308,15 @@ def test_restart_of_a_client_beyond_the_limit_is_noticed(
 
     def script(connection: socket.socket, _: threading.Event) -> None:
         with context.wrap_socket(connection, server_side=True) as tls:
-            tls.recv(65536)
-            tls.sendall(OK + b"Content-Length: 0\r\n\r\n")
+            for _request in range(2):
+                tls.recv(65536)
+                tls.sendall(OK + b"Content-Length: 0\r\n\r\n")
         ended.set()
 
     with scripted(script) as address, discovered_client(https(address), ca_file) as wire:
         wire.get("/1", PATIENCE)
-        assert ended.wait(PATIENCE)
         wire.get("/2", PATIENCE)
+        assert ended.wait(PATIENCE)
+        wire.get("/3", PATIENCE)
 
     assert wire.closures == 1
