@@ -77,7 +77,7 @@ def decode_node(raw: msgspec.Raw, decoder: LenientDecoder, known: Mapping[str, N
     if fields.status not in ("", *NODE_STATUSES):
         decoder.mark_invalid("[].Status")
     old = known.get(fields.id)
-    if old and fields.modify_index and (old.modify_index, old.status) == (fields.modify_index, fields.status):
+    if old and _is_unmodified(old, fields):
         return old
     return Node(
         printable(fields.id),
@@ -97,6 +97,12 @@ def decode_node(raw: msgspec.Raw, decoder: LenientDecoder, known: Mapping[str, N
         create_index=fields.create_index,
         modify_index=fields.modify_index,
     )
+
+
+def _is_unmodified(old: Node, new: _Node) -> bool:
+    # The index would suffice, but what matters most costs nothing to compare.
+    has_same_index = new.modify_index > 0 and new.modify_index == old.modify_index
+    return has_same_index and (new.status, new.name, new.address) == (old.status, old.name, old.address)
 
 
 def _decode_field_by_field(raw: msgspec.Raw, decoder: LenientDecoder) -> _Node:
