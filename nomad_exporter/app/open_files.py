@@ -19,7 +19,8 @@ FILES_PER_AGENT = 3
 """How many open files are planned for each agent. This is an estimate, not a limit.
 
 One connection to each agent stays open between polls, and each poll that overlaps another poll opens one more. A client
-has two sources that can overlap. A server has three sources, or four with autopilot.
+has two sources that can overlap. A server has three sources, or four with autopilot. A TLS handshake briefly needs a
+second file for its connection.
 """
 
 MAX_PLANNED_CLIENTS = 2_500

@@ -12,8 +12,6 @@ Pace: a poll can choose another interval after each run. It then has the same ph
 
 Capacity: a run that hangs occupies a thread until its timeout. ``CAPACITY`` limits the number of runs at the same time,
 and so the number of threads. Polls in backoff and polls with a pace cannot use the last ``RESERVE`` places.
-Among the polls with a pace, first runs come last. If the start of a large fleet overloads the core, the clients that
-were polled already would otherwise go out of date.
 """
 
 from __future__ import annotations
@@ -88,7 +86,6 @@ class TimetableEntry:
     """How many runs in a row have hung. The poll is in backoff unless this is 0."""
     recheck_delay: float = RECHECK_SECONDS
     """The delay before the poll is checked again, if it is not wanted."""
-    is_first_run: bool = False
     is_running: bool = False
     hastened_to: float = math.inf
     """The earliest time for the next run that was requested during the current run."""
@@ -126,7 +123,6 @@ class Timetable:
         self._entries: dict[str, TimetableEntry] = {}
         self._regular = _Queue()
         self._with_pace = _Queue()
-        self._first_with_pace = _Queue()
         self._in_backoff = _Queue()
         self._running = 0
 
@@ -143,7 +139,7 @@ class Timetable:
         for poll in polls:
             old = old_entries.get(poll.name)
             if old is None:
-                self._add(TimetableEntry(poll, due=now + new_polls / RAMP_PER_SECOND, is_first_run=True))
+                self._add(TimetableEntry(poll, due=now + new_polls / RAMP_PER_SECOND))
                 new_polls += 1
             elif old.poll is poll or old.poll == poll:  # The test for identity is faster, and usually true.
                 self._entries[poll.name] = old_entries.pop(poll.name)
@@ -183,15 +179,13 @@ class Timetable:
         in_backoff = self._take_from(self._in_backoff, now, limit=self._capacity - self._reserve)
         limit = min(self._capacity - self._reserve, self._running + MAX_BURST)
         with_pace = self._take_from(self._with_pace, now, limit)
-        first_with_pace = self._take_from(self._first_with_pace, now, limit)
-        return regular + in_backoff + with_pace + first_with_pace
+        return regular + in_backoff + with_pace
 
     def end(self, entry: TimetableEntry, outcome: PollOutcome, now: float) -> int:
         """Record the end of a run. Return how many intervals the poll has skipped because the run was late or slow."""
         skipped = max(0, int((now - entry.due) / entry.poll.interval))
         self._running -= 1
         entry.is_running = False
-        entry.is_first_run = False
         if outcome is PollOutcome.HUNG:
             entry.hung_runs += 1
             entry.due = next_due(entry.poll, now, entry.hung_runs)
@@ -209,8 +203,7 @@ class Timetable:
 
         That poll may turn out to be unwanted or removed.
         """
-        queues = (self._regular, self._with_pace, self._first_with_pace, self._in_backoff)
-        return min(queue.next_due() for queue in queues)
+        return min(self._regular.next_due(), self._with_pace.next_due(), self._in_backoff.next_due())
 
     def _take_from(self, queue: _Queue, now: float, limit: int) -> list[TimetableEntry]:
         """Take due polls from ``queue`` while fewer than ``limit`` polls are running."""
@@ -229,9 +222,7 @@ class Timetable:
         self._enqueue(entry)
 
     def _enqueue(self, entry: TimetableEntry) -> None:
-        if entry.poll.pace and entry.is_first_run:
-            self._first_with_pace.push(entry)
-        elif entry.poll.pace:
+        if entry.poll.pace:
             self._with_pace.push(entry)
         elif entry.hung_runs:
             self._in_backoff.push(entry)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+import select
 import socket
 import ssl
 import time
 import weakref
-from contextlib import ExitStack, suppress
-from dataclasses import replace
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from requests import PreparedRequest
@@ -18,7 +18,7 @@ from nomad_exporter.nomad.client.exchange import Dropped, Limits, RawResponse, e
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.proxy import connect_to_proxy, open_tunnel
 from nomad_exporter.nomad.client.resolver import resolve
-from nomad_exporter.nomad.client.sockets import connect, has_input, shake_hands
+from nomad_exporter.nomad.client.sockets import connect, remaining
 from nomad_exporter.nomad.client.tls import Certificates, Trust, not_after, unverified_context
 
 LOOKUP_SECONDS = 0.5
@@ -27,36 +27,24 @@ LOOKUP_SECONDS = 0.5
 If the lookup fails or takes longer, the poll uses the expired connection again.
 """
 
-MAX_TLS_DESCRIPTOR = 8000
-"""The greatest file descriptor of an idle connection to a discovered client that keeps its state of TLS.
-
-That state takes over 30 kB, which is more than all else that is known about a client. The other clients get a handshake
-for each poll, which a large fleet can afford because its polls are rare.
-"""
-
 
 class _Connection(NamedTuple):
     """An open socket, and the monotonic time at which it is replaced."""
 
     sock: socket.socket
     expires_at: float
-    is_usable: bool = True
-    """False if the state of TLS was dropped. Such a socket only shows whether the agent closes the connection."""
 
 
 class Connections(HTTPAdapter):
     """The connections to one agent. Each concurrent request has its own connection.
 
     Between requests, one connection stays open until it expires. Without ``can_keep``, no connection stays open.
-    ``is_new`` says that the agent has never been polled, so that a second request will follow the first at once.
 
     ``trust`` is None without TLS. ``certificates`` has the expiry times of the newest connection's certificates.
     ``closures`` is how often the agent has closed an idle connection, as it does when its process ends.
     """
 
-    def __init__(
-        self, agent: Agent, trust: Trust | None, network: Network, *, can_keep: bool = True, is_new: bool = False
-    ) -> None:
+    def __init__(self, agent: Agent, trust: Trust | None, network: Network, *, can_keep: bool = True) -> None:
         super().__init__()
         self.trust = trust
         self.certificates = Certificates()
@@ -65,7 +53,6 @@ class Connections(HTTPAdapter):
         self._agent = agent
         self._network = network
         self._can_keep = can_keep
-        self._is_new = is_new
         self._idle: list[_Connection] = []
         self._is_closed = False
         self._is_aborted = False
@@ -92,9 +79,9 @@ class Connections(HTTPAdapter):
         # Connect outside the except block, so that a second failure does not have the first failure as its context.
         context = self.trust.context if self.trust else None
         cpu_before = time.thread_time()
-        sock, deadline = self._open(context, limits.deadline)
+        sock = self._open(context, limits.deadline)
         self._network.ages.record(time.thread_time() - cpu_before)
-        return self._exchange(self._with_expiry(sock), message, replace(limits, deadline=deadline))
+        return self._exchange(self._with_expiry(sock), message, limits)
 
     def close(self) -> None:
         """Close the idle connections now, and each connection in use after its request."""
@@ -121,8 +108,7 @@ class Connections(HTTPAdapter):
         """
         self._record_certificate(None)
         try:
-            sock, _ = self._open(unverified_context(), deadline)
-            sock.close()
+            self._open(unverified_context(), deadline).close()
         except TimeoutError:
             return False
         except Exception:  # noqa: BLE001, S110  # Anything can be wrong with a certificate that could not be verified.
@@ -155,11 +141,11 @@ class Connections(HTTPAdapter):
     def _take_idle(self) -> _Connection | None:
         """Return an idle connection that can be used, or None. Close the idle connections that cannot be used."""
         while idle := self._pop_idle():
-            if has_input(idle.sock):
+            if _has_input(idle.sock):
                 self.closures += 1
-            elif idle.is_usable and time.monotonic() < idle.expires_at:
+            elif time.monotonic() < idle.expires_at:
                 return idle
-            elif idle.is_usable and not self._can_look_up():
+            elif not self._can_look_up():
                 # While DNS is down, an expired connection is better than none.
                 return self._with_expiry(idle.sock)
             idle.sock.close()
@@ -187,46 +173,44 @@ class Connections(HTTPAdapter):
     def _keep(self, connection: _Connection) -> None:
         """Keep a connection for the next request, unless another connection is idle or file descriptors are scarce."""
         # The system hands out the lowest free descriptor, so a high one means that few are left.
-        descriptor = connection.sock.fileno()
-        is_scarce = self._agent.is_client and descriptor > self._network.max_idle_descriptor
-        is_memory_scarce = self.trust and self._agent.is_discovered_client and descriptor > MAX_TLS_DESCRIPTOR
+        is_scarce = self._agent.is_client and connection.sock.fileno() > self._network.max_idle_descriptor
         if self._idle or is_scarce:
             connection.sock.close()
-        elif is_memory_scarce and not self._is_new:
-            self._idle.append(_without_tls(connection))
         else:
             self._idle.append(connection)
-        self._is_new = False
         if self._is_closed:
             self.close()
 
-    def _open(self, context: ssl.SSLContext | None, deadline: float) -> tuple[socket.socket, float]:
-        """Return a new socket to the agent. With a ``context``, the TLS handshake is complete.
-
-        Also return the deadline, extended by the time for which other polls have kept this one from computing.
-        """
-        with ExitStack() as on_error:
-            with self._network.waiting():
-                sock = on_error.enter_context(self._open_plain(deadline))
+    def _open(self, context: ssl.SSLContext | None, deadline: float) -> socket.socket:
+        """Return a new socket to the agent. With a ``context``, the TLS handshake is complete."""
+        with self._network.waiting():
+            sock = self._open_plain(deadline)
+            try:
                 self._track(sock)
-                if context and self._agent.proxy:
+                if context is None:
+                    return sock
+                if self._agent.proxy:
                     open_tunnel(sock, self._agent.proxy, self._agent.address, deadline)
-                connected_at = time.monotonic()
-            deadline += time.monotonic() - connected_at
-            if context:
-                server_name = (self._agent.tls.server_name or self._agent.address.http_host).rstrip(".")
-                tls_socket = context.wrap_socket(sock, server_hostname=server_name, do_handshake_on_connect=False)
-                sock = on_error.enter_context(tls_socket)
-                self._track(sock)
-                deadline = shake_hands(tls_socket, deadline, self._network.waiting)
-                self._record_certificate(tls_socket.getpeercert(binary_form=True))
-            on_error.pop_all()
-        return sock, deadline
+                return self._shake_hands(sock, context, deadline)
+            except BaseException:
+                sock.close()
+                raise
 
     def _open_plain(self, deadline: float) -> socket.socket:
         if self._agent.proxy:
             return connect_to_proxy(self._agent.proxy, self._network, deadline)
         return connect(self._agent.address, self._network, deadline)
+
+    def _shake_hands(self, sock: socket.socket, context: ssl.SSLContext, deadline: float) -> ssl.SSLSocket:
+        server_name = self._agent.tls.server_name or self._agent.address.http_host
+        sock.settimeout(remaining(deadline))  # Python applies this timeout to the whole handshake.
+        # wrap_socket detaches the socket from its descriptor, so ``abort`` needs a duplicate to end the handshake.
+        with sock.dup() as duplicate:
+            self._track(duplicate)
+            tls_socket = context.wrap_socket(sock, server_hostname=server_name.rstrip("."))
+        self._track(tls_socket)
+        self._record_certificate(tls_socket.getpeercert(binary_form=True))
+        return tls_socket
 
     def _record_certificate(self, peer_certificate: bytes | None) -> None:
         own_not_after = self.trust.own_not_after if self.trust else None
@@ -239,6 +223,8 @@ class Connections(HTTPAdapter):
             self.abort()
 
 
-def _without_tls(connection: _Connection) -> _Connection:
-    """Drop the state of TLS, but leave the connection open. Its end may be the only sign of a client's restart."""
-    return connection._replace(sock=socket.socket(fileno=connection.sock.detach()), is_usable=False)
+def _has_input(sock: socket.socket) -> bool:
+    """Return whether an idle connection was closed by the agent, or has bytes that nobody requested."""
+    poll = select.poll()
+    poll.register(sock, select.POLLIN)
+    return bool(poll.poll(0))

@@ -1,16 +1,14 @@
-"""Connects a socket to an agent or a proxy, and makes its TLS handshake, before a deadline."""
+"""Connects a socket to an agent or a proxy before a deadline."""
 
 from __future__ import annotations
 
 import errno
 import os
-import select
 import socket
-import ssl
 import time
 
 from nomad_exporter.nomad.agent import Address
-from nomad_exporter.nomad.client.network import Network, Waiting
+from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.resolver import Target, resolve
 
 MIN_CONNECT_SECONDS = 2.0
@@ -72,42 +70,6 @@ def _connect(target: Target, seconds: float, max_descriptor: float) -> socket.so
         sock.close()
         raise
     return sock
-
-
-def shake_hands(sock: ssl.SSLSocket, deadline: float, waiting: Waiting) -> float:
-    """Make the TLS handshake before ``deadline`` (monotonic seconds). Raises OSError, such as TimeoutError.
-
-    Return the deadline, extended by the time for which the handshake has waited for its turn to compute.
-    """
-    # A handshake computes for milliseconds. If it did so inside ``waiting``, ever more polls would start on a busy
-    # core, until healthy agents seemed to time out.
-    sock.setblocking(False)
-    while True:
-        try:
-            sock.do_handshake()
-        except ssl.SSLWantReadError:
-            event = select.POLLIN
-        except ssl.SSLWantWriteError:
-            event = select.POLLOUT
-        else:
-            return deadline
-        with waiting():
-            if not _poll(sock, event, remaining(deadline)):
-                raise TimeoutError("handshake deadline exceeded")
-            arrived_at = time.monotonic()
-        deadline += time.monotonic() - arrived_at
-
-
-def has_input(sock: socket.socket) -> bool:
-    """Return whether an idle connection was closed by the agent, or has bytes that nobody requested."""
-    return _poll(sock, select.POLLIN, 0.0)
-
-
-def _poll(sock: socket.socket, event: int, seconds: float) -> bool:
-    """Return whether the event, an error or the end of the connection has occurred within so many seconds."""
-    poll = select.poll()
-    poll.register(sock, event)
-    return bool(poll.poll(1000 * seconds))
 
 
 def _check_descriptor(descriptor: int, maximum: float) -> None:

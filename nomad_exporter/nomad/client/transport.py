@@ -210,9 +210,7 @@ class Transport:
             previous = self._connections
             if previous and previous.trust is trust:
                 return previous
-            self._connections = Connections(
-                self.agent, trust, self._network, can_keep=self._can_keep, is_new=previous is None
-            )
+            self._connections = Connections(self.agent, trust, self._network, can_keep=self._can_keep)
             self._last_failure = None
             if previous:
                 self._earlier_closures += previous.closures

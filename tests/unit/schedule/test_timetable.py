@@ -411,12 +411,3 @@ def test_removed_poll_ends_its_run_and_does_not_run_again() -> None:
     timetable.end(running, COMPLETED, START)
 
     assert timetable.take(START + HOUR) == []
-
-
-def test_first_runs_with_a_pace_wait_for_the_polls_that_have_run_before() -> None:
-    timetable = Timetable(capacity=1, reserve=0)
-    timetable.replace([replace(poll, pace=lambda: 120.0) for poll in new_polls(range(2))], START)
-    [first] = timetable.take(START)
-    timetable.end(first, COMPLETED, START)
-
-    assert timetable.take(START + HOUR) == [first]

@@ -7,12 +7,11 @@ from __future__ import annotations
 
 import itertools
 import math
-import select
 import socket
 import ssl
 import time
 from collections.abc import Iterable
-from contextlib import closing, contextmanager
+from contextlib import closing
 from dataclasses import dataclass
 
 import pytest
@@ -73,8 +72,6 @@ def simulate(peer: Peer, monkeypatch: pytest.MonkeyPatch) -> FakeClock:
             raise TimeoutError
 
     class SimulatedSocket(socket.socket):
-        has_hello = False
-
         def connect(self, _: object) -> None:
             wait(self, peer.connect)
             self.pieces = iter(peer.pieces())
@@ -90,41 +87,21 @@ def simulate(peer: Peer, monkeypatch: pytest.MonkeyPatch) -> FakeClock:
         def getpeercert(self, binary_form: bool) -> None:
             """Return no certificate."""
 
-        def do_handshake(self) -> None:
-            if not self.has_hello:
-                raise ssl.SSLWantReadError
-
-    class SimulatedPoll:
-        def register(self, sock: SimulatedSocket, _: int) -> None:
-            self.sock = sock
-
-        def poll(self, milliseconds: float) -> bool:
-            clock.advance(min(peer.handshake, milliseconds / 1000))
-            self.sock.has_hello = peer.handshake <= milliseconds / 1000
-            return self.sock.has_hello
+    def shake_hands(_: ssl.SSLContext, sock: socket.socket, **unused: object) -> socket.socket:
+        wait(sock, peer.handshake)
+        return sock
 
     monkeypatch.setattr(time, "monotonic", lambda: clock().monotonic)
     monkeypatch.setattr(socket, "socket", SimulatedSocket)
-    monkeypatch.setattr(select, "poll", SimulatedPoll)
-    monkeypatch.setattr(ssl.SSLContext, "wrap_socket", lambda _, sock, **unused: sock)
+    monkeypatch.setattr(ssl.SSLContext, "wrap_socket", shake_hands)
     return clock
 
 
-def timed_request(agent: Agent, peer: Peer, turn: float = 0.0) -> tuple[Reply | Failure, float]:
-    """Send one request to ``peer``, and return its outcome and the simulated seconds that it took.
-
-    After each wait for the peer, the request waits for so many seconds until it is its ``turn`` to compute.
-    """
-
-    @contextmanager
-    def waiting():
-        yield
-        clock.advance(turn)
-
+def timed_request(agent: Agent, peer: Peer) -> tuple[Reply | Failure, float]:
+    """Send one request to ``peer``, and return its outcome and the simulated seconds that it took."""
     credentials = fresh_credentials()
     credentials.trust(agent.tls, time.monotonic() + 60.0)  # Loading the TLS context takes real time.
-    network = Network(waiting=waiting)
-    with pytest.MonkeyPatch.context() as monkeypatch, closing(Transport(agent, credentials, network)) as transport:
+    with pytest.MonkeyPatch.context() as monkeypatch, closing(Transport(agent, credentials, Network())) as transport:
         clock = simulate(peer, monkeypatch)
         began = clock()
         outcome = transport.get("/v1/agent/self", TIMEOUT)
@@ -167,10 +144,3 @@ def test_response_just_before_the_deadline_is_read() -> None:
 
     assert isinstance(outcome, Reply)
     assert seconds == pytest.approx(3.99)
-
-
-def test_time_that_other_polls_take_does_not_count_against_the_agent() -> None:
-    outcome, seconds = timed_request(WITH_TLS, Peer(handshake=0.1, pause=0.1, first=COMPLETE), turn=TIMEOUT / 2)
-
-    assert isinstance(outcome, Reply)
-    assert seconds == pytest.approx(0.2 + 3 * TIMEOUT / 2)

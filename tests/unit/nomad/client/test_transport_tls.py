@@ -13,14 +13,10 @@ from pathlib import Path
 import pytest
 import trustme
 
-from nomad_exporter.nomad.agent import Address, Agent, Tls
-from nomad_exporter.nomad.client import connections
-from nomad_exporter.nomad.client.network import Network
+from nomad_exporter.nomad.agent import Tls
 from nomad_exporter.nomad.client.tls import Certificates
-from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import Mistake
-from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF
 from tests.support.agents import RecordedAgent, Script, scripted, sending
 from tests.support.answers import recorded
@@ -28,10 +24,8 @@ from tests.support.sentences import UNVERIFIED
 from tests.support.transports import (
     CLOSED,
     LOOPBACK,
-    OK,
     SERVER,
     ServerContext,
-    fresh_credentials,
     https,
     send_request,
     stalling,
@@ -250,73 +244,3 @@ def test_another_server_name_is_a_tls_failure(ca_file: Path, server_context: Ser
 
     message = "Hostname mismatch, certificate is not valid for 'client.global.nomad'."
     assert failure == Failure(FailureReason.TLS, UNVERIFIED + message)
-
-
-def test_handshake_computes_in_its_turn_and_gives_the_turn_up_while_it_waits(
-    monkeypatch: pytest.MonkeyPatch, ca_file: Path, server_context: ServerContext
-) -> None:
-    steps = []
-    own_thread = threading.get_ident()
-    do_handshake = ssl.SSLSocket.do_handshake
-
-    def compute(sock: ssl.SSLSocket) -> None:
-        if threading.get_ident() == own_thread:
-            steps.append("compute")
-        do_handshake(sock)
-
-    @contextlib.contextmanager
-    def waiting():
-        steps.append("(")
-        yield
-        steps.append(")")
-
-    monkeypatch.setattr(ssl.SSLSocket, "do_handshake", compute)
-    with tls_agent(server_context()) as address:
-        agent = Agent("s1", address, tls=Tls(ca_file=ca_file))
-        with contextlib.closing(Transport(agent, fresh_credentials(), Network(waiting=waiting))) as wire:
-            assert wire.get(SELF.path, PATIENCE) == recorded(SERVER)
-
-    assert "compute" in steps
-    assert "(compute" not in "".join(steps)
-
-
-def discovered_client(address: Address, ca_file: Path) -> contextlib.closing[Transport]:
-    agent = Agent("c1", address, tls=Tls(ca_file=ca_file), roles=frozenset({Role.CLIENT}), is_discovered=True)
-    return contextlib.closing(Transport(agent, fresh_credentials(), Network()))
-
-
-@pytest.mark.parametrize(("max_descriptor", "handshakes"), [(10**6, 1), (0, 3)])
-def test_client_beyond_the_limit_gets_a_handshake_for_each_request_after_its_first_two(
-    monkeypatch: pytest.MonkeyPatch, ca_file: Path, server_context: ServerContext, max_descriptor: int, handshakes: int
-) -> None:
-    monkeypatch.setattr(connections, "MAX_TLS_DESCRIPTOR", max_descriptor)
-    context = server_context()
-    with tls_agent(context) as address, discovered_client(address, ca_file) as wire:
-        replies = [wire.get(SELF.path, PATIENCE) for _ in range(4)]
-
-    assert replies == [recorded(SERVER)] * 4
-    assert context.session_stats()["accept_good"] == handshakes
-    assert wire.closures == 0
-
-
-def test_restart_of_a_client_beyond_the_limit_is_noticed(
-    monkeypatch: pytest.MonkeyPatch, ca_file: Path, server_context: ServerContext
-) -> None:
-    monkeypatch.setattr(connections, "MAX_TLS_DESCRIPTOR", 0)
-    context = server_context()
-    ended = threading.Event()
-
-    def script(connection: socket.socket, _: threading.Event) -> None:
-        with context.wrap_socket(connection, server_side=True) as tls:
-            for _request in range(2):
-                tls.recv(65536)
-                tls.sendall(OK + b"Content-Length: 0\r\n\r\n")
-        ended.set()
-
-    with scripted(script) as address, discovered_client(https(address), ca_file) as wire:
-        wire.get("/1", PATIENCE)
-        wire.get("/2", PATIENCE)
-        assert ended.wait(PATIENCE)
-        wire.get("/3", PATIENCE)
-
-    assert wire.closures == 1
