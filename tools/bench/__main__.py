@@ -326,11 +326,14 @@ def main() -> None:
     parser.add_argument("--json", type=Path, help="file for the figures of each repeat")
     parser.add_argument("--write", type=Path, help="page whose tables are replaced")
     arguments = parser.parse_args()
-    tables = {title: table for part in arguments.only for title, table in _PARTS[part](arguments).items()}
-    texts = [to_markdown(title, table) for title, table in tables.items()]
-    print("\n\n".join(texts))
-    if arguments.write:
-        arguments.write.write_text(replace_tables(arguments.write.read_text(), texts))
+    tables: dict[str, Table] = {}
+    for part in arguments.only:
+        new_tables = _PARTS[part](arguments)
+        tables |= new_tables
+        texts = [to_markdown(title, table) for title, table in new_tables.items()]
+        print(*texts, sep="\n\n", end="\n\n", flush=True)
+        if arguments.write:
+            arguments.write.write_text(replace_tables(arguments.write.read_text(), texts))
     if arguments.json:
         arguments.json.write_text(json.dumps(tables, indent=1))
 

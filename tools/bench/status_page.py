@@ -41,10 +41,10 @@ def measure(server: str, client: str, build: Build) -> Rows:
     }
     with discovered.running_setup(server, client, CLIENTS, JOBS, build) as setup:
         exporter = setup.exporter
+        if build and exporter.get("/health/problems").status_code == 404:
+            del targets["/health/problems"]
         seconds = {name: _median_seconds(partial(_open, exporter, [target])) for name, target in targets.items()}
-        # With different queries, the viewers do not share one response.
-        first_pages = [f"/?viewer={number}" for number in range(VIEWERS)]
-        seconds[f"first page, {VIEWERS} viewers"] = _median_seconds(partial(_open, exporter, first_pages))
+        seconds[f"first page, {VIEWERS} viewers"] = _median_seconds(partial(_open, exporter, ["/"] * VIEWERS))
         scrape_seconds = seconds["scrape, gzip"] = _median_seconds(partial(timed_scrape, exporter.url))
     return {name: {"ms": 1000 * each, "of a scrape": each / scrape_seconds} for name, each in seconds.items()}
 

@@ -181,7 +181,7 @@ def test_index_that_is_no_number_is_a_failure() -> None:
     ("change", "is_reused"), [({}, True), ({"ModifyIndex": 8}, False), ({"Status": "down"}, False)], ids=str
 )
 def test_node_is_decoded_again_only_if_it_was_modified(change: dict[str, Any], is_reused: bool) -> None:
-    node = {"ID": "a", "Status": "ready", "ModifyIndex": 7}
+    node = {"ID": "a", "Name": "c1", "Status": "ready", "ModifyIndex": 7}
     before = decode(listing(node))
 
     after = decode(listing(node | change), before.by_id)
