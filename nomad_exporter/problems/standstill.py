@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record import KEEP_SECONDS, Record
+from nomad_exporter.problems.record import FIRST_LOOK_SECONDS, KEEP_SECONDS, Record
 
 CLOCK_TOLERANCE = 0.5
 """If the wall clock is set by more seconds than this, the problems get new starts."""
@@ -38,16 +38,15 @@ def find_standstill(before: Record, found: Sequence[Problem], after: Record) -> 
         return Standstill(found, after.at, 0.0)
     deadlines = [_seconds_until_confirmed(problem, after.at) for problem in after.problems if not problem.is_confirmed]
     deadlines += [KEEP_SECONDS - after.at.since(oldest.ended) for oldest in after.ended[:1]]
+    if after.first_look_began:
+        deadlines.append(FIRST_LOOK_SECONDS - after.at.since(after.first_look_began))
     return Standstill(found, after.at, min(deadlines, default=math.inf))
 
 
 def _follows_the_past(record: Record) -> bool:
-    """Return whether the record still waits for the end of its first look, for a return, or for an all-clear."""
-    return (
-        record.first_look_began is not None
-        or any(course.spell.ended or course.earlier for course in record.courses.values())
-        or any(not told.is_listed for told in record.told.values())
-    )
+    """Return whether the record still waits for the return of a problem, or for an all-clear."""
+    may_return = any(course.spell.ended or course.earlier for course in record.courses.values())
+    return may_return or any(not told.is_listed for told in record.told.values())
 
 
 def _seconds_until_confirmed(problem: Problem, now: Instant) -> float:

@@ -67,6 +67,15 @@ def test_lasting_problems_need_no_further_steps(monkeypatch):
     assert twins.computed_steps == computed_steps
 
 
+def test_first_look_ends_during_a_standstill(monkeypatch):
+    twins = Twins(monkeypatch)
+
+    twins.run(70, [DOWN, UNREAD])
+
+    assert twins.expected.first_look_began is None
+    assert twins.computed_steps < 10
+
+
 def test_ended_problem_is_forgotten_during_a_standstill(monkeypatch):
     twins = Twins(monkeypatch)
     twins.run(3, [DOWN])
