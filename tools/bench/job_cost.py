@@ -31,6 +31,9 @@ JOBS_INTERVAL = 30.0
 SHORT_INTERVAL = 5.0
 """The interval between reads at the exporter's start, when 10,000 jobs need several reads."""
 
+SETTLING_SECONDS = 120.0
+"""The time before the first measurement, in which the problems of broken jobs are confirmed."""
+
 SCRAPES = 4
 """The scrapes of one measurement. Their intervals add up to whole intervals of all polls."""
 
@@ -129,8 +132,7 @@ def running_together(recording: str, loads: Sequence[Load]) -> Iterator[Sequence
     """Run a setup for each load at the default intervals within the block. A reference without jobs comes first."""
     with ExitStack() as stack:
         setups = [stack.enter_context(running_at_default_interval(recording, load)) for load in (WITHOUT_JOBS, *loads)]
-        # The first read after the reload finds the changes of less than a whole interval.
-        _scrape_in_turn(setups, round(JOBS_INTERVAL / INTERVAL))
+        _scrape_in_turn(setups, round(SETTLING_SECONDS / INTERVAL))
         yield setups
 
 
