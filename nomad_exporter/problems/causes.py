@@ -271,4 +271,4 @@ _RULES = (
     _Rule(_BROKEN_JOBS, [Kind.DRIVER_UNHEALTHY], _driver_of_returned_client),
     _Rule(_BROKEN_JOBS | {Kind.PERIODIC_JOB_OVERDUE}, [Kind.SCHEDULING_STALLED], _stalled_scheduler),
 )
-"""A kind gets its own cause before a later rule makes it a cause."""
+"""The order matters: the rules that find the cause of a kind come before the rules that use that kind as a cause."""

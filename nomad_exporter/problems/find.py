@@ -29,7 +29,7 @@ _SEVERITY_RANKS = {severity: rank for rank, severity in enumerate(Severity)}
 def find_problems(situation: Situation, earlier: Iterable[Problem] = ()) -> list[Problem]:
     """Return all problems, the worst first. Problems of one severity and kind keep the order of their finder.
 
-    ``earlier`` is a previous result, parts of which need not be made again.
+    ``earlier`` is the result of a previous call. The finders reuse parts of it to save work.
     """
     problems = list(_ask_finders(situation, earlier))
     return worst_first(connect_causes(with_dependencies(_without_repeats(problems)), situation))

@@ -1,7 +1,7 @@
 """Standstill: the time in which the same problems lead to the same record, so that no step needs to be computed.
 
-A thousand jobs can stay broken for days. Whoever lets the record depend on time in a new way must end the standstill
-here.
+A thousand jobs can stay broken for days. If you add a rule that changes the record as time passes, also change this
+module, so that a standstill ends when that rule is due.
 """
 
 from __future__ import annotations

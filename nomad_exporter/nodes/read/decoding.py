@@ -100,7 +100,7 @@ def decode_node(raw: msgspec.Raw, decoder: LenientDecoder, known: Mapping[str, N
 
 
 def _is_unmodified(old: Node, new: _Node) -> bool:
-    # The index would suffice, but what matters most costs nothing to compare.
+    # Nomad raises the index whenever a node changes. To be safe, the status, name and address are compared too.
     has_same_index = new.modify_index > 0 and new.modify_index == old.modify_index
     return has_same_index and (new.status, new.name, new.address) == (old.status, old.name, old.address)
 

@@ -94,7 +94,7 @@ def read_node_list(session: Session, previous: Nodes | None) -> Nodes | Failure:
     The session's timeout is meant for a single poll, so a long list extends it.
     """
     session.request_timeout = session.timeout
-    # An invalid field is counted while its node is decoded, so such a list is decoded anew.
+    # Invalid fields are counted during decoding. If the last list had any, decode every node again to count them.
     known = previous.by_id if previous and not previous.invalid_fields else _NO_NODES
     request = replace(NODE_LIST, decode=partial(decode, known=known))
     return _read_pages(session, request, previous=previous, seconds_per_page=PAGE_SECONDS)
