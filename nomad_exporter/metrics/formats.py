@@ -19,7 +19,6 @@ MAX_HEADERS = 1024
 The two formats together have about 300 headers. Unknown stats can add 400.
 """
 
-_ESCAPES = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 _HELP_ESCAPES = str.maketrans({"\\": r"\\", "\n": r"\n"})
 
 
@@ -35,11 +34,14 @@ class Format(StrEnum):
         return b"# EOF\n" if self is Format.OPENMETRICS else b""
 
 
+def _escape(text: str) -> str:
+    # With a long text, this takes a tenth of the time of ``str.translate``.
+    return text.replace("\\", r"\\").replace('"', r"\"").replace("\n", r"\n")
+
+
 def format_label(name: str, value: str) -> str:
     """Return ``name="value"`` with the value escaped."""
-    # With a long value, this takes a tenth of the time of ``str.translate``.
-    escaped = value.replace("\\", r"\\").replace('"', r"\"").replace("\n", r"\n")
-    return f'{name}="{escaped}"'
+    return f'{name}="{_escape(value)}"'
 
 
 def name_labels(name: str, cluster: str) -> str:
@@ -126,5 +128,5 @@ def name_in(format: Format, header: Header) -> str:
 def format_header(header: Header, format: Format) -> bytes:
     """Return the HELP and TYPE lines of a family."""
     name = name_in(format, header)
-    escapes = _ESCAPES if format is Format.OPENMETRICS else _HELP_ESCAPES
-    return f"# HELP {name} {header.help.translate(escapes)}\n# TYPE {name} {header.type}\n".encode()
+    text = _escape(header.help) if format is Format.OPENMETRICS else header.help.translate(_HELP_ESCAPES)
+    return f"# HELP {name} {text}\n# TYPE {name} {header.type}\n".encode()

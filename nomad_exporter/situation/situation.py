@@ -70,6 +70,11 @@ class Situation:
         return client.silence if client else None
 
     @property
+    def left_out_node_count(self) -> int:
+        """The number of ``left_out_nodes`` in all regions."""
+        return sum(map(len, self.left_out_nodes.values()))
+
+    @property
     def agents_in_service(self) -> Sequence[Evaluation]:
         """All agents except the clients that were replaced or drained."""
         retired = {key for key, client in self.silent_clients.items() if client.silence in RETIRED}

@@ -126,7 +126,7 @@ def build_overview(
         job_rows=[job_row(job, situation.fleet_state, situation.now) for job in first_jobs],
         is_filtered=bool(states) or not is_whole,
         agents=[evaluation for evaluation in situation.agents if not states or evaluation.state in states],
-        machine_count=len(selected) + sum(map(len, situation.left_out_nodes.values())),
+        machine_count=len(selected) + situation.left_out_node_count,
         machine_rows=[machine_row(machine, situation) for machine in (selected if has_all_rows else _first(selected))],
     )
 

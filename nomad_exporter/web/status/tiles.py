@@ -68,7 +68,7 @@ def build_tiles(
     """Return the tile of each area. The ``problems`` are sorted, the worst first. ``jobs`` has the numbers of jobs."""
     servers = Counter(machine.status for machine in machines if Role.SERVER in machine.roles)
     clients = Counter(machine.status for machine in machines if Role.CLIENT in machine.roles)
-    clients[MachineStatus.READY] += sum(map(len, situation.left_out_nodes.values()))
+    clients[MachineStatus.READY] += situation.left_out_node_count
     counts = {Area.SERVERS: worst_first(servers), Area.CLIENTS: worst_first(clients), Area.JOBS: worst_first(jobs)}
     has_list = {
         Area.SERVERS: False,
