@@ -33,7 +33,7 @@ def evaluate_agents(
     """
     selected = [entry.snapshot for entry in entries]
     if Question.QUORUM in questions:
-        evaluations = _evaluate_with_quorum(known, selected, now, questions)
+        evaluations = _evaluate_with_quorum(known, _possible_servers(known), selected, now, questions)
     else:
         evaluations = evaluate((), selected, now, known.thresholds, questions)
     for evaluation in evaluations:
@@ -51,7 +51,8 @@ def evaluate_alike(
     its group. The verdicts lack the advice of ``evaluate_agents``.
     """
     state = known.fleet_state()
-    servers_by_cluster = find_known_servers(_possible_servers(known))
+    possible_servers = _possible_servers(known)
+    servers_by_cluster = find_known_servers(possible_servers)
     groups: dict[Likeness | AgentKey, list[Entry[R]]] = defaultdict(list)
     for entry in entries:
         snapshot = entry.snapshot
@@ -63,7 +64,8 @@ def evaluate_alike(
         else:
             groups[snapshot.agent.key].append(entry)
     firsts = [group[0].snapshot for group in groups.values()]
-    return list(zip(_evaluate_with_quorum(known, firsts, now, tuple(Question)), groups.values(), strict=True))
+    evaluations = _evaluate_with_quorum(known, possible_servers, firsts, now, tuple(Question))
+    return list(zip(evaluations, groups.values(), strict=True))
 
 
 def _possible_servers(known: Knowledge) -> list[Snapshot]:
@@ -72,9 +74,13 @@ def _possible_servers(known: Knowledge) -> list[Snapshot]:
 
 
 def _evaluate_with_quorum(
-    known: Knowledge, selected: Sequence[Snapshot], now: Instant, questions: Collection[Question]
+    known: Knowledge,
+    possible_servers: Sequence[Snapshot],
+    selected: Sequence[Snapshot],
+    now: Instant,
+    questions: Collection[Question],
 ) -> list[Evaluation]:
-    evaluations = evaluate(_possible_servers(known), selected, now, known.thresholds, questions)
+    evaluations = evaluate(possible_servers, selected, now, known.thresholds, questions)
     gaps = {}
     for discovery in known.discoveries:
         gap = find_undiscovered(Question.QUORUM, discovery)

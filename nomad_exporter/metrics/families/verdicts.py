@@ -117,4 +117,8 @@ VERDICTS: tuple[Family[AgentAtScrape], ...] = (
         is_essential=True,
     ),
 )
-"""They must not export any value in which two healthy clients can differ, because such clients share their samples."""
+"""The families of the verdicts.
+
+A scrape computes their samples for one healthy client, and copies them to all clients that are alike. So a value that
+differs between healthy clients, such as an age, does not belong here.
+"""

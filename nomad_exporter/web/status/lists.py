@@ -29,7 +29,7 @@ from nomad_exporter.web.status.matching import matching_jobs, matching_machines,
 from nomad_exporter.web.status.names import region_name
 from nomad_exporter.web.status.plain_text import render_lists_text
 from nomad_exporter.web.status.rows import MachineRow, machine_row
-from nomad_exporter.web.status.tiles import worst_first
+from nomad_exporter.web.status.tiles import ranked_counts
 from nomad_exporter.web.templates import accepts_html
 
 ROWS_PER_PAGE = 100
@@ -156,7 +156,7 @@ def _slice(members: Sequence[Member], page: int) -> tuple[int, Sequence[Member]]
 
 
 def _status_choices(frame: Frame, members: Sequence[Member]) -> list[Link]:
-    texts = {count.status.label: str(count) for count in worst_first(Counter(member.status for member in members))}
+    texts = {count.status.label: str(count) for count in ranked_counts(Counter(member.status for member in members))}
     return frame.links.choices("state", {"": f"all {len(members):,}", **texts})
 
 

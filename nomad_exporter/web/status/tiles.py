@@ -56,7 +56,7 @@ class Tile:
     """The worst problem that no count shows, such as a lost quorum. Empty if there is none."""
 
 
-def worst_first(numbers: Mapping[S, int]) -> list[Count]:
+def ranked_counts(numbers: Mapping[S, int]) -> list[Count]:
     """Return the count of each status that occurs, the worst first."""
     counts = [Count(status, number) for status, number in numbers.items() if number]
     return sorted(counts, key=lambda count: count.status.rank)
@@ -69,7 +69,11 @@ def build_tiles(
     servers = Counter(machine.status for machine in machines if Role.SERVER in machine.roles)
     clients = Counter(machine.status for machine in machines if Role.CLIENT in machine.roles)
     clients[MachineStatus.READY] += situation.left_out_node_count
-    counts = {Area.SERVERS: worst_first(servers), Area.CLIENTS: worst_first(clients), Area.JOBS: worst_first(jobs)}
+    counts = {
+        Area.SERVERS: ranked_counts(servers),
+        Area.CLIENTS: ranked_counts(clients),
+        Area.JOBS: ranked_counts(jobs),
+    }
     has_list = {
         Area.SERVERS: False,
         Area.CLIENTS: any(isinstance(nodes, JudgedNodes) for nodes in situation.nodes.values()),
