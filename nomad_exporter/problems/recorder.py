@@ -21,7 +21,7 @@ from nomad_exporter.situation.situation import situation_of_suspects
 PROBLEMS_PER_SECOND = 50
 """After a step, the next step waits one second for so many problems. So a mass failure does not keep a core busy."""
 
-MAX_PAUSE = 45.0
+MAX_PAUSE = 20.0
 """The longest pause between two steps. While half of a large fleet is frozen, its polls need nearly the whole core."""
 
 MAX_DELAY = 25.0

@@ -18,6 +18,12 @@ from nomad_exporter.situation.region_timelines import next_timelines
 CHECK_SECONDS = 5.0
 """How often the watch checks if no finished poll requests an earlier check."""
 
+MAX_SILENT_AGENTS = 1000
+"""With more agents that do not respond, no check is made earlier.
+
+Some poll then changes something all the time, so the watch would go through the whole fleet every second.
+"""
+
 
 class Watch:
     """Finds the events of verdicts, clusters, nodes and jobs. Only one thread at a time may call ``check``.
@@ -34,6 +40,7 @@ class Watch:
         self._clock = clock
         self._hasten_check = hasten_check
         self._is_check_requested = False
+        self._silent_agents = 0
         self._state = FleetState()
         self._nodes: KnownNodes = {}
         self._jobs: KnownRegions = {}
@@ -66,6 +73,7 @@ class Watch:
         fleet = [entry.snapshot for entry in known.store.entries()]
         state = next_state(before, fleet, known.store.polled_clusters, now, known.thresholds)
         self._state = replace(state, regions=next_timelines(before.regions, known, now))
+        self._silent_agents = sum(1 for snapshot in state.suspects.snapshots if snapshot.consecutive_failures)
         self._log.add(list(find_differences(before, self._state)))
 
         self._nodes, node_events = compare_nodes(self._nodes, known.nodes(now), self._state.clusters)
@@ -75,7 +83,7 @@ class Watch:
         self._log.add(job_events)
 
     def request_check(self) -> None:
-        """Arrange for a check within ``limits.BURST_SECONDS``."""
-        if not self._is_check_requested:
+        """Arrange for a check within ``limits.BURST_SECONDS``, unless more than ``MAX_SILENT_AGENTS`` are silent."""
+        if not self._is_check_requested and self._silent_agents <= MAX_SILENT_AGENTS:
             self._is_check_requested = True
             self._hasten_check()

@@ -13,7 +13,7 @@ from nomad_exporter.agents.events import AgentChange, poll_event
 from nomad_exporter.events.event import Event
 from nomad_exporter.events.limits import BURST_SECONDS, MAX_EQUAL_LINES, MAX_LINES, TRUNCATED, WINDOW_SECONDS
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.situation.watch import Watch
+from nomad_exporter.situation.watch import MAX_SILENT_AGENTS, Watch
 from tests.support.answers import AGENT
 from tests.support.fleets import client, cluster, dead
 from tests.support.schedules import Calls, recorded_log
@@ -212,3 +212,18 @@ def test_checks_are_requested_until_no_line_waits() -> None:
         fleet.now += BURST_SECONDS
         watch.check()
     assert requests.number == 3
+
+
+@pytest.mark.parametrize(("silent", "early_checks"), [(MAX_SILENT_AGENTS, 1), (MAX_SILENT_AGENTS + 1, 0)])
+def test_no_check_is_made_earlier_during_a_mass_failure(silent: int, early_checks: int) -> None:
+    requests = Calls()
+    fleet = Watched(requests)
+    fleet.snapshots = [dead(client(f"c{number}")) for number in range(silent)]
+    fleet.watch.check()
+    while fleet.log.has_bursts:
+        fleet.end_bursts()
+    before = requests.number
+
+    fleet.watch.log_changes([])
+
+    assert requests.number - before == early_checks
