@@ -11,7 +11,7 @@ from nomad_exporter.cli.check.jobs.reads import MIN_READ_SECONDS, READ_SECONDS, 
 from nomad_exporter.config.checks import ChecksConfig
 from nomad_exporter.jobs.checks.options import CheckOptions, may_have_acls
 from nomad_exporter.jobs.checks.source import Checks, read_checks, without_results
-from nomad_exporter.jobs.checks.summary import sum_checks
+from nomad_exporter.jobs.checks.summary import SummedChecks, sum_checks
 from nomad_exporter.jobs.read.check_results import JobChecks, RegionChecks
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -43,15 +43,17 @@ class CheckReader:
         """
         if read.jobs.obstacle:
             return read
-        checks = self._read_all(read, deadline, without_results(previous) if previous else None)
-        if isinstance(checks, Failure):
-            unknown = RegionChecks(is_current=False, failure=checks.at(read.agent.agent.name))
+        outcome = self._read_all(read, deadline, without_results(previous) if previous else None)
+        if isinstance(outcome, Failure):
+            unknown = RegionChecks(is_current=False, failure=outcome.at(read.agent.agent.name))
             return replace(read, jobs=replace(read.jobs, checks=unknown))
-        summed = sum_checks(checks)
+        checks, summed = outcome
         jobs = replace(read.jobs, checks=_blame_time(summed.region))
         return replace(read, jobs=jobs, oldest_check=summed.oldest, checks=checks)
 
-    def _read_all(self, read: JobsRead, deadline: Instant, start: Checks | None) -> Checks | Failure:
+    def _read_all(
+        self, read: JobsRead, deadline: Instant, start: Checks | None
+    ) -> tuple[Checks, SummedChecks] | Failure:
         """Repeat the read while further reads can tell more. A failure of a later read leaves the earlier results."""
         send = self.connect(read.agent.agent).get
         options = CheckOptions(
@@ -61,15 +63,18 @@ class CheckReader:
             consul=self.connect(self.config.consul).get if self.config.consul else None,
         )
         before = None
+        newest = None
         while True:
             session = Session(send, self.clock, min(READ_SECONDS, deadline.since(self.clock())))
             checks = read_checks(session, options, before or start)
             if isinstance(checks, Failure):
-                return before or checks
+                return newest or checks
+            summed = sum_checks(checks)
+            newest = (checks, summed)
             has_got_further = _count_answers(checks) > (_count_answers(before) if before else 0)
             pause = 0.0 if has_got_further else PAUSE_SECONDS
-            if not _needs_more_reads(checks) or deadline.since(self.clock()) < pause + MIN_READ_SECONDS:
-                return checks
+            if not _needs_more_reads(summed.region) or deadline.since(self.clock()) < pause + MIN_READ_SECONDS:
+                return newest
             self.sleep(pause)
             before = checks
 
@@ -78,8 +83,8 @@ def _count_answers(checks: Checks) -> int:
     return len(checks.details.by_id) + sum(len(results.by_id) for results in checks.results.values())
 
 
-def _needs_more_reads(checks: Checks) -> bool:
-    return any(job.unknown and not job.failure for job in sum_checks(checks).region.by_job.values())
+def _needs_more_reads(checks: RegionChecks) -> bool:
+    return any(job.unknown and not job.failure for job in checks.by_job.values())
 
 
 def _blame_time(checks: RegionChecks) -> RegionChecks:
