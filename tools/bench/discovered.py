@@ -30,6 +30,7 @@ from tools.bench.polling import (
     INTERVAL,
     SETTLE_SECONDS,
     cpu_seconds,
+    find_values,
     in_background,
     peak_bytes,
     percentile,
@@ -134,7 +135,7 @@ def _measure(setup: Setup, seconds: float, awaited: tuple[bytes, int] | None = N
     return {
         "cores": cores,
         "peak MB": peak_bytes(pid) / MIB,
-        "health late p99 s": percentile(_health_lateness(page), 0.99),
+        "health late p99 s": percentile(find_values(page, "poll_lateness_seconds", 'source="health"'), 0.99),
         "server late max ms": 1000 * _server_lateness(setup.region, began),
         "scrape max s": max(scrape.seconds for scrape in scrapes),
         "series": page.count(b"\n") - page.count(b"\n#") - 1,
@@ -201,11 +202,6 @@ def _count_ready(exporter: Exporter, numbers: range) -> int:
     query = "&".join(f"agent={node_name(number)}" for number in numbers)
     page = exporter.get(f"/metrics?{query}").text
     return len(re.findall(r"^nomad_agent_ready{.*} 1$", page, re.MULTILINE))
-
-
-def _health_lateness(page: bytes) -> list[float]:
-    found = re.findall(rb'\nnomad_exporter_poll_lateness_seconds{.*source="health"} (\S+)', page)
-    return [float(seconds) for seconds in found]
 
 
 def _server_lateness(region: Region, since: float) -> float:

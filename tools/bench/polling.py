@@ -99,9 +99,12 @@ def timed_scrape(url: str) -> tuple[bytes, float]:
     return response.raw.read(), time.monotonic() - began
 
 
-def find_values(page: bytes, family: str) -> Sequence[float]:
-    """Return the values of one of the exporter's own families, whose name is given without its prefix."""
-    found = re.findall(rb"\nnomad_exporter_%b{.*} (\S+)" % family.encode(), page)
+def find_values(page: bytes, family: str, last_label: str = "") -> Sequence[float]:
+    """Return the values of one of the exporter's own families, whose name is given without its prefix.
+
+    With a ``last_label`` such as ``source="health"``, return only the values of the series whose labels end with it.
+    """
+    found = re.findall(rb"\nnomad_exporter_%b{.*%b} (\S+)" % (family.encode(), last_label.encode()), page)
     return [float(value) for value in found]
 
 
