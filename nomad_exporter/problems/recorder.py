@@ -22,7 +22,10 @@ PROBLEMS_PER_SECOND = 50
 """After a step, the next step waits one second for so many problems. So a mass failure does not keep a core busy."""
 
 MAX_PAUSE = 20.0
-"""The longest pause between two steps. While half of a large fleet is frozen, its polls need nearly the whole core."""
+"""The longest pause between two steps.
+
+During a mass failure, a longer pause delays new problems, and a shorter pause takes CPU time from polls and scrapes.
+"""
 
 MAX_DELAY = 25.0
 """By how many seconds a step may be late, in addition to twice its pause, until the record no longer counts."""

@@ -19,9 +19,9 @@ CHECK_SECONDS = 5.0
 """How often the watch checks if no finished poll requests an earlier check."""
 
 MAX_SILENT_AGENTS = 1000
-"""With more agents that do not respond, no check is made earlier.
+"""If more agents than this do not respond, the watch checks only every ``CHECK_SECONDS``.
 
-Some poll then changes something all the time, so the watch would go through the whole fleet every second.
+During such an outage, polls request an early check all the time, and each check goes through the whole fleet.
 """
 
 
@@ -40,7 +40,7 @@ class Watch:
         self._clock = clock
         self._hasten_check = hasten_check
         self._is_check_requested = False
-        self._silent_agents = 0
+        self._silent_agents = 0  # Counted once in each check, because every poll can call ``request_check``.
         self._state = FleetState()
         self._nodes: KnownNodes = {}
         self._jobs: KnownRegions = {}

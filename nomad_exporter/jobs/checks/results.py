@@ -170,7 +170,10 @@ class Results:
         return Results(by_id, notable)
 
     def with_stopped(self, stopped: Iterable[str], now: Instant) -> Results:
-        """Return these results if the allocations with these IDs do not run. They count as starting for a while."""
+        """Return the results after the allocations with the IDs in ``stopped`` have stopped running.
+
+        Such an allocation counts as starting until its result is ``RETURN_SECONDS`` old. Then the result is dropped.
+        """
         by_id = dict(self.by_id)
         notable = dict(self.notable)
         for id_ in stopped:

@@ -112,7 +112,10 @@ def read_checks(session: Session, options: CheckOptions, previous: Checks | None
 
 
 def without_results(checks: Checks) -> Checks:
-    """Return only what spares the server a scan of its allocations. A read that follows asks about every check anew."""
+    """Return ``checks`` with the list of allocations, but without any result.
+
+    A read that starts from this value asks about every check again, but the server need not scan its allocations again.
+    """
     usage = {provider: Usage(known.is_used, asked=None) for provider, known in checks.usage.items()}
     return Checks(began=checks.began, allocations=checks.allocations, usage=usage)
 
