@@ -1,5 +1,5 @@
 # A whole cluster from one address: nomad-exporter --config.file examples/discover.yml
-# docs/discovery.md explains the rules; fleet.yml, beside this file, lists agents by hand and has the other settings.
+# docs/reference/discovery.md explains the rules; fleet.yml, beside this file, lists agents by hand and has the other settings.
 
 discover:
   - address: https://10.0.0.1:4646
@@ -16,9 +16,9 @@ discover:
     # The only networks in which agents are contacted; required for a token without TLS.
     #allow: [10.0.0.0/16]
 
-# Discovery also monitors the jobs; see docs/jobs.md. To route their alerts by team, and to make some critical:
+# Discovery also monitors the jobs; see docs/reference/jobs.md. To route their alerts by team, and to make some critical:
 #poll: {jobs_meta: [team]}
 #verdict: {critical_jobs: [shop/payments, "prod/*"]}
 
-# To monitor the service checks that Consul runs; see docs/checks.md:
+# To monitor the service checks that Consul runs; see docs/reference/checks.md:
 #consul: {address: "https://10.0.0.1:8501", token_file: secrets/consul-token, ca_file: tls/consul-agent-ca.pem}

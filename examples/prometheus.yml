@@ -1,5 +1,5 @@
 # Prometheus with the rules for nomad-exporter: prometheus --config.file=examples/prometheus.yml
-# Relative paths start at the directory of this file. docs/prometheus.md explains each part.
+# Relative paths start at the directory of this file. docs/reference/prometheus.md explains each part.
 
 # Intervals of up to a minute work, too, but alerts then fire later.
 global:
@@ -12,7 +12,7 @@ scrape_configs:
     static_configs:
       - targets: ["localhost:9441"]
 
-  # Nomad's own telemetry, from every agent. docs/prometheus.md has the agents' settings, and the scrape jobs for TLS.
+  # Nomad's own telemetry, from every agent. docs/reference/prometheus.md has the agents' settings, and the scrape jobs for TLS.
   # Add no ACL token: Nomad serves its telemetry without one, and Prometheus would send the token to every target.
   - job_name: nomad-agents
     http_sd_configs:

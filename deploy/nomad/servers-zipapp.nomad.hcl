@@ -101,7 +101,7 @@ job "nomad-exporter-servers" {
 
       resources {
         cpu    = 100
-        memory = 128 # Raise this for thousands of jobs; see docs/performance.md.
+        memory = 128 # Raise this for thousands of jobs; see docs/reference/performance.md.
       }
     }
   }

@@ -1,6 +1,6 @@
 # Values of the first of two releases that divide the clients; second-half.yml has those of the other release.
 # Pass this file after your own values.
-# "Divide the clients among several exporters" in docs/deployment.md has the commands.
+# "Divide the clients among several exporters" in docs/reference/deployment.md has the commands.
 
 config:
   # This list replaces the one in your values. Copy your entries here, and give each of them the filter.

@@ -3,7 +3,7 @@
 
 # What to monitor
 
-# Content of the exporter's [configuration file](../../docs/configuration.md#many-agents).
+# Content of the exporter's [configuration file](../../docs/reference/configuration.md#many-agents).
 # The exporter applies a change without a restart.
 config:
   defaults: {}
@@ -118,7 +118,7 @@ extraVolumeMounts: []
 extraContainers: []
 
 # CPU and memory of the exporter's container.
-# The defaults fit about 300 clients and 1,000 jobs. For more, [raise the requests](../../docs/performance.md).
+# The defaults fit about 300 clients and 1,000 jobs. For more, [raise the requests](../../docs/reference/performance.md).
 resources:
   requests: {cpu: 100m, memory: 128Mi}
 
@@ -136,7 +136,7 @@ podSecurityContext:
 
 # Scheduling
 
-# Number of exporters. Set 2 for [a redundant pair](../../docs/install.md#which-layout).
+# Number of exporters. Set 2 for [a redundant pair](../../docs/guide/install.md#which-layout).
 # Each exporter polls every agent.
 replicas: 1
 

@@ -7,7 +7,7 @@ import re
 from tools.docs.generate import DOCS
 from tools.rules import WORKLOAD_RULES, load_alerts
 
-TEXT = (DOCS / "detection.md").read_text()
+TEXT = (DOCS / "reference/detection.md").read_text()
 DETECTED = TEXT[TEXT.index("\n## Detected\n") : TEXT.index("\n## Not detected\n")]
 ROW = re.compile(r"^\| (?P<situation>.+) \| \[`(?P<alert>\w+)`\]\((?P<link>\S+)\) \| (?P<needs>.+) \|$", re.MULTILINE)
 ROWS = list(ROW.finditer(DETECTED))
@@ -24,7 +24,7 @@ def test_every_named_alert_exists() -> None:
 
 
 def test_each_alert_links_to_its_own_runbook() -> None:
-    expected = [f"runbooks.md#{row['alert'].lower()}" for row in ROWS]
+    expected = [f"../runbooks.md#{row['alert'].lower()}" for row in ROWS]
 
     assert [row["link"] for row in ROWS] == expected
 

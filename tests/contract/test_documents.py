@@ -40,15 +40,16 @@ from tools.public import declared
 
 ROOT = DOCS.parent
 DOCUMENTS = [ROOT / f"{name}.md" for name in ("README", "CONTRIBUTING", "SECURITY", "CHANGELOG")] + sorted(
-    [*DOCS.glob("*.md"), CHART / "README.md", ROOT / "grafana/README.md", ROOT / "prometheus/README.md"]
+    [*DOCS.rglob("*.md"), CHART / "README.md", ROOT / "grafana/README.md", ROOT / "prometheus/README.md"]
 )
 TEXTS = {path.relative_to(ROOT).as_posix(): path.read_text() for path in DOCUMENTS if path.exists()}
-ARCHITECTURE = TEXTS["docs/architecture.md"]
+ARCHITECTURE = TEXTS["docs/development/architecture.md"]
 EXCERPTS = re.findall(r"```python (\S+)\n(.*?)```", ARCHITECTURE, re.DOTALL)
 FIRST_SCREEN_LINES = 20
 
 NAMED_BY_RELEASES = (
     "../prometheus/README.md",
+    "checks.md",
     "configuration.md#many-agents",
     "configuration.md#public-names",
     "configuration.md#reload",
@@ -71,7 +72,10 @@ NAMED_BY_RELEASES = (
     "security.md#web-server",
     "troubleshooting.md",
 )
-"""What the rules, dashboards, chart values and messages that people have installed refer to."""
+"""What the rules, dashboards, chart values and messages that people have installed refer to.
+
+These paths are relative to ``docs/``, where a short page forwards to each page that is in a folder.
+"""
 
 each_document = pytest.mark.parametrize("document", TEXTS)
 
@@ -138,9 +142,9 @@ def test_slugs_follow_github() -> None:
 
 
 def test_broken_anchor_is_found() -> None:
-    assert is_valid_link("docs/health.md", "troubleshooting.md#unresponsive")
-    assert not is_valid_link("docs/health.md", "troubleshooting.md#not-a-heading")
-    assert not is_valid_link("docs/health.md", "no-such-page.md")
+    assert is_valid_link("docs/reference/health.md", "../troubleshooting.md#unresponsive")
+    assert not is_valid_link("docs/reference/health.md", "../troubleshooting.md#not-a-heading")
+    assert not is_valid_link("docs/reference/health.md", "no-such-page.md")
 
 
 def test_every_reason_has_an_anchor() -> None:
@@ -149,8 +153,10 @@ def test_every_reason_has_an_anchor() -> None:
 
 def test_index_leads_to_every_page() -> None:
     listed = {(DOCS / link.partition("#")[0]).resolve() for link in links(TEXTS["docs/README.md"])}
+    unlisted = set(DOCS.rglob("*.md")) - listed
+    forwarding = {page for page in DOCS.glob("*.md") if page.read_text().startswith("This page is now ")}
 
-    assert {page.name for page in set(DOCS.glob("*.md")) - listed} == {"README.md"}
+    assert unlisted - forwarding == {DOCS / "README.md"}
 
 
 @pytest.mark.parametrize("link", NAMED_BY_RELEASES)
@@ -158,7 +164,7 @@ def test_page_that_a_release_names_stays(link: str) -> None:
     assert is_valid_link("docs/README.md", link)
 
 
-@pytest.mark.parametrize("text", ["(docs/getting-started.md)", "make demo", "make test"])
+@pytest.mark.parametrize("text", ["(docs/guide/getting-started.md)", "make demo", "make test"])
 def test_first_screen_of_the_readme_gets_a_user_started(text: str) -> None:
     assert text in "".join(TEXTS["README.md"].splitlines()[:FIRST_SCREEN_LINES])
 
@@ -172,7 +178,7 @@ def test_settings_exist(document: str) -> None:
     assert flags <= options(), "no such flag"
 
 
-@pytest.mark.parametrize("name", ["health", "probes", "demo", "init"])
+@pytest.mark.parametrize("name", ["reference/health", "guide/probes", "reference/demo", "reference/init"])
 def test_options_of_commands_exist(name: str) -> None:
     flags = set(re.findall(r"(?<![\w-])--[a-z]+(?:[.-][a-z]+)*", TEXTS[f"docs/{name}.md"]))
 
@@ -197,7 +203,9 @@ def test_metrics_exist(document: str) -> None:
 
 
 def test_claims_of_the_moment_are_documented() -> None:
-    [row] = [line for line in TEXTS["docs/metrics.md"].splitlines() if line.startswith("| claims of the moment")]
+    [row] = [
+        line for line in TEXTS["docs/reference/metrics.md"].splitlines() if line.startswith("| claims of the moment")
+    ]
     prefixes = tuple(name.removesuffix("…") for name in re.findall(r"`(nomad_[a-z_]+…?)`", row))
     claims = {family.name for family in FAMILIES if family.lifetime in (Lifetime.MOMENT, Lifetime.TERM)}
 
@@ -222,7 +230,7 @@ def test_value_arrives_on_the_page() -> None:
     at = Instant(0.0, 0.0)
     agent = Agent("s1", Address("http", "10.0.0.1", 4646))
     store = Store([agent], render_agent)
-    [raft] = blocks("docs/architecture.md", "json")
+    [raft] = blocks("docs/development/architecture.md", "json")
     wire = FakeWire({SELF.path: Reply(200, f'{{"stats": {{"nomad": {{}}, {raft}}}}}'.encode())})
     store.record(agent, poll(SELF, wire, lambda: at, 1.0))
     lines = page_of(store.entries(), at, 45.0, Format.TEXT).decode().splitlines()
@@ -240,7 +248,7 @@ def test_modules_of_the_architecture_exist() -> None:
 
 
 def test_verdict_example_is_real() -> None:
-    [example] = map(json.loads, blocks("docs/health.md", "json"))
+    [example] = map(json.loads, blocks("docs/reference/health.md", "json"))
     answers = {number: fleets.self_answer(number, fleets.raft(1, 2, 3), leader=3) for number in (1, 2, 3)}
     fleet = {f"s{number}": fleets.polled_server(number, answers[number], fleets.gossip(1, 2, 3)) for number in answers}
     verdict = fleets.quorum({**fleet, "s1": fleets.dead(fleet["s1"])}, example["agent"])
@@ -260,19 +268,19 @@ def test_verdict_example_is_real() -> None:
 
 
 def test_faults_are_documented() -> None:
-    table = TEXTS["docs/demo.md"].partition("## Faults")[2].partition("## Jobs")[0]
+    table = TEXTS["docs/reference/demo.md"].partition("## Faults")[2].partition("## Jobs")[0]
 
     assert set(FAULTS) == set(re.findall(r"`([a-z][a-z-]*)`", table))
 
 
 def test_restart_proofs_are_documented() -> None:
-    section = TEXTS["docs/metrics.md"].partition("### Restart proofs")[2].partition("\n## ")[0]
+    section = TEXTS["docs/reference/metrics.md"].partition("### Restart proofs")[2].partition("\n## ")[0]
 
     assert re.findall(r"^\| `(\w+)`", section, re.MULTILINE) == ["refused", *PROOFS]
 
 
 def test_log_events_are_documented() -> None:
-    table = TEXTS["docs/metrics.md"].partition("| `event` |")[2].partition("\n\n")[0]
+    table = TEXTS["docs/reference/metrics.md"].partition("| `event` |")[2].partition("\n\n")[0]
     events = {event for row in table.splitlines() for event in re.findall(r"`(\w+[a-z])`", row.split("|")[1])}
 
     logged = set(declared.events())

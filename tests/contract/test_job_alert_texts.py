@@ -112,7 +112,7 @@ def test_alert_has_the_present_text_of_the_exporter_that_reads_the_jobs(tmp_path
 
 
 def test_one_rule_of_the_manual_alerts_on_every_problem(series, tmp_path):
-    manual = (JOB_RULES.parent.parent / "docs" / "problems.md").read_text()
+    manual = (JOB_RULES.parent.parent / "docs/reference/problems.md").read_text()
     rule = re.search(r"```yaml\n(.*?)```", manual, re.DOTALL)[1]
     file = tmp_path / "own.rules.yml"
     file.write_text(json.dumps({"groups": [{"name": "own", "rules": yaml.safe_load(rule)}]}))

@@ -1,4 +1,4 @@
-"""Every incident in every layout of docs/deployment.md: which alerts fire, on a model of what the exporters say."""
+"""Which alerts fire in every incident and every layout of docs/reference/deployment.md, on a model of the exporters."""
 
 from __future__ import annotations
 

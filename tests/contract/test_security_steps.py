@@ -1,4 +1,4 @@
-"""The ACL policies in docs/connect.md and the steps to mutual TLS in docs/security.md, as a user copies them."""
+"""The manual's ACL policies and its steps to mutual TLS, as a user copies them."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ from tests.support.waiting import PATIENCE, eventually
 pytestmark = pytest.mark.slow
 
 DOCS = Path(__file__).parents[2] / "docs"
-GUIDE = (DOCS / "connect.md").read_text()
-REFERENCE = (DOCS / "security.md").read_text()
+GUIDE = (DOCS / "guide/connect.md").read_text()
+REFERENCE = (DOCS / "reference/security.md").read_text()
 STEPS = REFERENCE.partition("\n## From nothing to mutual TLS\n")[2].partition("\n## ")[0]
 BLOCKS = re.findall(r"```(sh|yaml)\n(.+?)```", STEPS, re.DOTALL)
 PASSWORD = "correct-horse"

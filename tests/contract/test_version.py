@@ -39,7 +39,7 @@ def test_upgrade_of_the_chart_is_tested_from_every_earlier_release() -> None:
 
 
 def test_instructions_and_examples_name_no_version() -> None:
-    patterns = ("README.md", "Dockerfile", "deploy/*/*", "docs/*.md", "examples/**/*.yml", "helm/*/README.md")
+    patterns = ("README.md", "Dockerfile", "deploy/*/*", "docs/**/*.md", "examples/**/*.yml", "helm/*/README.md")
     paths = [path for pattern in patterns for path in ROOT.glob(pattern)]
     literal = re.compile(r"(nomad.exporter[:_-]|VERSION=)\d+\.\d+\.\d+")
 

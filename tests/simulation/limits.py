@@ -1,4 +1,4 @@
-"""The limits that docs/health.md states, in seconds, with the default intervals. Nothing else excuses a verdict."""
+"""The limits that the manual states, in seconds, with the default intervals. Nothing else excuses a verdict."""
 
 from __future__ import annotations
 

@@ -1,11 +1,11 @@
-"""The configurations that docs/prometheus.md prints, so that tests run what users copy."""
+"""The configurations that docs/reference/prometheus.md prints, so that tests run what users copy."""
 
 from __future__ import annotations
 
 import re
 from pathlib import Path
 
-GUIDE = (Path(__file__).parents[2] / "docs/prometheus.md").read_text()
+GUIDE = (Path(__file__).parents[2] / "docs/reference/prometheus.md").read_text()
 
 
 def yaml_block(text: str) -> str:

@@ -1,4 +1,4 @@
-"""A cluster of machines, and the series of the exporters that watch it, in each layout of docs/deployment.md.
+"""A cluster of machines, and the series of the exporters that watch it, in each layout of docs/reference/deployment.md.
 
 A model of what exporters say, so that the rules can be tested on any incident in any layout.
 """

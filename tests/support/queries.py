@@ -1,9 +1,9 @@
-"""The queries of docs/metrics.md, by the comment above each."""
+"""The queries of docs/reference/metrics.md, by the comment above each."""
 
 import re
 from pathlib import Path
 
-PAGE = (Path(__file__).parents[2] / "docs/metrics.md").read_text()
+PAGE = (Path(__file__).parents[2] / "docs/reference/metrics.md").read_text()
 
 QUERIES, JOINS = (
     dict(query.removeprefix("# ").split("\n", 1) for query in block.split("\n\n"))

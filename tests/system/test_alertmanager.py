@@ -18,8 +18,8 @@ from tests.support.waiting import eventually, eventually_equal
 from tools.rules import SHARED_BY_JOBS, load_alerts, load_job_alerts
 
 DOCS = CONFIG.parents[1] / "docs"
-GUIDE = (DOCS / "alerts.md").read_text()
-REFERENCE = (DOCS / "notifications.md").read_text()
+GUIDE = (DOCS / "guide/alerts.md").read_text()
+REFERENCE = (DOCS / "reference/notifications.md").read_text()
 CLUSTER = {"nomad_cluster": "prod", "nomad_region": "eu"}
 OURS = 'alert_source="nomad-exporter"'
 
@@ -342,9 +342,9 @@ def test_routes_and_inhibit_rules_match_only_our_alerts() -> None:
 @pytest.mark.parametrize(
     ("page", "command"),
     [
-        ("getting-started.md", "alert add"),
-        ("alerts.md", "alert add"),
-        ("prometheus.md", "--config.file=alertmanager.yml"),
+        ("guide/getting-started.md", "alert add"),
+        ("guide/alerts.md", "alert add"),
+        ("reference/prometheus.md", "--config.file=alertmanager.yml"),
     ],
 )
 def test_documented_test_alert_reaches_the_pager(page: str, command: str) -> None:

@@ -15,7 +15,8 @@ from tests.support.helm import CHART, ROOT, Manifest, helm, manifests, validate
 pytestmark = pytest.mark.slow
 
 RELEASES = re.findall(
-    r"helm upgrade --install (\S+) \S+ --values values.yaml --values (\S+)", (ROOT / "docs/deployment.md").read_text()
+    r"helm upgrade --install (\S+) \S+ --values values.yaml --values (\S+)",
+    (ROOT / "docs/reference/deployment.md").read_text(),
 )
 """The name and the file of values of each release in the manual."""
 

@@ -73,7 +73,7 @@ def test_odd_names_are_accepted_without_a_cluster_or_a_token(tmp_path):
 
 
 def test_walkthrough_fits_the_files(tmp_path):
-    walkthrough = (ROOT / "docs/getting-started.md").read_text()
+    walkthrough = (ROOT / "docs/guide/getting-started.md").read_text()
     [receivers] = re.findall(r"```yaml\n(.+?)```", walkthrough, re.DOTALL)
     with refusing() as address:
         init(tmp_path / "setup", "--nomad.address", str(address))
@@ -94,7 +94,7 @@ def test_walkthrough_fits_the_files(tmp_path):
 def test_documented_and_printed_flags_of_other_programs_exist(tmp_path, program, installed_as):
     with refusing() as address:
         printed = run("init", str(tmp_path), "--nomad.address", str(address)).stdout
-    text = printed + "".join(page.read_text() for page in ROOT.glob("docs/*.md"))
+    text = printed + "".join(page.read_text() for page in ROOT.glob("docs/**/*.md"))
     lines = re.findall(rf"^{program} --.*|^echo 'ARGS=.*{installed_as}$", text, re.MULTILINE)
     flags = set(re.findall(r'[ "](--[\w.-]+)', " ".join(lines)))
 

@@ -71,7 +71,7 @@ def test_manifests_are_valid(found: list[Manifest], kubernetes: str) -> None:
 
 
 def test_pod_monitor_of_the_documents_finds_the_exporters() -> None:
-    [text] = re.findall(r"```yaml\n(apiVersion.*?)```", (ROOT / "docs/deployment.md").read_text(), re.DOTALL)
+    [text] = re.findall(r"```yaml\n(apiVersion.*?)```", (ROOT / "docs/reference/deployment.md").read_text(), re.DOTALL)
     [monitor] = manifests(text)
     validate(monitor, "1.29")
 

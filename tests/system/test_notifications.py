@@ -29,7 +29,7 @@ from tests.support.real_tools import require_file, require_tool, skip_or_fail
 from tests.support.waiting import eventually, eventually_equal
 
 DOCS = CONFIG.parents[1] / "docs"
-MANUAL = (DOCS / "alerts.md").read_text()
+MANUAL = (DOCS / "guide/alerts.md").read_text()
 
 Alert = dict[str, Any]
 
@@ -39,7 +39,7 @@ def documented_receivers(page: str) -> list[dict[str, Any]]:
     return yaml.safe_load(block)["receivers"]
 
 
-[SLACK_CONFIG] = documented_receivers("getting-started.md")[0]["slack_configs"]
+[SLACK_CONFIG] = documented_receivers("guide/getting-started.md")[0]["slack_configs"]
 
 
 @contextlib.contextmanager
@@ -262,7 +262,7 @@ def test_name_of_a_job_stays_text(alertmanager: Alertmanager, slack: Slack) -> N
 
 
 def test_all_examples_of_a_receiver_agree_and_are_valid(tmp_path: Path) -> None:
-    receivers = documented_receivers("alerts.md")
+    receivers = documented_receivers("guide/alerts.md")
     comment = "\n".join(re.findall(r"^#(    +(?:[a-z_]+:|- api_url).*)", CONFIG.read_text(), re.MULTILINE))
     file = tmp_path / CONFIG.name
     file.write_text(yaml.safe_dump(yaml.safe_load(CONFIG.read_text()) | {"receivers": receivers}))

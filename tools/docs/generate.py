@@ -69,20 +69,20 @@ def documented_values() -> Iterator[tuple[str, Any, str]]:
 # Pages
 
 PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
-    "configuration.md": {"settings": settings, "paths": paths},
-    "discovery.md": {"long intervals": long_intervals},
-    "performance.md": {"limits": limits},
-    "benchmarks.md": {"internal limits": internal_limits},
-    "metrics.md": {"essential metrics": essential_metrics, "metrics": metrics},
-    "problems.md": {"waits": waits, "kinds": problem_kinds},
-    "jobs.md": {"states": job_states, "causes": job_causes, "errors": task_errors},
+    "reference/configuration.md": {"settings": settings, "paths": paths},
+    "reference/discovery.md": {"long intervals": long_intervals},
+    "reference/performance.md": {"limits": limits},
+    "development/benchmarks.md": {"internal limits": internal_limits},
+    "reference/metrics.md": {"essential metrics": essential_metrics, "metrics": metrics},
+    "reference/problems.md": {"waits": waits, "kinds": problem_kinds},
+    "reference/jobs.md": {"states": job_states, "causes": job_causes, "errors": task_errors},
     "troubleshooting.md": {
         "mistakes": mistakes,
         "failure reasons": failure_reasons,
         "verdict reasons": verdict_reasons,
     },
     "runbooks.md": {"alerts": alerts},
-    "demo.md": {"faults": faults, "job-faults": job_faults, "incidents": incidents},
+    "reference/demo.md": {"faults": faults, "job-faults": job_faults, "incidents": incidents},
     "../helm/nomad-exporter/README.md": {"values": chart_values},
 }
 """The generated parts of each page."""

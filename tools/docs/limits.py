@@ -1,4 +1,4 @@
-"""The fixed limits of the exporter, for the tables in docs/performance.md and docs/benchmarks.md."""
+"""The fixed limits of the exporter, for the manual's pages about sizing and about the benchmarks."""
 
 from __future__ import annotations
 
@@ -154,7 +154,8 @@ INTERNAL_LIMITS = (
     ),
     Limit("regions in `nomad_agent_members` of one agent", str(members.REGIONS_LIMIT), _OMITTED),
     Limit(
-        "nodes of a region whose [events are read after a start](nodes.md#after-a-restart-of-the-exporter)",
+        "nodes of a region whose events are "
+        "[read after a start](../reference/nodes.md#after-a-restart-of-the-exporter)",
         f"{HISTORIES_LIMIT:,}",
         "the nodes that changed longest ago are left out",
     ),
@@ -286,7 +287,8 @@ INTERNAL_LIMITS = (
         "the others start later",
     ),
     Limit(
-        "clients with trouble that a [large fleet](discovery.md#very-large-fleets) polls at the usual intervals",
+        "clients with trouble that a [large fleet](../reference/discovery.md#very-large-fleets) polls at the "
+        "usual intervals",
         str(pace.MAX_TROUBLED),
         "their intervals double whenever their number does, up to the intervals of a healthy client",
     ),

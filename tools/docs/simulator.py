@@ -40,7 +40,7 @@ def incidents() -> str:
             f"`{name}`",
             mark_code(incident.title),
             _expected_reasons(incident),
-            ", ".join(f"[`{alert}`](runbooks.md#{alert.lower()})" for alert in incident.alerts),
+            ", ".join(f"[`{alert}`](../runbooks.md#{alert.lower()})" for alert in incident.alerts),
             _required_flags(incident),
         )
         for name, incident in INCIDENTS.items()

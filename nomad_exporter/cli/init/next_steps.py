@@ -1,6 +1,6 @@
 """The steps that ``init`` prints. Explanations are shell comments, and paths are quoted for a shell.
 
-The numbers, titles and commands are those of docs/getting-started.md, so that a user can follow either.
+The numbers, titles and commands are those of docs/guide/getting-started.md, so that a user can follow either.
 """
 
 from __future__ import annotations

@@ -33,7 +33,7 @@ REFUSED = Failure(FailureReason.REFUSED, "connection refused")
 WITH_ACLS = Reply(403, b"Permission denied")
 WITHOUT_ACLS = Reply(200, b'{"config": {"ACL": {"Enabled": false}}, "stats": {"nomad": {}}}')
 ALERTMANAGER = Path("setup/alertmanager/alertmanager.yml")
-WALKTHROUGH = (Path(__file__).parents[3] / "docs/getting-started.md").read_text()
+WALKTHROUGH = (Path(__file__).parents[3] / "docs/guide/getting-started.md").read_text()
 IN_BACKGROUND = [">", "exporter.log", "2>&1", "&"]
 
 
@@ -310,7 +310,7 @@ def test_dashboards_link_to_the_runbooks_of_the_user(init):
 
 @pytest.mark.parametrize("changes", [{}, {"runbooks": "http://[::1]/a", "ephemeralNodes": {"classes": ["[[a]]"]}}])
 def test_files_of_prometheus_and_alertmanager_fit_into_a_template_of_nomad(init, changes):
-    # The first two are the delimiters that docs/prometheus.md recommends. HCL reads the others in a heredoc.
+    # The first two are the delimiters that docs/reference/prometheus.md recommends. HCL reads the others in a heredoc.
     syntax = ("[[", "]]", "${", "%{")
 
     init(*TLS_SEED, "--exporter-address=[::1]:1", alerts_file(**changes))

@@ -99,7 +99,9 @@ def test_advice_for_equal_severities_keeps_both_rules(read):
 
 
 def test_example_of_the_manual_keeps_the_comments_of_the_rules(read):
-    example = re.search(r"## Change the alerts\n.*?```yaml\n(.*?)```", (ROOT / "docs/init.md").read_text(), re.DOTALL)
+    example = re.search(
+        r"## Change the alerts\n.*?```yaml\n(.*?)```", (ROOT / "docs/reference/init.md").read_text(), re.DOTALL
+    )
     texts = [file.read_text() for file in FILES]
     changes = read(example[1], list_severities(texts))
 

@@ -38,8 +38,8 @@ def with_receivers_of(page):
 
 
 CURRENT = {
-    "receivers of Getting started": with_receivers_of("getting-started.md"),
-    "receivers of Alerts": with_receivers_of("alerts.md"),
+    "receivers of Getting started": with_receivers_of("guide/getting-started.md"),
+    "receivers of Alerts": with_receivers_of("guide/alerts.md"),
     "route of a team": re.sub(r"# (- matchers: \[meta_team|  receiver: shop)", r"\1", SHIPPED),
     "renamed receiver": SHIPPED.replace("pager", "on-call"),
     "pattern for templates": changed(templates=["/etc/alertmanager/*.tmpl"]),
