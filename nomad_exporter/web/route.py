@@ -36,6 +36,8 @@ class Route:
     """The text of the route's link at the foot of the status page. If empty, there is no such link."""
     is_per_agent: bool = False
     """Whether the route takes ``?agent``, so that the page of a machine links to it."""
+    needs_one_agent: bool = False
+    """Whether the route refuses a request about several agents, so that a page about several does not link to it."""
     is_probe: bool = False
     """Whether the route is a health probe. Probes are also served at the separate listen addresses for probes."""
     has_default_agent: bool = True

@@ -52,7 +52,7 @@ _verdict = partial(_probe, is_per_agent=True, lane=VERDICTS)
 _bridge = partial(_probe, handler=bridge, summary=_BRIDGE_SUMMARY, ends_rests=True)
 
 _LINKED = (
-    _bridge(path="/health", title="Health bridge", is_per_agent=True),
+    _bridge(path="/health", title="Health bridge", is_per_agent=True, needs_one_agent=True),
     _verdict(
         path="/health/live",
         handler=partial(verdict, Question.LIVE),

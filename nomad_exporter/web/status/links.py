@@ -15,6 +15,7 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.situation.silent_clients import node_id_of
+from nomad_exporter.web.route import Route
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.machines import Machine
 
@@ -23,7 +24,7 @@ MAX_CLUSTER_LINKS = 20
 
 
 class Link(NamedTuple):
-    """A link that chooses one value of a parameter."""
+    """A link. Among the links that choose the value of a parameter, one is current."""
 
     text: str
     url: str
@@ -93,12 +94,17 @@ class Links:
             return self._to_name(problem.region, problem.name)
         return ""
 
-    def for_programs(self, path: str, machine: Machine | None = None) -> str:
-        """Return the URL of a route for programs, which is about the agent of ``machine`` if that is given."""
-        if machine is None:
-            return _url(path, {})
-        clusters = [machine.region.cluster] if self.has_several_regions else []
-        return _url(path, {"agent": [machine.name], "cluster": clusters})
+    def for_programs(self, routes: Sequence[Route], machine: Machine | None = None) -> list[Link]:
+        """Return the links to the routes for programs, which are about the agent of ``machine`` if it has one."""
+        has_default_agent = self.site.store.size == 1 or bool(self.site.own_agent)
+        links = []
+        for route in routes:
+            if route.is_per_agent and machine and machine.agent:
+                clusters = [machine.region.cluster] if self.has_several_regions else []
+                links.append(Link(route.title, _url(route.path, {"agent": [machine.name], "cluster": clusters})))
+            elif has_default_agent or not route.needs_one_agent:
+                links.append(Link(route.title, _url(route.path, {})))
+        return links
 
     def to_verdict(self, region: RegionKey, key: JobKey) -> str:
         """Return the URL of the verdict about a job."""

@@ -170,6 +170,23 @@ def test_every_link_of_the_status_page_works(target: str) -> None:
     assert all(f'id="{fragment}"' in reasons for fragment in fragments)
 
 
+@pytest.mark.parametrize(
+    ("names", "own_agent", "target", "expected"),
+    [
+        (["a1"], "", "/", ["health"]),
+        (["a1", "a2"], "", "/", []),
+        (["a1", "a2"], "a1", "/", ["health"]),
+        (["a1", "a2"], "", "/?agent=a2", ["health?agent=a2"]),
+    ],
+)
+def test_bridge_is_linked_only_where_it_has_an_agent(names, own_agent, target, expected) -> None:
+    site = replace(site_of(fleet(*names)), own_agent=own_agent)
+
+    page = handle(site, get(target, accept="text/html"), NOW).body.decode()
+
+    assert re.findall(r'<a href="([^"]*)">Health bridge</a>', page) == expected
+
+
 def test_page_of_one_agent_links_its_pages() -> None:
     page = handle(SITE, get("/?agent=a1", accept="text/html"), NOW).body.decode()
 
