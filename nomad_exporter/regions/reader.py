@@ -118,7 +118,8 @@ class RegionReader:
     ) -> Reading[Any] | None:
         """Ask one server, and record the outcome in both stores.
 
-        Return None if the server has stopped being a server of ``region`` since it was chosen.
+        Return None if the server has stopped being a server of ``region`` since it was chosen, or if it may be
+        starting.
         """
         wire = self.find_wire(server.agent)
         if wire is None:
@@ -135,6 +136,8 @@ class RegionReader:
         reading: Reading[Any] = take_reading(source, read, wire, skewed(self.clock, skew), subject.timeout, lateness)
         reading = replace(reading, began=reading.began.skewed(-skew))  # Every poll is dated by the exporter's clock.
         log_poll(server.agent, reading)
+        if self._may_be_starting(server, self.regions.get(region, source), reading):
+            return None
         if subject.has_jobs_token:
             # A failed read gets the validity, too. Otherwise the problem of the token would end with the token.
             reading = replace(reading, token=self._find_jobs_token(server, wire, subject.timeout))
@@ -159,6 +162,16 @@ class RegionReader:
         self.agents.clear(source, others)
         self.on_listing(entry.listing)
         return reading
+
+    def _may_be_starting(self, server: Snapshot, last: Listing[Any, Any] | None, reading: Reading[Any]) -> bool:
+        """Return whether a restart can explain a denial. Until it has replayed its log, a server knows no token."""
+        outcome = reading.outcome
+        if not isinstance(outcome, Failure) or outcome.reason is not FailureReason.UNAUTHORIZED:
+            return False
+        if not (reading.was_closed or server.history.may_have_restarted):
+            return False
+        # Some gateways close every connection. So a denial counts as soon as the last answer is out of date.
+        return last is not None and last.is_fresh(self.clock())
 
     def _find_jobs_token(self, server: Snapshot, wire: Wire, seconds: float) -> Validity | None:
         """Return the validity of the jobs token that a server has just received, if that token expires."""

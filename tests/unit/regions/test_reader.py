@@ -40,6 +40,7 @@ SERVERS = ("s1.global", "s2.global", "s3.global")
 REGION = RegionKey("default", "global")
 
 INTERNAL_ERROR = Reply(500, b"rpc error")
+DENIED = Reply(403, b"Permission denied")
 TIMED_OUT = Failure(FailureReason.TIMEOUT, "no complete response")
 
 
@@ -56,6 +57,7 @@ class CountingWire(ModelTransport):
         if path.startswith(NODE_LIST.path):
             self._monitor.requests[self._name] += 1
             self._monitor.during_request()
+            self.closures += self._monitor.closes_connections
             fault = self._monitor.faults.get(self._name)
             if fault is TIMED_OUT:
                 pass_time(self._monitor.cluster, seconds)
@@ -75,6 +77,7 @@ class Monitor:
         self.cluster = calm_cluster(servers, clients=3)
         self.requests: Counter[str] = Counter()
         self.faults: dict[str, Reply | Failure] = {}
+        self.closes_connections = False
         self.during_request: Callable[[], object] = lambda: None
         self._agents = [Agent(name, Address("http", "127.0.0.1", 4646)) for name in self.cluster.world.agents]
         self._store: Store[Rendered] = Store(self._agents, render_agent)
@@ -209,6 +212,25 @@ def test_healthy_server_whose_list_fails_is_replaced_within_the_same_read(monito
         'nomad_exporter_poll_failures_total{agent="s2.global",source="nodes"} 0',
     ]
     assert monitor.series('poll_failing.*"nodes"') == []
+
+
+@pytest.mark.parametrize(("has_restarted", "failures"), [(True, 0), (False, 1)])
+def test_denial_is_no_failure_just_after_a_restart(monitor: Monitor, has_restarted: bool, failures: int) -> None:
+    monitor.faults["s1.global"] = DENIED
+    monitor.closes_connections = has_restarted
+    monitor.cluster.drain("c2")
+    monitor.poll_for(INTERVAL)
+
+    assert monitor.series('nomad_node_eligible.*"c2"') == ['nomad_node_eligible{agent="c2"} 0']
+    assert monitor.series('poll_failures_total.*"s1.global".*"nodes"')[0].endswith(f" {failures}")
+
+
+def test_lasting_denial_counts_although_every_connection_is_closed(monitor: Monitor) -> None:
+    monitor.faults = dict.fromkeys(SERVERS, DENIED)
+    monitor.closes_connections = True
+    monitor.poll_for(MAX_AGE + INTERVAL)
+
+    assert {monitor.snapshot(name)[NODES].failure.reason for name in SERVERS} == {FailureReason.UNAUTHORIZED}
 
 
 def test_reads_stay_with_the_server_that_took_over(monitor: Monitor) -> None:
