@@ -155,11 +155,9 @@ def _lost_only_server(problem: Problem, suspects: _Suspects) -> Problem | None:
 
 
 def _missing_node(problem: Problem, suspects: _Suspects) -> Problem | None:
-    """Return the problem of the node that has the ID of a client."""
-    client = suspects.situation.silent_clients.get((problem.region.cluster, problem.name))
-    if client is None:
-        return None
-    return suspects.find(_MISSING_NODES, client.region, client.judged.node.name)
+    """Return the problem of the node that has the ID of a client, even if the list of nodes is out of date."""
+    nodes = (suspects.by_node.get((kind, problem.about.node_id)) for kind in _MISSING_NODES)
+    return next((node for node in nodes if node and node.region.cluster == problem.region.cluster), None)
 
 
 def _node_of_lost_allocation(problem: Problem, suspects: _Suspects) -> Problem | None:

@@ -36,10 +36,19 @@ def confirm(problems: Sequence[Problem], now: float, before: Container[ProblemKe
     confirmed = {problem.key for problem in problems if _has_outlasted_patience(problem, now)}
     confirmed |= {problem.key for problem in problems if _is_broken_job(problem) and problem.key in before}
     audible = [problem for problem in problems if not problem.about.is_muted]
-    # The confirmed problem of a job confirms its cause. It no longer matters then whether the client only reboots.
-    confirmed |= {each.cause.key for each in audible if each.cause and each.about.job and each.key in confirmed}
+    witnesses = [problem for problem in audible if problem.key in confirmed and _confirms_its_cause(problem)]
+    confirmed |= {witness.cause.key for witness in witnesses if witness.cause}
     confirmed |= _begun_together(audible, confirmed)
     return [_decided(problem, is_confirmed=_is_among(confirmed, problem)) for problem in problems]
+
+
+def _confirms_its_cause(problem: Problem) -> bool:
+    """Return whether the cause of a problem needs no more patience once that problem is confirmed.
+
+    If a job is broken, it no longer matters whether its client only reboots. A silent client is confirmed by itself
+    only if the list of nodes is out of date, and then stands in for its node.
+    """
+    return problem.about.job is not None or problem.repeats_its_cause
 
 
 def _is_among(confirmed: Container[ProblemKey], problem: Problem) -> bool:
@@ -75,7 +84,7 @@ def _decided(problem: Problem, *, is_confirmed: bool) -> Problem:
 def _has_outlasted_patience(problem: Problem, now: float) -> bool:
     if problem.is_confirmed is not None:
         return problem.is_confirmed
-    if problem.repeats_its_cause:
+    if problem.repeats_its_cause and problem.cause and problem.cause.last_seen is None:
         return False  # Only its node shows whether a replacement can be expected.
     wait = problem.kind.value.wait
     if wait is None or problem.since is None:

@@ -18,7 +18,7 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem, Since, since_instant, since_last_change
 from nomad_exporter.problems.traits import Severity
 from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.situation.silent_clients import Silence
+from nomad_exporter.situation.silent_clients import Silence, node_id_of
 from nomad_exporter.situation.situation import Situation
 
 ELECTION_SECONDS = 30.0
@@ -107,7 +107,11 @@ def _is_hiccup(kind: Kind, evaluation: Evaluation, since: Since | None, now: Ins
 def about_agent(snapshot: Snapshot) -> About:
     """Return what a problem says about its agent."""
     answer = snapshot[SELF].answer
-    return About(member=answer.name if answer else "", is_only_client=snapshot.known_roles == {Role.CLIENT})
+    return About(
+        member=answer.name if answer else "",
+        is_only_client=snapshot.known_roles == {Role.CLIENT},
+        node_id=node_id_of(snapshot),
+    )
 
 
 def _tell_tolerance(region: RegionKey, situation: Situation) -> str:

@@ -55,6 +55,9 @@ class About(NamedTuple):
     """Nomad's name for an agent."""
 
     is_only_client: bool = False
+    node_id: str = ""
+    """The node ID of an agent that is a client."""
+
     node: Node | None = None
     driver: str = ""
     affected_jobs: frozenset[JobKey] = frozenset()

@@ -14,6 +14,7 @@ from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.problems.causes import connect_causes
+from nomad_exporter.problems.confirmation import confirm
 from nomad_exporter.problems.find import find_problems
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
@@ -82,6 +83,22 @@ def test_lost_node_is_why_its_client_does_not_respond():
     watcher.cluster.kill("c2")
 
     assert chains(watcher.run(3).faults()) == [["node_lost c2"], ["client_silent c2", "node_lost c2"]]
+
+
+@pytest.mark.parametrize(("polls", "is_confirmed"), [(2, False), (5, True)])
+def test_lost_node_stays_the_cause_and_gets_confirmed_without_a_quorum(polls, is_confirmed):
+    watcher = Watcher().run()
+    watcher.cluster.kill("c2")
+    watcher.run(3)
+    for server in ("s2.global", "s3.global"):
+        watcher.cluster.kill(server)
+
+    of_client = [problem for problem in watcher.run(polls).faults() if problem.name == "c2"]
+    lost, silent = confirm(of_client, watcher.now().wall)
+
+    assert chains([lost, silent]) == [["node_lost c2"], ["client_silent c2", "node_lost c2"]]
+    assert lost.last_seen is not None
+    assert (lost.is_confirmed, silent.is_confirmed) == (is_confirmed, is_confirmed)
 
 
 def test_server_with_a_full_disk_is_why_no_other_can_be_lost():
