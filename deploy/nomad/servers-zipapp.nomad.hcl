@@ -76,6 +76,9 @@ job "nomad-exporter-servers" {
           defaults:
             token_file: ../secrets/token
             jobs_token_file: ../secrets/jobs-token
+            #ca_file: ../secrets/ca.pem # TLS
+            #cert_file: ../secrets/cert.pem # TLS
+            #key_file: ../secrets/key.pem # TLS
           poll: {jobs: true}
           # Set the addresses of any two servers. The second is a fallback in case the first is down.
           # Set allow to the network of your servers. Discovered servers outside it are not contacted.
@@ -98,6 +101,25 @@ job "nomad-exporter-servers" {
         change_mode = "noop"
         data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers\" }}{{ .jobs_token }}{{ end }}"
       }
+
+      # The TLS files come from a variable, because every token with read-job could read a key in this file.
+      #template { # TLS
+      #  destination = "secrets/ca.pem" # TLS
+      #  change_mode = "noop" # TLS
+      #  data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers/exporter\" }}{{ .ca }}{{ end }}" # TLS
+      #} # TLS
+
+      #template { # TLS
+      #  destination = "secrets/cert.pem" # TLS
+      #  change_mode = "noop" # TLS
+      #  data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers/exporter\" }}{{ .cert }}{{ end }}" # TLS
+      #} # TLS
+
+      #template { # TLS
+      #  destination = "secrets/key.pem" # TLS
+      #  change_mode = "noop" # TLS
+      #  data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers/exporter\" }}{{ .key }}{{ end }}" # TLS
+      #} # TLS
 
       resources {
         cpu    = 100

@@ -3,6 +3,10 @@
 # If your cluster has ACLs, also create one token with policy.hcl and one with jobs-policy.hcl.
 # Store both tokens in a Nomad variable:
 #   nomad var put nomad/jobs/nomad-exporter-servers token=@nomad-token jobs_token=@nomad-jobs-token
+# If your cluster has TLS, write https in the addresses, and uncomment the lines that end with "# TLS".
+# Store the TLS files in a second variable:
+#   nomad var put -out=none nomad/jobs/nomad-exporter-servers/exporter \
+#     ca=@nomad-agent-ca.pem cert=@global-cli-nomad.pem key=@global-cli-nomad-key.pem
 
 variable "image" {
   description = "Image of the exporter, for example registry.example.org/nomad-exporter:VERSION"
@@ -63,6 +67,9 @@ job "nomad-exporter-servers" {
           defaults:
             token_file: ../secrets/token
             jobs_token_file: ../secrets/jobs-token
+            #ca_file: ../secrets/ca.pem # TLS
+            #cert_file: ../secrets/cert.pem # TLS
+            #key_file: ../secrets/key.pem # TLS
           poll: {jobs: true}
           # Set the addresses of any two servers. The second is a fallback in case the first is down.
           # Set allow to the network of your servers. Discovered servers outside it are not contacted.
@@ -85,6 +92,25 @@ job "nomad-exporter-servers" {
         change_mode = "noop"
         data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers\" }}{{ .jobs_token }}{{ end }}"
       }
+
+      # The TLS files come from a variable, because every token with read-job could read a key in this file.
+      #template { # TLS
+      #  destination = "secrets/ca.pem" # TLS
+      #  change_mode = "noop" # TLS
+      #  data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers/exporter\" }}{{ .ca }}{{ end }}" # TLS
+      #} # TLS
+
+      #template { # TLS
+      #  destination = "secrets/cert.pem" # TLS
+      #  change_mode = "noop" # TLS
+      #  data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers/exporter\" }}{{ .cert }}{{ end }}" # TLS
+      #} # TLS
+
+      #template { # TLS
+      #  destination = "secrets/key.pem" # TLS
+      #  change_mode = "noop" # TLS
+      #  data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers/exporter\" }}{{ .key }}{{ end }}" # TLS
+      #} # TLS
 
       resources {
         cpu    = 100

@@ -7,6 +7,8 @@ from pathlib import Path
 from textwrap import dedent
 
 import pytest
+import trustme
+import yaml
 
 from nomad_exporter.config.settings import FILE_VARIABLE, SETTINGS
 from tests.support.exporter import run
@@ -60,3 +62,31 @@ def test_agents_of_the_nomad_job_are_valid(job: str, tmp_path: Path) -> None:
     ended = run("--config.check", "--config.file", str(tmp_path / "local/fleet.yml"))
 
     assert ended.returncode == 0, ended.stderr
+
+
+@pytest.mark.parametrize("job", ["servers", "servers-zipapp"])
+def test_tls_lines_of_the_nomad_job_work_when_uncommented(job: str, tmp_path: Path) -> None:
+    commented = (DEPLOY / f"nomad/{job}.nomad.hcl").read_text()
+    text = re.sub(r"^( *)#(.* # TLS)$", r"\1\2", commented, flags=re.MULTILINE).replace("http://", "https://")
+    (agents,) = re.findall(r"<<-YAML\n(.+?)\n *YAML\n", text, re.DOTALL)
+    templates = re.findall(r'destination = "(secrets/\S+)".*?nomadVar \\"(\S+)\\" }}{{ \.(\w+)', text, re.DOTALL)
+    ca = trustme.CA()
+    client = ca.issue_cert("cli.global.nomad")
+    variables = {
+        "nomad/jobs/nomad-exporter-servers": {"token": b"of-the-variable", "jobs_token": b"for-jobs"},
+        "nomad/jobs/nomad-exporter-servers/exporter": {
+            "ca": ca.cert_pem.bytes(),
+            "cert": client.cert_chain_pems[0].bytes(),
+            "key": client.private_key_pem.bytes(),
+        },
+    }
+    (tmp_path / "local").mkdir()
+    (tmp_path / "secrets").mkdir()
+    (tmp_path / "local/fleet.yml").write_text(dedent(agents))
+    for destination, variable, key in templates:
+        (tmp_path / destination).write_bytes(variables[variable][key])
+
+    ended = run("--config.check", "--config.file", str(tmp_path / "local/fleet.yml"))
+
+    assert ended.returncode == 0, ended.stderr
+    assert {"ca_file", "cert_file", "key_file"} <= set(yaml.safe_load(agents)["defaults"])
