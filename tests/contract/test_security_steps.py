@@ -28,6 +28,11 @@ STEPS = REFERENCE.partition("\n## From nothing to mutual TLS\n")[2].partition("\
 BLOCKS = re.findall(r"```(sh|yaml)\n(.+?)```", STEPS, re.DOTALL)
 PASSWORD = "correct-horse"
 
+OPTIONAL_KEYS = {"password": r"basic_auth_users:\n.*\n", "certificate": r"  client_.*\n"}
+"""The lines of ``web.yml`` that the page lets a reader leave out, by the protection that they add."""
+
+CURL_FLAGS = {"password": r"--user \S+", "certificate": r"--cert \S+ --key \S+"}
+
 
 class Shell:
     """Runs the blocks of the page in a folder, at a free port and with a password instead of the placeholders."""
@@ -93,6 +98,12 @@ def rules_of(policy: str) -> str:
     return "".join(line for line in lines if not line.startswith("#"))
 
 
+def without(patterns: list[str], text: str) -> str:
+    for pattern in patterns:
+        text = re.sub(pattern, "", text)
+    return text
+
+
 def test_printed_policies_are_those_of_the_repository() -> None:
     *printed, for_consul = re.findall(r"```hcl\n(.+?)```", GUIDE, re.DOTALL)
 
@@ -104,21 +115,24 @@ def test_policy_of_the_token_that_clients_receive_reveals_no_specification() -> 
     assert rules_of("policy.hcl").splitlines() == ['agent { policy = "read" }', 'node  { policy = "read" }']
 
 
-def test_steps_lead_to_mutual_tls(shell: Shell) -> None:
+@pytest.mark.parametrize(
+    "left_out", [(), ("password",), ("certificate",), ("password", "certificate")], ids=lambda names: "+".join(names)
+)
+def test_steps_lead_to_the_chosen_protections(shell: Shell, left_out: tuple[str, ...]) -> None:
     for tool in ("openssl", "curl", "promtool"):
         require_tool(tool)
-    requests = []
+    [request] = [block for _, block in BLOCKS if block.startswith("curl")]
+
     for language, block in BLOCKS:
         if language == "yaml":
-            shell.write(block)
+            shell.write(without([OPTIONAL_KEYS[name] for name in left_out], block))
             continue
         output = shell.run(block)
         shell.hash = output.strip() if "bcrypt" in block else shell.hash
-        if block.startswith("curl"):
+        if block == request:
             assert output == "healthy\n"
-            requests.append(block)
 
-    assert len(requests) == 3
-    eventually(lambda: not any(map(shell.succeeds, requests[:-1])))
-    assert shell.succeeds(requests[-1])
+    for name, flags in CURL_FLAGS.items():
+        assert shell.succeeds(without([flags], request)) == (name in left_out)
+    assert not shell.succeeds(request.replace("https:", "http:"))
     assert shell.succeeds("promtool check config prometheus.yml")
