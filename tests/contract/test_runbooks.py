@@ -11,12 +11,15 @@ from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.web.routes import ROUTES
 from tools.catalogue import FAMILY_NAMES
-from tools.docs.alerts import OFFSETS
-from tools.rules import load_alerts, load_rules
+from tools.docs.alerts import NEEDS, OFFSETS
+from tools.docs.runbooks import to_text
+from tools.rules import WORKLOAD_RULES, load_alerts, load_job_alerts, load_rules
 
 ROOT = Path(__file__).parent.parent.parent
 TEXT = (ROOT / "docs" / "runbooks.md").read_text()
-SECTIONS = dict(re.findall(r"^## (\w+)\n(.*?)(?=^## |\Z)", TEXT, re.MULTILINE | re.DOTALL))
+SECTIONS = dict(re.findall(r"^## (\w+)\n(.*?)(?=^## |\Z)", to_text(TEXT), re.MULTILINE | re.DOTALL))
+"""Each runbook as the exporter serves it, with the parts that it borrows from other runbooks."""
+
 NAMES_OF_ALERTS = {alert["alert"] for alert in load_alerts()}
 
 PARTS = ("**Meaning:**", "**Look:**", "**Do:**", "**When to ignore it:**")
@@ -37,6 +40,29 @@ def test_section_has_its_parts_and_a_command(alert: str) -> None:
     assert -1 not in positions
     assert positions == sorted(positions)
     assert "```sh\n" in SECTIONS[alert]
+    assert ":** as for" not in SECTIONS[alert]
+
+
+def test_table_has_one_row_for_each_alert_with_a_link_to_its_section() -> None:
+    rows = re.findall(r"^\| \[`(\w+)`\]\(#(\w+)\) \|", TEXT, re.MULTILINE)
+
+    assert rows == [(name, name.lower()) for name in SECTIONS]
+
+
+def test_every_alert_has_its_needs() -> None:
+    assert NEEDS.keys() == NAMES_OF_ALERTS
+
+
+def test_alerts_from_telemetry_say_that_they_need_it() -> None:
+    expected = {alert["alert"] for alert in load_alerts([WORKLOAD_RULES])}
+
+    assert {name for name, needs in NEEDS.items() if "telemetry" in needs} == expected
+
+
+def test_alerts_about_jobs_say_that_they_need_jobs() -> None:
+    expected = {alert["alert"] for alert in load_job_alerts()}
+
+    assert {name for name, needs in NEEDS.items() if needs == "jobs"} == expected
 
 
 def test_every_link_of_the_rules_has_its_section() -> None:

@@ -92,7 +92,7 @@ def test_phone_keeps_the_headers_of_the_table_of_alerts(demo: Demo, chromium: Br
     with opened(chromium, f"{demo.exporter}/runbooks", NARROW) as page:
         row = page.page.locator("tr", has_text="NomadQuorumLost")
 
-        assert labels(row) == ["Alert", "Severity", "Fires after", "Resolves after"]
+        assert labels(row) == ["Alert", "Severity", "Fires after", "Resolves after", "Needs"]
 
 
 @pytest.mark.parametrize("width", [WIDE, TABLET, NARROW])

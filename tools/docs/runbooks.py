@@ -1,4 +1,8 @@
-"""The runbooks as the exporter serves them: docs/runbooks.md with links that work there, and HTML made from it."""
+"""The runbooks as the exporter serves them: docs/runbooks.md with links that work there, and HTML made from it.
+
+In the manual, a runbook can borrow a part from another one, as in "**Look:** as for [`NomadJobDown`](#nomadjobdown)."
+The served runbook has a copy of that part instead, because ``/runbooks?alert=NAME`` returns only one runbook.
+"""
 
 from __future__ import annotations
 
@@ -23,11 +27,23 @@ _TITLE = re.compile(r"^# (.+)$", re.MULTILINE)
 _COMMENT = re.compile(r"^<!--.*?-->\n+", re.MULTILINE | re.DOTALL)
 _CODE_OR_LINK = re.compile(r"^```.*?^```$|\[([^]]+)\]\(([^)\s]+)\)", re.MULTILINE | re.DOTALL)
 _HEADING = re.compile(r"<h([2-6])>(.*?)</h\1>")
+_BORROWED_PART = re.compile(r"^(?P<label>\*\*[\w ]+:\*\*) as for \[`(?P<alert>\w+)`\]\(#\w+\)\.$", re.MULTILINE)
+_NEXT_PART = re.compile(r"\n+\*\*[\w ]+:\*\*")
 
 
 def to_text(document: str) -> str:
-    """Return the Markdown of docs/runbooks.md without comments, and without links that lead to no page."""
-    return _CODE_OR_LINK.sub(_resolve, _COMMENT.sub("", document))
+    """Return the Markdown of docs/runbooks.md without comments, borrowed parts and links that lead to no page."""
+    complete = _BORROWED_PART.sub(lambda found: _part(document, found["alert"], found["label"]), document)
+    return _CODE_OR_LINK.sub(_resolve, _COMMENT.sub("", complete))
+
+
+def _part(document: str, alert: str, label: str) -> str:
+    """Return the part of an alert's runbook that begins with ``label``. Raises ValueError if there is none."""
+    runbook = document.partition(f"\n## {alert}\n")[2].partition("\n## ")[0]
+    _, found, rest = runbook.partition(f"\n{label}")
+    if not found:
+        raise ValueError(f"the runbook of {alert} must have the part {label}")
+    return label + _NEXT_PART.split(rest)[0].rstrip()
 
 
 def _resolve(found: re.Match[str]) -> str:

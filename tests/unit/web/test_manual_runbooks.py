@@ -93,6 +93,18 @@ def test_text_has_only_links_that_work(document: str, text: str) -> None:
     assert to_text(document) == text
 
 
+def test_borrowed_part_is_copied() -> None:
+    lender = "\n## A\n\n**Look:**\n\n```sh\nls\n```\n\n**Do:** wait.\n**Not** too long.\n"
+    borrower = "\n## B\n\n**Look:** as for [`A`](#a).\n\n**Do:** as for [`A`](#a).\nThen go.\n"
+
+    assert to_text(lender + borrower) == lender + lender.replace("## A", "## B") + "Then go.\n"
+
+
+def test_borrowed_part_must_exist() -> None:
+    with pytest.raises(ValueError, match="the runbook of A must have the part"):
+        to_text("\n## A\n\n**Do:** wait.\n\n## B\n\n**Look:** as for [`A`](#a).\n")
+
+
 def test_cells_are_labelled_with_the_headers_of_their_own_table() -> None:
     page = to_html('| A | `b` |\n| - | - |\n| 1 | 2 |\n| 3 | 4 |\n\n| "C" |\n| - |\n| 5 |\n')
 
