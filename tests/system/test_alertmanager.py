@@ -19,7 +19,7 @@ from tools.rules import SHARED_BY_JOBS, load_alerts, load_job_alerts
 
 DOCS = CONFIG.parents[1] / "docs"
 GUIDE = (DOCS / "guide/alerts.md").read_text()
-REFERENCE = (DOCS / "reference/notifications.md").read_text()
+REFERENCE = (CONFIG.parent / "README.md").read_text()
 CLUSTER = {"nomad_cluster": "prod", "nomad_region": "eu"}
 OURS = 'alert_source="nomad-exporter"'
 
