@@ -46,7 +46,7 @@ podMonitor:
 podAnnotations: {}
 
 scrapeConfig:
-  # Create ScrapeConfigs, so that Prometheus scrapes [Nomad's own telemetry](#jobs-and-nodes) from every agent.
+  # Create ScrapeConfigs, so that Prometheus scrapes [Nomad's own telemetry](#nomads-own-telemetry) from every agent.
   # The chart also creates a Secret with an empty token, which replaces the token of a [scrape class](#scrape-classes).
   enabled: false
   # Labels by which the operator selects the ScrapeConfigs.
@@ -70,7 +70,8 @@ prometheusRule:
   # If it is empty, they link to `/runbooks` of an exporter.
   runbooks: ""
   ephemeralNodes:
-    # Names of the node pools whose machines are [expected to vanish](#spot-and-autoscaled-clients), such as `[spot]`.
+    # Names of the node pools whose machines are
+    # [expected to vanish](../../docs/guide/alerts.md#spot-and-autoscaled-fleets), such as `[spot]`.
     pools: []
     # Names of the node classes whose machines are expected to vanish.
     classes: []

@@ -78,7 +78,7 @@ EVERYTHING: dict[str, Any] = {
     "networkPolicy": {"enabled": True},
 }
 
-SCRAPE_OF_README, ALERTS_OF_README, SPOT_OF_README = map(
+SCRAPE_OF_README, ALERTS_OF_README = map(
     yaml.safe_load,
     re.findall(r"```yaml\n((?:scrapeConfig|prometheusRule):.*?)```", (CHART / "README.md").read_text(), re.S),
 )
@@ -91,7 +91,6 @@ MATRIX: dict[str, dict[str, Any]] = {
     "other name": {**FLEET, "fullnameOverride": "monitor"},
     "telemetry of the README": {**FLEET, **SCRAPE_OF_README},
     "alerts of the README": {**FLEET, **ALERTS_OF_README},
-    "spot clients of the README": {**FLEET, **SPOT_OF_README},
 }
 
 ODD_NAMES = ("y", "on", "1e3", "a.b", "x" * 53)
