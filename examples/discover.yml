@@ -20,5 +20,5 @@ discover:
 #poll: {jobs_meta: [team]}
 #verdict: {critical_jobs: [shop/payments, "prod/*"]}
 
-# To monitor the service checks that Consul runs; see docs/reference/checks.md:
+# To monitor the service checks that Consul runs; see docs/reference/jobs.md:
 #consul: {address: "https://10.0.0.1:8501", token_file: secrets/consul-token, ca_file: tls/consul-agent-ca.pem}

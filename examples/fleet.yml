@@ -70,7 +70,7 @@ poll:
   # Read Nomad's own service checks. Without ACLs, this is the default. With ACLs, clients then receive the jobs token.
   #nomad_checks: true
 
-# The Consul agent from which the exporter reads the service checks that Consul runs; see docs/reference/checks.md.
+# The Consul agent from which the exporter reads the service checks that Consul runs; see docs/reference/jobs.md.
 #consul:
 #  address: https://127.0.0.1:8501
 #  # File with Consul's ACL token; docs/reference/security.md has its policy.

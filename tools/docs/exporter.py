@@ -12,7 +12,7 @@ from nomad_exporter.base import durations
 from nomad_exporter.cli import entry
 from nomad_exporter.config.intervals import LONG_INTERVALS
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
-from nomad_exporter.jobs.judge.causes import CAUSES, ERRORS
+from nomad_exporter.jobs.judge.causes import CAUSES
 from nomad_exporter.jobs.judge.states import JOB_STATES
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.family import Family
@@ -96,12 +96,12 @@ def exported_kinds() -> list[Kind]:
 
 
 def problem_kinds() -> str:
-    """Return the table of these kinds."""
+    """Return the table of these kinds, each with its usual severity on the status page."""
     rows = [
-        (f"`{kind.label}`", kind.value.of_one.format(names="NAME", regions="REGION", place=""))
+        (f"`{kind.label}`", kind.value.severity, kind.value.of_one.format(names="NAME", regions="REGION", place=""))
         for kind in exported_kinds()
     ]
-    return format_table(("`kind`", "Title"), rows)
+    return format_table(("`kind`", "Severity", "Title"), rows)
 
 
 def _origin(family: Family[Any]) -> str:
@@ -189,16 +189,8 @@ def job_states() -> str:
 
 def job_causes() -> str:
     """Return a table of the causes of broken jobs."""
-    rows = []
-    for cause, row in CAUSES.items():
-        text = row.text.format(task="task TASK", detail="…", node="NODE")
-        rows.append((f"`{cause}`", text, mark_code(row.advice or "Follow the advice that comes with the job's state.")))
-    return format_table(("Cause", "What the message says", "What to do"), rows)
-
-
-def task_errors() -> str:
-    """Return a table of the errors that add to a cause."""
-    return format_table(("Because", "What to do"), [(row.text, mark_code(row.advice)) for row in ERRORS.values()])
+    rows = [(f"`{cause}`", row.text.format(task="task TASK", detail="…", node="NODE")) for cause, row in CAUSES.items()]
+    return format_table(("Cause", "What the message says"), rows)
 
 
 def paths() -> str:

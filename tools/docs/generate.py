@@ -31,7 +31,6 @@ from tools.docs.exporter import (
     paths,
     problem_kinds,
     settings,
-    task_errors,
     verdict_reasons,
 )
 from tools.docs.markdown import format_table
@@ -75,7 +74,7 @@ PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "development/benchmarks.md": {"internal limits": internal_limits},
     "reference/metrics.md": {"essential metrics": essential_metrics, "metrics": metrics},
     "reference/problems.md": {"waits": waits, "kinds": problem_kinds},
-    "reference/jobs.md": {"states": job_states, "causes": job_causes, "errors": task_errors},
+    "reference/jobs.md": {"states": job_states, "causes": job_causes},
     "troubleshooting.md": {
         "mistakes": mistakes,
         "failure reasons": failure_reasons,

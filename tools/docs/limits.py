@@ -83,7 +83,7 @@ LIMITS = (
     ),
     Limit("requests about single jobs in one read", f"{MAX_SINGLE_REQUESTS:,}", "the next read sends the others"),
     Limit(
-        "requests for [Nomad's own checks](checks.md#limits) in one read",
+        "requests for [Nomad's own checks](jobs.md#limits-of-checks) in one read",
         f"{nomad_checks.MAX_REQUESTS:,}",
         "the next reads ask about the other allocations in turn",
     ),

@@ -43,7 +43,7 @@ EVIDENCE = (
     Evidence(patience.SECOND_READ, [Kind.JOB_DEGRADED], "A system job is missing on a node."),
     Evidence(patience.SECOND_READ, _FAILED, "A batch job or a run has failed."),
     Evidence(patience.SECOND_READ, _DEPLOYMENT, "A deployment has failed, or counts as [stuck](jobs.md#states)."),
-    Evidence(LASTING_SECONDS, _LACKS, "A [service check](checks.md#how-checks-are-judged) keeps failing."),
+    Evidence(LASTING_SECONDS, _LACKS, "A [service check](jobs.md#how-checks-are-judged) keeps failing."),
     Evidence(patience.REPLACEMENT, [Kind.JOB_DOWN], "A job is down for any other reason."),
     Evidence(
         patience.REPLACEMENT,
@@ -55,8 +55,8 @@ EVIDENCE = (
     Evidence(
         patience.REPLACEMENT,
         _LACKS,
-        "A service or system job is [crash-looping](jobs.md#crash-loops). So long after its first failure, the task "
-        "fails again or still does not run.",
+        "A service or system job is [crash-looping](jobs.md#crash-loops), and its task fails again or still does not "
+        "run after this wait.",
     ),
     Evidence(
         START_PATIENCE[Cause.PREVIOUS_ALLOCATION],
@@ -103,14 +103,15 @@ EVIDENCE = (
 def waits() -> str:
     """Return the table. Raises ValueError if ``EVIDENCE`` does not explain a kind whose wait depends on evidence."""
     explained = {kind for row in EVIDENCE for kind in row.kinds}
-    by_wait: dict[float, list[Kind]] = defaultdict(list)
+    by_wait: dict[tuple[float, str], list[Kind]] = defaultdict(list)
     for kind in Kind:
         wait = kind.value.wait
         if wait is BY_EVIDENCE and kind not in explained:
             raise ValueError(f"EVIDENCE must have a row for {kind.label}")
         if wait is not None and wait != NEVER:
-            by_wait[wait].append(kind)
-    rows = [*EVIDENCE, *(Evidence(wait, kinds, "always") for wait, kinds in by_wait.items())]
+            situation = "unless another row applies" if kind in explained else "always"
+            by_wait[wait, situation].append(kind)
+    rows = [*EVIDENCE, *(Evidence(wait, kinds, situation) for (wait, situation), kinds in by_wait.items())]
     rows.sort(key=lambda row: row.seconds)
     cells = [
         (durations.text(row.seconds), code_list(dict.fromkeys(kind.label for kind in row.kinds)), row.situation)
