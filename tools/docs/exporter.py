@@ -18,8 +18,7 @@ from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.family import Family
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
-from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
-from nomad_exporter.nomad.mistakes import Mistake, MistakeRow
+from nomad_exporter.nomad.failures import FAILURE_REASONS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.traits import NEVER
 from nomad_exporter.web.routes import ROUTES
@@ -135,26 +134,6 @@ def _own_metrics() -> Iterator[Row]:
 
 
 # Reasons
-
-
-_WRONG_ADDRESSES = (
-    MistakeRow("cannot resolve host name", "The host name is wrong.", FAILURE_REASONS[FailureReason.DNS].remedy),
-    MistakeRow(
-        "connection refused",
-        "The host or the port is wrong, or the agent does not run.",
-        FAILURE_REASONS[FailureReason.REFUSED].remedy,
-    ),
-)
-"""The mistakes that have a reason to themselves, and so need no entry in ``Mistake``."""
-
-
-def mistakes() -> str:
-    """Return the table of the mistakes in a first connection, each with the first sentence of its remedy."""
-    rows = []
-    for row in (*_WRONG_ADDRESSES, *(mistake.value for mistake in Mistake)):
-        first_sentence = split_sentences(row.remedy).splitlines()[0]
-        rows.append((f"`{row.message}`", mark_code(row.meaning), mark_code(first_sentence)))
-    return format_table(("The message contains", "Likely mistake", "What to do"), rows)
 
 
 def failure_reasons() -> str:

@@ -27,7 +27,6 @@ from tools.docs.exporter import (
     limits,
     long_intervals,
     metrics,
-    mistakes,
     paths,
     problem_kinds,
     settings,
@@ -76,7 +75,6 @@ PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "reference/problems.md": {"waits": waits, "kinds": problem_kinds},
     "reference/jobs.md": {"states": job_states, "causes": job_causes},
     "troubleshooting.md": {
-        "mistakes": mistakes,
         "failure reasons": failure_reasons,
         "verdict reasons": verdict_reasons,
     },
