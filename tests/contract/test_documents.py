@@ -28,7 +28,6 @@ from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES
 from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.reports.report import Report, to_dict
-from nomad_sim.faults import FAULTS
 from tests.support import fleets
 from tests.support.answers import FakeWire
 from tests.support.pages import page_of
@@ -265,12 +264,6 @@ def test_verdict_example_is_real() -> None:
     )
 
     assert example == {"verdict": "quorum", **to_dict(report)}
-
-
-def test_faults_are_documented() -> None:
-    table = TEXTS["docs/reference/demo.md"].partition("## Faults")[2].partition("## Jobs")[0]
-
-    assert set(FAULTS) == set(re.findall(r"`([a-z][a-z-]*)`", table))
 
 
 def test_restart_proofs_are_documented() -> None:

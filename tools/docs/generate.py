@@ -34,7 +34,6 @@ from tools.docs.exporter import (
 )
 from tools.docs.markdown import format_table
 from tools.docs.runbooks import to_html, to_text
-from tools.docs.simulator import faults, incidents, job_faults
 from tools.docs.waits import waits
 
 DOCS = Path(__file__).parent.parent.parent / "docs"
@@ -79,7 +78,6 @@ PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
         "verdict reasons": verdict_reasons,
     },
     "runbooks.md": {"alerts": alerts},
-    "reference/demo.md": {"faults": faults, "job-faults": job_faults, "incidents": incidents},
     "../helm/nomad-exporter/README.md": {"values": chart_values},
 }
 """The generated parts of each page."""
