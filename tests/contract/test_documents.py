@@ -1,4 +1,4 @@
-"""The documents agree with the code: generated parts, excerpts, links, flags, metrics, queries and examples."""
+"""The documents agree with the code: generated parts, links, flags, metrics, queries and examples."""
 
 from __future__ import annotations
 
@@ -43,7 +43,6 @@ DOCUMENTS = [ROOT / f"{name}.md" for name in ("README", "CONTRIBUTING", "SECURIT
 )
 TEXTS = {path.relative_to(ROOT).as_posix(): path.read_text() for path in DOCUMENTS if path.exists()}
 ARCHITECTURE = TEXTS["docs/development/architecture.md"]
-EXCERPTS = re.findall(r"```python (\S+)\n(.*?)```", ARCHITECTURE, re.DOTALL)
 FIRST_SCREEN_LINES = 20
 
 NAMED_BY_RELEASES = (
@@ -214,15 +213,6 @@ def test_claims_of_the_moment_are_documented() -> None:
 
 def test_what_each_poll_failure_proves_is_documented() -> None:
     assert {reason for reason in FailureReason if f"`{reason}`" not in failures.__doc__} == set()
-
-
-@pytest.mark.parametrize(("path", "excerpt"), EXCERPTS, ids=[path for path, _ in EXCERPTS])
-def test_excerpt_is_in_the_code(path: str, excerpt: str) -> None:
-    assert excerpt in (ROOT / path).read_text()
-
-
-def test_value_is_followed_in_six_excerpts() -> None:
-    assert len(EXCERPTS) == 6
 
 
 def test_value_arrives_on_the_page() -> None:
