@@ -48,9 +48,6 @@ RULE_FILES = "*.rules.yml"
 SLOWEST_PANELS = 5
 """The rows of the table about panels."""
 
-MARK = "written by make bench. -->\n"
-"""The end of what precedes the tables of a page."""
-
 Table = Mapping[str, Sequence[Figures]]
 """The figures of each repeat, by what was measured."""
 
@@ -222,11 +219,19 @@ def _number(value: float) -> str:
 
 
 def replace_tables(page: str, tables: Sequence[str]) -> str:
-    """Return ``page`` with new Markdown tables after its ``MARK``. Keep the old tables that have other titles."""
-    above, mark, below = page.partition(MARK)
-    old_tables = [table for table in below.strip().split("\n\n") if table]
-    by_title = {table.split("|")[1]: table for table in (*old_tables, *tables)}
-    return above + mark + "".join(f"\n{table}\n" for table in by_title.values())
+    """Return ``page`` with each Markdown table in the place of the table that has the same title.
+
+    The title is the heading of the first column. A table with a new title is added at the end of the page.
+    """
+    paragraphs = page.rstrip("\n").split("\n\n")
+    for table in tables:
+        title = table.split("|")[1]
+        places = [index for index, paragraph in enumerate(paragraphs) if paragraph.startswith(f"|{title}|")]
+        if places:
+            paragraphs[places[0]] = table
+        else:
+            paragraphs.append(table)
+    return "\n\n".join(paragraphs) + "\n"
 
 
 def _has(program: str) -> bool:
