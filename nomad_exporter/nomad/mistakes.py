@@ -1,7 +1,7 @@
 """The common mistakes in connecting to Nomad, each with a remedy of its own.
 
 A reason such as ``tls`` covers several mistakes. A failure that shows one of them carries it, so that the log, the
-status page, the probes and ``check`` give the same remedy. The documentation's table is generated from ``Mistake``.
+status page, the probes and ``check`` give the same remedy.
 """
 
 from __future__ import annotations
@@ -21,7 +21,6 @@ class MistakeRow(NamedTuple):
 
     message: str
     """What the user sees of the failure."""
-    meaning: str
     remedy: str
     """Its first sentence is about this mistake alone."""
 
@@ -30,7 +29,6 @@ def _wrong_port(port: int, purpose: str) -> MistakeRow:
     # The port is only a hint, because the HTTP API can be moved to any port.
     return MistakeRow(
         f"Cannot reach Nomad at http://HOST:{port}",
-        f"The address has the port for {purpose}.",
         f"Use the port of Nomad's HTTP API, {HTTP_PORT} by default, because {port} is Nomad's default port for "
         f"{purpose}. If you have moved the HTTP API to {port}, check that the agent runs.",
     )
@@ -41,7 +39,6 @@ class Mistake(Enum):
 
     NO_CONNECTION = MistakeRow(
         "no connection within",
-        "The address is wrong, a firewall drops the packets, or the machine is down.",
         "Check that the address is right, that the agent's machine is up, and that no firewall drops connections from "
         "the exporter to the agent's port.",
     )
@@ -49,65 +46,55 @@ class Mistake(Enum):
     GOSSIP_PORT = _wrong_port(4648, "gossip")
     NEEDS_HTTPS = MistakeRow(
         "agent speaks HTTPS, but its address starts with http://",
-        "The agent has TLS on.",
         "Change http:// to https:// in the address, because the agent has TLS on. Also set --nomad.ca-file to the "
         "certificate of Nomad's CA. If discovery has chosen the address, list the agent under agents in --config.file.",
     )
     NEEDS_HTTP = MistakeRow(
         "agent speaks plain HTTP, but its address starts with https://",
-        "The agent has TLS off.",
         "Change https:// to http:// in the address, because the agent has no TLS on this port. If the agent should "
         "have TLS, set tls.http in its configuration instead.",
     )
     NO_CA = MistakeRow(
         "cannot verify agent certificate: unable to get local issuer certificate",
-        "No CA is set.",
         "Set --nomad.ca-file (ca_file in --config.file) to the certificate of Nomad's CA, such as nomad-agent-ca.pem. "
         "Without it, the exporter trusts only the CAs of its operating system.",
     )
     WRONG_CA = MistakeRow(
         "cannot verify agent certificate: unable to get local issuer certificate",
-        "Another CA is set.",
         "Set --nomad.ca-file (ca_file in --config.file) to the CA that has signed the agent's certificate, because the "
         "present CA does not verify that certificate. The agent's configuration names its CA in tls.ca_file. "
         "If an intermediate CA has signed the certificate, add that CA to the file.",
     )
     WRONG_NAME = MistakeRow(
         "mismatch, certificate is not valid for",
-        "The agent's certificate lacks the host of the address, or the server name that is set.",
         "Set --nomad.server-name (server_name in --config.file) to a name in the agent's certificate. That is usually "
         "server.global.nomad for a server and client.global.nomad for a client, with your region in place of global.",
     )
     NO_CLIENT_CERTIFICATE = MistakeRow(
         "agent requires a client certificate",
-        "The agent sets verify_https_client.",
         "Set --nomad.cert-file and --nomad.key-file (cert_file and key_file in --config.file) to a client certificate "
         "and its key, because the agent requires one. To create both, run nomad tls cert create -cli in the folder of "
         "Nomad's CA.",
     )
     WRONG_CLIENT_CERTIFICATE = MistakeRow(
         "agent does not trust the CA of the client certificate",
-        "The client certificate comes from another CA.",
         "Set --nomad.cert-file and --nomad.key-file (cert_file and key_file in --config.file) to a client certificate "
         "from the agent's CA, because the agent rejects the present certificate. To create one, run nomad tls cert "
         "create -cli in the folder of that CA.",
     )
     NO_TOKEN_FILE = MistakeRow(
         "cannot find the token file",
-        "The path of the token file is wrong.",
         "Correct the path in --nomad.token-file (token_file in --config.file), or create that file with the token's "
         "Secret ID in it. The setting takes a path, not the token itself. The next poll reads a new file.",
     )
     NO_TOKEN = MistakeRow(
         "permission denied, and no token is set",
-        "The cluster has ACLs.",
         "Set --nomad.token-file (token_file in --config.file) to a file with the Secret ID of an ACL token that may "
         f"read agents and nodes. {RUN_INIT}",
     )
     # Nomad answers "Permission denied" both to an unknown token and to a token without the permission.
     TOKEN_REJECTED = MistakeRow(
         "token rejected, or without permission",
-        "The token is unknown to this cluster, has expired, or lacks a permission.",
         "Check that this cluster knows the token, and which policies the token has (nomad acl token self). "
         "The token of --nomad.token-file needs agent:read and node:read, and with --poll.autopilot also operator:read. "
         f"The token of --nomad.jobs-token-file needs list-jobs and read-job. {RUN_INIT}",
