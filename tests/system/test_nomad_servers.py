@@ -80,6 +80,17 @@ def test_pod_monitor_of_the_documents_finds_the_exporters() -> None:
     assert monitor["spec"]["podMetricsEndpoints"] == [{"port": sidecar(TLS)["ports"][0]["name"]}]
 
 
+def test_probes_of_the_guide_are_those_of_the_example() -> None:
+    [text] = re.findall(r"```yaml\n(containers:.*?)```", (ROOT / "docs/guide/probes.md").read_text(), re.DOTALL)
+    [snippet] = manifests(text)
+    printed, _ = snippet["containers"]
+    example = nomad(WITH_LIVENESS)
+
+    assert printed["livenessProbe"] == example["livenessProbe"]
+    assert printed["readinessProbe"] == example["readinessProbe"]
+    assert budget(printed["startupProbe"]) == budget(example["startupProbe"])
+
+
 def test_only_the_image_must_be_edited() -> None:
     assert re.findall(r"(\S+) # EDIT\n", EXAMPLE) == ["registry.example.org/nomad-exporter:VERSION"]
 
