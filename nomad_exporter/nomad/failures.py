@@ -242,7 +242,8 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
         "next poll uses them.",
     ),
     FailureReason.UNAUTHORIZED: FailureRow(
-        "The agent rejected the token, or the token lacks a permission.",
+        "The agent rejected the token, or the token lacks a permission. A server that has just started rejects every "
+        "token until it has replayed its Raft log.",
         "Check that the token exists, has not expired, and has the right policy: agent:read for /v1/agent/self, "
         "node:read for /v1/agent/members, node:read for /v1/nodes, "
         "and operator:read for /v1/operator/autopilot/health. "
