@@ -78,6 +78,21 @@ def test_first_screen_of_a_phone_has_the_headline_the_tiles_and_the_first_proble
         assert parts[-1]["bottom"] <= 640
 
 
+def test_phone_breaks_no_word_in_a_tile(demo: Demo, chromium: Browser) -> None:
+    eventually(lambda: "The state of jobs is unknown" in demo.get(f"{demo.exporter}/").text)
+    with opened(chromium, f"{demo.exporter}/?refresh=off", NARROW) as page:
+        expect(page.page.locator(".tile strong").last).to_have_text("Unknown")
+        # Without the emergency break, a word that does not fit is wider than its paragraph.
+        overflowing = page.page.locator(".tile p").evaluate_all(
+            """all => all.filter(each => {
+                each.style.overflowWrap = "normal";
+                return each.scrollWidth > each.clientWidth;
+            }).map(each => each.textContent)"""
+        )
+
+    assert overflowing == []
+
+
 @pytest.mark.parametrize("name", ["Clusters", "Jobs", "Machines", "Recent changes"])
 def test_phone_lets_no_cells_overlap(demo: Demo, chromium: Browser, name: str) -> None:
     with opened(chromium, f"{demo.exporter}/?refresh=off", NARROW) as page:
