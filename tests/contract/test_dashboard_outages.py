@@ -170,6 +170,17 @@ def test_exporter_on_a_healthy_node_does_not_hide_a_dead_client(expect):
     expect(series | agent("c1", 0) | agent("c2", 1, instance="b"), {"Cluster / Clients not ready": {f"{{{EAST}}}": 1}})
 
 
+@pytest.mark.parametrize(("age", "shown"), [(5, 0), (20, 0), (32, 12)])
+def test_heartbeat_is_late_only_after_its_ttl(expect, age, shown):
+    labels = f'{C1}, instance="a"'
+    heartbeat = {
+        f"nomad_agent_client_last_heartbeat_seconds{{{labels}}}": age,
+        f"nomad_agent_client_heartbeat_ttl_seconds{{{labels}}}": 20,
+    }
+
+    expect(agent("c1", 1) | heartbeat, {"Client / Lateness of heartbeats / A": {f"{{{C1}}}": shown}})
+
+
 def minimal_client(name):
     """Return the series of a ready client with ``--web.minimal-client-metrics``."""
     return {series: value for series, value in agent(name, 1).items() if "safe_to_stop" not in series}
@@ -184,7 +195,7 @@ def test_number_about_some_clients_does_not_stand_for_those_with_minimal_metrics
     }
     known_servers = "Client / Fewest known servers"
     changes = "Cluster / Newest changes / Summary"
-    no_change = summary("The exporter has seen no change since it started")
+    no_change = summary("No change is recorded since the exporter started")
 
     expect(with_both_roles, {known_servers: {"{}": 3}, changes: no_change, "Exporter / Polls / B": {}})
     expect(

@@ -14,7 +14,18 @@ import pytest
 from grafana_foundation_sdk.models import units
 
 from tests.support import telemetry
-from tests.support.dashboards import FILES, GAP, Json, assert_results, load, panels, queries, readings
+from tests.support.dashboards import (
+    FILES,
+    GAP,
+    TIMES,
+    Json,
+    assert_results,
+    expand_to_all,
+    load,
+    panels,
+    queries,
+    readings,
+)
 from tests.support.grafana_schema import Dashboard
 from tests.support.real_tools import require_tool
 from tools.dashboards.board import render
@@ -164,7 +175,7 @@ def test_panels_are_explained_and_have_a_unit(board: Json) -> None:
 
 
 def test_queries_are_valid(tmp_path: Path) -> None:
-    rules = [{"record": "query", "expr": re.sub(r"\$__\w+", "5m", query.expr)} for query in queries()]
+    rules = [{"record": "query", "expr": expand_to_all(query.expr, TIMES)} for query in queries()]
     file = tmp_path / "rules.yml"
     file.write_text(json.dumps({"groups": [{"name": str(n), "rules": [rule]} for n, rule in enumerate(rules)]}))
 

@@ -108,11 +108,19 @@ def test_checks_of_all_task_groups_count_as_the_exporter_that_knows_them_reports
         | checks("b", "app", failing=0, unknown=3)
         | checks("b", "cache", failing=1, unknown=1),
         {
-            **tiles("Degraded"),
+            "Degraded": {"{}": 1},
             "State of all jobs / Condition": {f'{{{WEB}, state="checks_failing"}}': RANKS[Condition.DEGRADED]},
             CHECK_FAILS: {f"{{{WEB}}}": 3},
             CHECK_UNKNOWN: {f"{{{WEB}}}": 1},
         },
+    )
+
+
+def test_nightly_job_that_has_not_run_is_not_ok(expect: Expect) -> None:
+    periodic = {f'nomad_job_info{{{WEB}, kind="periodic"}}': 1}
+
+    expect(
+        view("a", "scheduled", "ok", 0) | periodic, {"Periodic jobs / Condition": {f"{{{WEB}}}": RANKS[WITHOUT_RESULT]}}
     )
 
 
@@ -210,3 +218,15 @@ def test_task_is_listed_once_under_the_id_of_its_job(expect: Expect, name: str) 
             "Restarts of tasks / Restarts": {row.replace("namespace", "nomad_namespace"): 1},
         },
     )
+
+
+@pytest.mark.parametrize(("restarts", "shown"), [(1, GAP), (2, 1)])
+def test_crash_loop_is_counted_beside_a_client_without_telemetry(expect: Expect, restarts: int, shown: float) -> None:
+    dead = f'{REGION}, agent="c2", role="client"'
+    series = {
+        f"nomad_agent_info{{{dead}}}": 1,
+        f"nomad_exporter_agent_info{{{dead}}}": 1,
+        f'nomad:task_restarts:increase{{{WEB}, agent="c1", alloc_id="a1"}}': restarts,
+    }
+
+    expect(series, {"Restarting tasks": {"{}": shown}})

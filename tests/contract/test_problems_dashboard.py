@@ -48,6 +48,15 @@ def of_job(name, kind, fault, **labels):
     return problem(kind, fault, nomad_namespace="shop", nomad_job=name, **labels)
 
 
+def of_kind(kind, fault):
+    """Return a problem whose subject is an agent, a job or a region, as the name of its kind suggests."""
+    if kind.label.startswith(("agent_", "client_", "node_", "driver_", "poll_")):
+        return problem(kind.label, fault, agent=kind.label)
+    if "job_" in kind.label or "deployment_" in kind.label:
+        return of_job(kind.label, kind.label, fault)
+    return problem(kind.label, fault)
+
+
 @pytest.fixture
 def expect(tmp_path):
     """Assert that a table has exactly these rows, of which only the given labels are compared."""
@@ -101,12 +110,7 @@ def test_causes_come_before_their_effects(tmp_path):
 def test_every_kind_of_problem_has_one_row(tmp_path, fault):
     series = {}
     for kind in Kind:
-        if kind.label.startswith(("agent_", "client_", "node_", "driver_", "poll_")):
-            series |= problem(kind.label, fault, agent=kind.label)
-        elif "job_" in kind.label or "deployment_" in kind.label:
-            series |= of_job(kind.label, kind.label, fault)
-        else:
-            series |= problem(kind.label, fault)
+        series |= of_kind(kind, fault)
     results = {f'{{kind="{kind.label}"}}': 1 for kind in Kind}
 
     assert_results(series, {f"count by (kind) ({FLEET_ROWS})": results}, tmp_path)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
 from pathlib import Path
 
@@ -30,14 +30,17 @@ _MINUTES = {"d": 1440, "h": 60, "m": 1, "s": 0}
 
 
 class SimulatedPrometheus:
-    """The samples of all targets, by series and by minute. Only metrics that occur in the ``rules`` are kept."""
+    """The samples of all targets, by series and by minute.
 
-    def __init__(self, rules: Sequence[str], datacenter: Datacenter) -> None:
+    Only metrics that occur in the ``rules`` or in ``more_queries`` are kept.
+    """
+
+    def __init__(self, rules: Sequence[str], datacenter: Datacenter, more_queries: Iterable[str] = ()) -> None:
         self.series: defaultdict[str, dict[int, str]] = defaultdict(dict)
         self._rules = rules
         self._datacenter = datacenter
         self._targets: dict[str, list[dict]] = {}
-        self._names = frozenset(re.findall(r"nomad_\w+", "\n".join(rules)))
+        self._names = frozenset(re.findall(r"nomad_\w+", "\n".join([*rules, *more_queries])))
         # A regular expression such as nomad_client_host_disk_(used|inodes)_percent selects several names.
         self._prefixes = tuple(re.findall(r'__name__=~"(\w+)', "\n".join(rules)))
 
@@ -56,18 +59,29 @@ class SimulatedPrometheus:
         """Evaluate the rules in every minute, with files in ``folder``, and return the alerts that have a state."""
         query = f'ALERTS{{alertstate="{state}"}}'
         minutes = range(1 + max(max(samples) for samples in self.series.values()))
-        test = {
-            "interval": "1m",
-            "input_series": [{"series": key, "values": _values(samples)} for key, samples in self.series.items()],
-            # promtool prints the result of a query only if it expects another one.
-            "promql_expr_test": [{"expr": query, "eval_time": f"{minute}m"} for minute in minutes],
-        }
+        test = self._expecting_nothing((query, minute) for minute in minutes)
         timeline = {}
         for time, alerts in _RESULT.findall(self._run_promtool(test, folder)):
             minute = sum(int(number) * _MINUTES[unit] for number, unit in re.findall(r"(\d+)(\w)", time))
             timeline[minute] = [_labels_of(alert) for alert in _ALERT.findall(alerts)]
             assert timeline[minute], f"promtool must print alerts (got {alerts})"
         return timeline
+
+    def having_results(self, queries: Mapping[str, str], minute: int, folder: Path) -> list[str]:
+        """Evaluate the rules, with files in ``folder``, and return the names of the queries that have a result."""
+        named = (
+            f'label_replace(group({expr}\n), "name", {json.dumps(name)}, "", "")' for name, expr in queries.items()
+        )
+        output = self._run_promtool(self._expecting_nothing((expr, minute) for expr in named), folder)
+        return re.findall(r'got: \{name="(.*)"\}', output)
+
+    def _expecting_nothing(self, queries: Iterable[tuple[str, int]]) -> Mapping[str, object]:
+        """Return a test of queries, each in its minute. promtool prints a result only if it expects another one."""
+        return {
+            "interval": "1m",
+            "input_series": [{"series": key, "values": _values(samples)} for key, samples in self.series.items()],
+            "promql_expr_test": [{"expr": expr, "eval_time": f"{minute}m"} for expr, minute in queries],
+        }
 
     def _telemetry(self, address: str) -> str | None:
         listeners = self._datacenter.listeners(address)

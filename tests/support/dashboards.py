@@ -12,6 +12,7 @@ from typing import Any
 
 from tests.support.prometheus import Prometheus
 from tests.support.real_tools import require_tool
+from tools.dashboards.states import Color
 
 FILES = sorted((Path(__file__).parents[2] / "grafana").glob("*.json"))
 
@@ -20,6 +21,9 @@ WORKLOAD_BOARDS = ("Nomad / Jobs", "Nomad / Node")
 
 GAP = 0.5
 """The value that a tile shows as "Unknown"."""
+
+TIMES = {"__range": "1h", "__interval": "1m", "__rate_interval": "2m", "__from": "0"}
+"""Grafana's own variables, for series that have a sample in each minute from the Unix time 0 on."""
 
 Json = dict[str, Any]
 
@@ -76,6 +80,57 @@ def readings() -> Iterator[Query]:
         for panel in panels(board):
             yield from _readings(board, panel)
         yield from _annotations(board)
+
+
+def good_news() -> dict[str, str]:
+    """Return a query for each reading that can be green, by its title. The query returns only the green series.
+
+    A good number in a table counts as green, although its cell has no color, and so does the blue of a leader.
+    """
+    found = {}
+    for board in map(load, FILES):
+        for panel in panels(board):
+            if panel["type"] == "timeseries":
+                continue  # A graph has no color for good values, only a line at its limit.
+            for reading in _readings(board, panel):
+                options = _options(panel, reading.title.rpartition(" / ")[2])
+                good = _green_series(reading, options)
+                if good:
+                    found[reading.title] = " or ".join(good)
+    return found
+
+
+def _options(panel: Json, column: str) -> Json:
+    """Return the options of a table's column, or those of any other panel."""
+    if panel["type"] != "table":
+        defaults: Json = panel["fieldConfig"]["defaults"]
+        return defaults
+    overrides = (each for each in panel["fieldConfig"]["overrides"] if each["matcher"]["options"] == column)
+    return {option["id"]: option["value"] for override in overrides for option in override["properties"]}
+
+
+def _green_series(reading: Query, options: Json) -> list[str]:
+    """Return a query for each state and each range of values that is green."""
+    expr = f"({reading.expr}\n)"
+    states = {
+        key: state
+        for each in options.get("mappings", ())
+        if each["type"] == "value"
+        for key, state in each["options"].items()
+    }
+    green = {value: state["text"] for value, state in states.items() if state["color"] in (Color.GOOD, Color.LEADER)}
+    if reading.title.endswith("/ Summary"):
+        return [f'{expr} and label_replace(vector(1), "summary", "{text}", "", "")' for text in green.values()]
+
+    found = [f"{expr} == {value}" for value in green]
+    limits = options.get("thresholds", {}).get("steps", [])
+    if len(limits) > 1:
+        ends = [limit["value"] for limit in limits[1:]]
+        unmapped = "".join(f" != {value}" for value in states)
+        for limit, start, end in zip(limits, ["-Inf", *ends], [*ends, "Inf"], strict=True):
+            if limit["color"] in (Color.GOOD, Color.NONE):
+                found.append(f"{expr} >= {start} < {end}{unmapped}")
+    return found
 
 
 def with_letters(queries: Mapping[str, Query]) -> str:
@@ -159,7 +214,7 @@ def expand_to_all(expr: str, times: Variables) -> str:
 
 def select_all(board: Json, prometheus: Prometheus, **fixed: str) -> Variables:
     """Return the variables as Grafana does if all values are selected; ``fixed`` are values chosen by hand."""
-    selected = {"__rate_interval": "5s", "__range": "5m", "__interval": "1s", **fixed}
+    selected = {"__rate_interval": "5s", "__range": "5m", "__interval": "1s", "__from": "0", **fixed}
     for variable in board["templating"]["list"]:
         if variable["query"].startswith("label_values(") and variable["name"] not in fixed:
             [(series, label)] = re.findall(r"^label_values\((.+), (\w+)\)$", variable["query"])
@@ -170,13 +225,16 @@ def select_all(board: Json, prometheus: Prometheus, **fixed: str) -> Variables:
 
 
 def assert_results(
-    series: Mapping[str, float | str], results: Mapping[str, Mapping[str, float]], folder: Path, minute: int = 0
+    series: Mapping[str, float | str],
+    results: Mapping[str, Mapping[str, float]],
+    folder: Path,
+    minute: int = 0,
+    times: Variables = TIMES,
 ) -> None:
     """Assert that each expression in ``results`` has these values, by their labels, at ``minute``.
 
     ``series`` have a value for each minute, in promtool's notation. Every variable selects everything.
     """
-    times = {"__range": "1h", "__interval": "1m", "__rate_interval": "2m"}
     cases = [
         {
             "expr": expand_to_all(expr, times),

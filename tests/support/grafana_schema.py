@@ -327,7 +327,7 @@ class Reduce(Strict):
 class StatOptions(Strict):
     graph_mode: Literal["none"]
     color_mode: Literal["value", "background"]
-    text_mode: Literal["auto", "name"]
+    text_mode: Literal["auto", "name", "value_and_name"]
     reduce_options: Reduce
     text: dict[Literal["valueSize"], int]
     justify_mode: Literal["auto"]

@@ -34,6 +34,10 @@ EMPTY = {
         f"Nomad / Cluster / Nodes out of service / {column}": "no client is down for long"
         for column in ("Condition", "Since")
     },
+    **{
+        f"Nomad / Fleet / Problems over time / {letter}": "only a few agents fail, and no job, driver or scheduler does"
+        for letter in "FHIJKLMN"
+    },
     "Nomad / Client / Clients that were not ready / B": "a client is killed, so not all were always ready",
 }
 """Queries that may have no result, with the reason."""
@@ -53,6 +57,8 @@ QUERIES = tuple(
 
 COUNTS = tuple(query for query in QUERIES if query.title.count(" / ") == 2 and re.search(r"(sum|count)\(", query.expr))
 """The tiles that count something."""
+
+ABOUT_NOMAD = [query for query in QUERIES if query.board != "Nomad / Exporter" and query.names != "The monitoring"]
 
 BOARDS = {board["title"]: board for board in map(load, FILES) if board["title"] not in WORKLOAD_BOARDS}
 
@@ -152,7 +158,7 @@ def cut_off(run: Run) -> Run:
     return run
 
 
-@pytest.mark.parametrize("query", [query for query in QUERIES if query.board != "Nomad / Exporter"], ids=str)
+@pytest.mark.parametrize("query", ABOUT_NOMAD, ids=str)
 def test_exporter_that_is_cut_off_adds_nothing(cut_off: Run, query: Query) -> None:
     instance = urlsplit(cut_off.first).netloc
 

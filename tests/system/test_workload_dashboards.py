@@ -18,8 +18,11 @@ QUERIES = {str(each): each for each in readings() if each.board in WORKLOAD_BOAR
 OF_ENDED_RUNS = ("Nomad / Jobs / Periodic jobs / Last success", "Nomad / Jobs / Periodic jobs / Last failure")
 """Queries that have a result only after a minute. contract/test_jobs_dashboard.py tests them without waiting."""
 
-OF_OTHER_FAULTS = ("/ Summary", "Deployments / B", "Deployments / C", "/ Lacking memory")
-"""The ends of the titles of queries that need an empty table, jobs that cannot be read, or a lack of memory."""
+OF_OTHER_FAULTS = (
+    *("/ Summary", "Deployments / B", "Deployments / C", "/ Lacking memory"),
+    *(f"Problems over time / {letter}" for letter in "BCEF"),
+)
+"""The ends of the titles of queries that need an empty table, or other faults, such as jobs that cannot be read."""
 
 OPTIONAL = {"state", "status", "version", "agent"}
 """Labels that only one query of a table or only some rows have. Every query must have the others, which join rows."""
@@ -70,9 +73,9 @@ def test_query_returns_series_that_its_panel_can_show(prometheus, title):
         ("Jobs / Jobs without a place", {"nomad_job": "web"}, 0),
         ("Jobs / Failing jobs", {}, 1),
         ("Jobs / Failing jobs", {"nomad_job": "web|report"}, 0),
-        ("Jobs / Restarting tasks", {}, 1),
+        ("Jobs / Restarting tasks", {}, 2),
         ("Jobs / Without telemetry", {}, 0),
-        ("Node / Restarting tasks", {}, 1),
+        ("Node / Restarting tasks", {}, 2),
         ("Node / Worst machine", {}, 0),
     ],
     ids=str,

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.models import units
 
+from nomad_exporter.problems.kinds import Kind
 from tools.dashboards.board import RUNBOOKS
 from tools.dashboards.links import Link, cell
 from tools.dashboards.panels.frame import ANY_IS_BAD
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile
-from tools.dashboards.queries import CLUSTER, Parts, with_copy, with_job_path
-from tools.dashboards.shared import needs
+from tools.dashboards.queries import CLUSTER, Parts, missing, one_of, with_copy, with_job_path
+from tools.dashboards.shared import needs, problems
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN, REGION_COLUMN
 from tools.dashboards.states import Color, State, States
 
@@ -42,6 +43,29 @@ def firing(*matchers: str) -> str:
     return f"ALERTS{{{all_matchers}}}"
 
 
+WITHOUT_PROBLEM = (
+    "Nomad(Allocations.+|Task.+|Evaluations.+|Telemetry.+|Node.+Low"
+    "|ExporterDown|ExportersDisagree|ClientsNotPolled|VersionSkew)"
+)
+"""The pattern of our alerts about what no exporter reports as a problem."""
+
+ABOUT_PROBLEMS = firing('alert_source="nomad-exporter"', f'alertname!~"{WITHOUT_PROBLEM}"')
+
+_ALERTED_KINDS = [kind.label for kind in (Kind.QUORUM_LOST, Kind.NODE_LOST, Kind.JOB_DOWN, Kind.JOB_DEGRADED)]
+
+_CONFIRMED = problems.present(one_of("kind", _ALERTED_KINDS), 'confirmed="true"')
+
+# An allow-list that drops ALERTS often drops ALERTS_FOR_STATE, too.
+MISSING = missing(
+    "the alerts",
+    f"ALERTS{{{SELECTED}}}",
+    {"an alert has begun or a problem is confirmed": f"(ALERTS_FOR_STATE{{{SELECTED}}} or {_CONFIRMED})"},
+)
+
+# The alerts about jobs and nodes read the problems.
+GAPS: Parts = {**MISSING, **problems.UNREPORTED_JOBS, **problems.UNREPORTED_NODES}
+
+
 def by_subject(alerts: str, aggregation: str) -> str:
     """Return one series for each alert, with its job, its agent or else its exporter in the label ``subject``."""
     named = with_job_path(alerts, "job_path")
@@ -62,6 +86,7 @@ ALERT_TILES = [
         "Critical alerts that fire in Prometheus, even if Alertmanager silences or inhibits them.",
         count_alerts(CRITICAL),
         evidence=EVIDENCE,
+        gaps=GAPS,
         steps=ANY_IS_BAD,
         needs=needs.ALERTING_RULES,
     ),
@@ -70,6 +95,7 @@ ALERT_TILES = [
         "Alerts that fire in Prometheus, and whose severity is neither critical nor info.",
         count_alerts(WARNING),
         evidence=EVIDENCE,
+        gaps=GAPS,
         needs=needs.ALERTING_RULES,
     ),
 ]
@@ -93,7 +119,7 @@ ALERTS_TABLE = table(
         Value("Since", by_subject(ACTIVE_SINCE, "min"), units.DateTimeFromNow),
     ],
     sort=["Severity", "Since"],
-    all_clear=AllClear("No alert is firing", EVIDENCE),
+    all_clear=AllClear("No alert is firing", EVIDENCE, GAPS),
     needs=needs.ALERTING_RULES,
     height=9,
 )

@@ -11,10 +11,11 @@ from tools.dashboards.links import row_link
 from tools.dashboards.panels.graphs import MAX_LINES, highest, ranking_graph, timeline
 from tools.dashboards.panels.tables import Label, Value, table
 from tools.dashboards.panels.tiles import detail_tile, problem_tile, tile
-from tools.dashboards.queries import AGENT, OF_MONITORED, WHOLE_RANGE, single
+from tools.dashboards.queries import AGENT, EACH_STEP, JOINED, OF_MONITORED, WHOLE_RANGE, single
 from tools.dashboards.shared import agents, clusters, needs
 from tools.dashboards.shared.agents import of_clients
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
+from tools.dashboards.shared.raft import DEFAULTS
 from tools.dashboards.states import AGENT_STATES, NODE_CONDITIONS, STEP, Color
 
 MINIMAL_CLIENTS = of_clients(minimal.MINIMAL_CLIENTS)
@@ -25,10 +26,10 @@ def each_client(series: str, merge: str = "max") -> str:
     return of_clients(f"{merge} by ({AGENT}) ({series})")
 
 
-def highest_clients(metric: str, expr: str = "") -> dict[str, str]:
-    """Return ``expr``, or else the peak of ``metric`` in each step, for the clients whose ``metric`` was highest."""
+def highest_clients(metric: str) -> dict[str, str]:
+    """Return the peak of ``metric`` in each step, for the clients whose ``metric`` was highest."""
     ranking = each_client(f"max_over_time({metric}{WHOLE_RANGE})")
-    lines = highest(expr or f"max_over_time({metric}[{STEP}])", ranking, AGENT)
+    lines = highest(f"max_over_time({metric}[{STEP}])", ranking, AGENT)
     return {"{{agent}}": f"max by ({AGENT}) ({lines})"}
 
 
@@ -45,8 +46,17 @@ WORST_STATE = f"3 - max by ({AGENT}) (min_over_time(nomad_agent_live[{STEP}]) + 
 ALWAYS_READY = f'group(nomad_cluster_clients{{state="ready"}} > 0) and on () max({SHARE_NOT_READY}) == 0'
 """One green line for all selected clients, if every one of them was ready for the whole selected time."""
 
-WITHOUT_ROLE = f"nomad_exporter_agent_info unless on ({AGENT}) nomad_agent_info"
+WITHOUT_ROLE = f"(nomad_exporter_agent_info or nomad_agent_ready) unless on ({AGENT}) nomad_agent_info"
 """The agents that have never answered. Any of them may be a dead client."""
+
+
+def lateness(matchers: str = "") -> str:
+    """Return the seconds for which each heartbeat is overdue. A healthy client sends it only when the TTL ends."""
+    age = f"nomad_agent_client_last_heartbeat_seconds{{{matchers}}}"
+    return f"max by ({AGENT}) ({age} - nomad_agent_client_heartbeat_ttl_seconds{{{JOINED}}})"
+
+
+LATEST_HEARTBEATS = highest(f"clamp_min({lateness(JOINED)}, 0)", of_clients(f"max_over_time({lateness()}{EACH_STEP})"))
 
 NODE_CONDITION = single(f"group by ({AGENT}, condition) (nomad_node_condition)")
 
@@ -75,8 +85,8 @@ NOW = Row(
             width=6,
         ),
         detail_tile(
-            "Restarts",
-            "Detected restarts of clients in the selected time.",
+            "Restarts seen",
+            f"Restarts of clients in the selected time. {agents.RESTART_LIMIT}",
             f"sum({of_clients(agents.RESTART_COUNT)})",
             left_out=MINIMAL_CLIENTS,
             needs=needs.CLIENT_DETAILS,
@@ -84,8 +94,8 @@ NOW = Row(
         ),
         table(
             "Clients, the worst first",
-            "State is what the exporter sees, and Node is what the servers see. If a heartbeat is older than its TTL, "
-            "the servers mark the node as down. Servers is the number of servers that the client knows. "
+            "State is what the exporter sees, and Node is what the servers see. Heartbeat is the age of the last "
+            "heartbeat, and Servers is the number of servers that the client knows. "
             f"With {minimal.FLAG}, the columns Heartbeat and Servers have no values.",
             [
                 Value("State", of_clients(agents.AGENT_STATE), states=AGENT_STATES),
@@ -121,14 +131,12 @@ OVER_TIME = Row(
     "Over time",
     [
         ranking_graph(
-            "Age of the heartbeat",
-            f"As a share of its TTL, for the {MAX_LINES} oldest heartbeats. Above 100 %, a client is late.",
-            highest_clients(
-                "nomad_agent_client_last_heartbeat_seconds",
-                "nomad_agent_client_last_heartbeat_seconds / nomad_agent_client_heartbeat_ttl_seconds",
-            ),
-            unit=units.PercentUnit,
-            limit=1,
+            "Lateness of heartbeats",
+            f"How long a heartbeat is overdue, for the {MAX_LINES} latest clients. A heartbeat is due when its TTL "
+            f"ends. Above {DEFAULTS.heartbeat_grace:g} s, a client is not ready.",
+            {"{{agent}}": LATEST_HEARTBEATS},
+            unit=units.Seconds,
+            limit=DEFAULTS.heartbeat_grace,
             left_out=MINIMAL_CLIENTS,
             needs=f"a registered client that responds, and an exporter without {minimal.FLAG}",
         ),

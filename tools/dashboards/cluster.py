@@ -93,7 +93,7 @@ NODES = table(
     all_clear=AllClear(
         "No node is lost, disconnected, ineligible or draining",
         "nomad_cluster_nodes",
-        clusters.WITHOUT_NODES,
+        {**clusters.WITHOUT_NODES, **clusters.WITHOUT_CONDITIONS},
     ),
     needs=needs.NODES,
     height=6,
@@ -125,9 +125,10 @@ HISTORY = Row(
             ],
             sort=["When"],
             all_clear=AllClear(
-                "The exporter has seen no change since it started",
+                "No change is recorded since the exporter started",
                 f"nomad_agent_up == 1 {OF_REGION}",
                 {"the exporter leaves out series of clients": f"{MINIMAL_CLIENTS} {OF_REGION}"},
+                color=Color.NONE,  # Nothing proves that Prometheus keeps this metric.
             ),
             needs=needs.ALL_AGENTS,
         ),

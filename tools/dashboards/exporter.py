@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.models import units
 
+from nomad_exporter.problems.kinds import Kind
 from tools.dashboards.board import Board, Row
-from tools.dashboards.minimal import MINIMAL_CLIENTS
-from tools.dashboards.panels.frame import ANY_IS_BAD, BELOW, NONE_IS_GOOD
+from tools.dashboards.minimal import FLAG, MINIMAL_CLIENTS
+from tools.dashboards.panels.frame import ANY_IS_BAD, BELOW
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
-from tools.dashboards.panels.tiles import SMALL_TEXT, name_tile, tile
-from tools.dashboards.queries import AGENT, OF_EXPORTERS
-from tools.dashboards.shared import agents, needs
+from tools.dashboards.panels.tiles import SMALL_TEXT, name_tile, problem_tile, tile
+from tools.dashboards.queries import AGENT, CLUSTER_NAME, OF_EXPORTERS, missing
+from tools.dashboards.shared import agents, needs, problems
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
 from tools.dashboards.states import YES_NO, Color
 
@@ -21,6 +22,17 @@ CERTIFICATE_STEPS = {BELOW: Color.BAD, DAY: Color.WARNING, 7 * DAY: Color.GOOD}
 """The colors of the time until a certificate expires, as in the alerts."""
 
 FAILING = f"max by ({AGENT}, source, reason) (nomad_exporter_poll_failing)"
+
+ALSO_MINIMAL = f"Clients are included even with {FLAG}."
+
+WITHOUT_FAILURES = missing(
+    "the failing polls",
+    "nomad_exporter_poll_failing",
+    {
+        "an agent does not respond": "(nomad_agent_live == 0 or nomad_agent_up == 0)",
+        "they are a problem": problems.present(f'kind="{Kind.POLL_FAILING.label}"', *CLUSTER_NAME),
+    },
+)
 
 
 def each(expr: str) -> dict[str, str]:
@@ -42,11 +54,12 @@ NOW = Row(
             "Monitored agents, also those that are down.",
             f"count(group by ({AGENT}) (nomad_exporter_agent_info))",
         ),
-        tile(
+        problem_tile(
             "Agents with errors",
-            "Agents of which the newest poll of any source failed, for any exporter.",
-            f"sum(group by ({AGENT}) (nomad_exporter_poll_failing) or 0 * group by ({AGENT}) (nomad_agent_live))",
-            steps=NONE_IS_GOOD,
+            f"Agents of which the newest poll of any source failed, for any exporter. {ALSO_MINIMAL}",
+            f"count(group by ({AGENT}) (nomad_exporter_poll_failing))",
+            evidence="nomad_agent_live",
+            gaps=WITHOUT_FAILURES,
         ),
         tile(
             "Certificates expire in",
@@ -59,6 +72,7 @@ NOW = Row(
             steps=CERTIFICATE_STEPS,
             needs="an agent that is polled over TLS",
             text_size=SMALL_TEXT,
+            has_names=True,  # If one of the metrics is missing, the other value must not seem to stand for both.
         ),
         tile(
             "Configuration loaded",
@@ -75,7 +89,7 @@ POLLS = Row(
     [
         table(
             "Failing polls",
-            "The exporter's status page explains each reason, and has its remedy.",
+            f"The exporter's status page explains each reason, and has its remedy. {ALSO_MINIMAL}",
             [
                 agents.AGENT_COLUMN,
                 CLUSTER_COLUMN,
@@ -92,7 +106,7 @@ POLLS = Row(
                 agents.dashboards_of("nomad_exporter_poll_failing"),
             ],
             sort=["Dashboard", "Last success"],
-            all_clear=AllClear("No poll is failing", "nomad_agent_live"),
+            all_clear=AllClear("No poll is failing", "nomad_agent_live", WITHOUT_FAILURES),
         ),
         graph(
             "Failing polls by reason",

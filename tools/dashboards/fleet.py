@@ -9,16 +9,18 @@ from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import Label, Value, since, table
 from tools.dashboards.panels.tiles import problem_tile, worst_tile
-from tools.dashboards.queries import CLUSTER, JOB, Parts, limited
+from tools.dashboards.queries import CLUSTER, JOB, JOINED, Parts, limited, unless_any
 from tools.dashboards.shared import clusters, jobs, needs, problems
 from tools.dashboards.shared.agents import READY, VERSION, VERSION_COLUMN
 from tools.dashboards.shared.clusters import BY_URGENCY, STATE
+from tools.dashboards.shared.problem_timeline import all_problems_timeline
 
 NOT_OK = f"{clusters.CLUSTERS_WITH_SERVERS} unless on ({CLUSTER}) {clusters.in_state('ok')}"
 
 CLIENTS_LOST = f"""min by ({CLUSTER}) (
-  count by (job, instance, {CLUSTER}) (nomad_node_condition{{condition=~"lost|disconnected"}})
-  or 0 * count by (job, instance, {CLUSTER}) (nomad_cluster_nodes)
+  count by (job, instance, {CLUSTER}) ({clusters.LOST_NODES})
+  or 0 * count by (job, instance, {CLUSTER}) (nomad_node_condition)
+  or sum by (job, instance, {CLUSTER}) (nomad_cluster_nodes) == 0
 )"""
 """The number of lost and disconnected nodes by the best evidence. It is 0 only if the nodes are known."""
 
@@ -28,13 +30,17 @@ ALERTS: Parts = {
     "The alerts of each region. An alert that names no region adds no row.": limited(
         f"count by ({CLUSTER}) ({EACH_ALERT})", CLUSTER, clusters.CURRENT_CLUSTERS
     ),
-    "0 if Prometheus evaluates the rules.": f"0 * group by ({CLUSTER}) ({alerts.EVIDENCE})",
+    "0 if Prometheus has the rules and their alerts.": (
+        f"0 * group by ({CLUSTER}) ({alerts.EVIDENCE}) {unless_any(alerts.MISSING)}"
+    ),
 }
 
 
 def jobs_by_cluster(counted: str) -> str:
     """Return the number of the ``counted`` jobs in each cluster. It is 0 only if all jobs of the cluster were read."""
-    return f"count by ({CLUSTER}) ({counted}) or 0 * group by ({CLUSTER}) ({jobs.ALL_READ})"
+    without_states = f"nomad_cluster_jobs{{{JOINED}}} > 0 unless on ({CLUSTER}) nomad_job_state{{{JOINED}}}"
+    judged = f"{jobs.ALL_READ} unless on ({CLUSTER}) ({without_states})"
+    return f"count by ({CLUSTER}) ({counted}) or 0 * group by ({CLUSTER}) ({judged})"
 
 
 def cluster_link(title: str, dashboard: str) -> Link:
@@ -125,7 +131,16 @@ FLEET = Board(
     "Fleet",
     "All monitored Nomad clusters: which one needs attention.",
     rows=[
-        Row("", [*TILES, problems.all_problems_table(), CLUSTERS, alerts.ALERTS_TABLE]),
+        Row(
+            "",
+            [
+                *TILES,
+                problems.all_problems_table(alerts.ABOUT_PROBLEMS),
+                all_problems_timeline(),
+                CLUSTERS,
+                alerts.ALERTS_TABLE,
+            ],
+        ),
         OVER_TIME,
         Row("Versions", [VERSIONS], is_closed=True),
     ],

@@ -6,14 +6,15 @@ from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models import units
 from grafana_foundation_sdk.models.dashboard import Panel
 
-from nomad_exporter.jobs.judge.states import Condition
+from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.read.model import DeploymentStatus
+from nomad_exporter.problems.kinds import Kind
 from tools.dashboards.board import Row
 from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD, Steps
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile, tile, worst_tile
-from tools.dashboards.queries import CLUSTER, JOB, Parts, limited, one_of, single, with_label
+from tools.dashboards.queries import CLUSTER, JOB, Parts, limited, missing, one_of, single, with_label
 from tools.dashboards.shared import jobs, needs, problems
 from tools.dashboards.shared.jobs import (
     CONDITIONS,
@@ -25,6 +26,7 @@ from tools.dashboards.shared.jobs import (
     UNLISTED_REGIONS,
     in_condition,
 )
+from tools.dashboards.shared.problem_timeline import job_problems_timeline
 from tools.dashboards.states import Color, State, States, numbered
 
 # Counts of jobs
@@ -47,10 +49,13 @@ def count_tile(condition: Condition, description: str) -> Builder[Panel]:
 
 WITHOUT_LEADER = f"max by ({CLUSTER}) (nomad_cluster_has_leader) == 0 unless on ({CLUSTER}) nomad_cluster_jobs"
 
+INCOMPLETE = f"nomad_cluster_jobs_incomplete or {problems.of_kinds(Kind.JOBS_INCOMPLETE)}"
+"""The regions in which a request about jobs fails. Either metric is enough, in case Prometheus lacks the other."""
+
 COVERAGE = {
     State("Yes", Color.GOOD): "nomad_cluster_jobs",
-    State("No: checks are unknown", Color.NOTICE): jobs.UNKNOWN_CHECKS,
-    State("No: a request fails", Color.NOTICE): "nomad_cluster_jobs_incomplete",
+    State("No: checks are unknown", Color.NOTICE): " or ".join([jobs.UNKNOWN_CHECKS, *jobs.UNREPORTED_CHECKS.values()]),
+    State("No: a request fails", Color.NOTICE): INCOMPLETE,
     State("No: some jobs are unread", Color.NOTICE): f"nomad_cluster_jobs unless on ({CLUSTER}) {jobs.ALL_READ}",
     State("No: a region is not read", Color.WARNING): UNLISTED_REGIONS,
     State("No: a region has no leader", Color.BAD): WITHOUT_LEADER,
@@ -145,6 +150,24 @@ DEPLOYMENT_ROWS: Parts = {
     "A row for each region whose jobs no exporter can list.": with_label(UNLISTED_REGIONS, "status", UNKNOWN_JOBS),
 }
 
+STATES_WITH_DEPLOYMENT = (
+    JobState.DEPLOYING,
+    JobState.AWAITING_PROMOTION,
+    JobState.DEPLOYMENT_PAUSED,
+    JobState.DEPLOYMENT_STUCK,
+    JobState.DEPLOYMENT_FAILED,
+    JobState.ROLLED_BACK,
+)
+
+WITHOUT_DEPLOYMENTS = missing(
+    "the deployments",
+    "nomad_job_deployment_status",
+    {
+        "the state of a job is about one": f"nomad_job_state{{{one_of('state', STATES_WITH_DEPLOYMENT)}}}",
+        "it has their allocations": "nomad_job_deployment_allocations_wanted",
+    },
+)
+
 STATUS_COLORS = {
     DeploymentStatus.FAILED: Color.BAD,
     DeploymentStatus.ROLLED_BACK: Color.WARNING,
@@ -169,7 +192,7 @@ DEPLOYMENTS = table(
     all_clear=AllClear(
         "No deployment is active or has failed",
         jobs.EVIDENCE,
-        {**jobs.NOT_ALL_READ, "a request about jobs has failed": "nomad_cluster_jobs_incomplete"},
+        {**jobs.NOT_ALL_READ, "a request about jobs has failed": INCOMPLETE, **WITHOUT_DEPLOYMENTS},
     ),
     needs=needs.JOBS,
     height=6,
@@ -198,6 +221,8 @@ PERIODIC_CONDITION: Parts = {
     **UNKNOWN_REGIONS,
 }
 
+WITHOUT_KINDS = missing("the kinds of jobs", "nomad_job_info", {"it has their states": "nomad_job_state"})
+
 PERIODIC = table(
     "Periodic jobs",
     "The times are those at which the runs were launched. Next launch needs read-job, and is in the past if missed.",
@@ -210,7 +235,7 @@ PERIODIC = table(
         Value("Active runs", f"max by ({JOB}) (nomad_job_periodic_active_runs)"),
     ],
     sort=["Condition"],
-    all_clear=AllClear("No selected job is periodic", jobs.EVIDENCE),
+    all_clear=AllClear("No selected job is periodic", jobs.EVIDENCE, WITHOUT_KINDS),
     needs=needs.JOBS,
     height=6,
 )
@@ -256,7 +281,7 @@ GRAPHS = [
 ]
 
 STATE_ROWS = [
-    Row("", [*TILES, problems.job_problems_table(), *GRAPHS]),
+    Row("", [*TILES, problems.job_problems_table(), job_problems_timeline(), *GRAPHS]),
     Row("Deployments and periodic jobs", [DEPLOYMENTS, PERIODIC]),
     Row("All jobs", [ALL_JOBS], is_closed=True),
 ]

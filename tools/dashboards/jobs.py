@@ -13,7 +13,7 @@ from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
 from tools.dashboards.panels.graphs import MAX_LINES, graph, highest, ranking_graph
 from tools.dashboards.panels.tables import AllClear, Value, table
 from tools.dashboards.panels.tiles import problem_tile, tile
-from tools.dashboards.queries import CLUSTER, JOB, WHOLE_RANGE, Parts, single, with_job, with_job_name
+from tools.dashboards.queries import CLUSTER, JOB, WHOLE_RANGE, Parts, missing, single, with_job, with_job_name
 from tools.dashboards.shared import clusters, needs, tasks
 from tools.dashboards.shared.jobs import JOB_COLUMNS
 from tools.dashboards.states import Color
@@ -76,10 +76,35 @@ FAILING = record("job_failing")
 NEVER_RAN = f"{allocations('failed')} unless on ({JOB}) {allocations('running|complete')}"
 """The failures of the jobs that may have failed before the rules saw them."""
 
+RESTARTS: Parts = {comment: by_job(restarts) for comment, restarts in tasks.restarting(RECORDED).items()}
+
 FAILURES: Parts = {
     "Failures of jobs that have not recovered.": by_job(FAILING),
     "Failures of jobs that have only failed.": by_job(NEVER_RAN),
 }
+
+
+STILL_STARTING = (
+    f"{allocations('starting')} and nomad:job_allocations:count offset 10m "
+    f"unless on ({JOB}) last_over_time(nomad:job_allocations:increase[10m])"
+)
+"""What the rule behind ``PENDING`` reads."""
+
+WITHOUT_PENDING = missing("the pending jobs", record("job_pending"), {"allocations do not start": STILL_STARTING})
+
+FAILING_ALERTS = (
+    'ALERTS{alertname="NomadAllocationsFailing", nomad_cluster=~"$nomad_cluster", nomad_region=~"$nomad_region", '
+    f"{RECORDED}}}"
+)
+
+# The alert outlasts the record by four minutes.
+WITHOUT_FAILING = missing("the failing jobs", f"last_over_time({FAILING}[10m])", {"they have an alert": FAILING_ALERTS})
+
+WITHOUT_ALLOCATIONS = missing(
+    "the recorded allocations",
+    record("job_allocations"),
+    {"the leader has queued ones": QUEUED, "the leader has failed ones": of_leader("nomad_nomad_job_summary_failed")},
+)
 
 TELEMETRY = Row(
     "Nomad's own telemetry",
@@ -96,7 +121,7 @@ TELEMETRY = Row(
             "Jobs not starting",
             "Jobs whose allocations have been pending on a client for ten minutes.",
             f"count({PENDING}) {OR_NONE}",
-            gaps=GAPS,
+            gaps={**GAPS, **WITHOUT_PENDING},
             needs=needs.LEADER_RULES,
         ),
         problem_tile(
@@ -104,7 +129,7 @@ TELEMETRY = Row(
             "Jobs whose allocations failed, and that have not recovered yet.",
             f"count({by_job(f'{FAILING} or {NEVER_RAN}')})",
             evidence=EVIDENCE,
-            gaps=GAPS,
+            gaps={**GAPS, **WITHOUT_FAILING, **WITHOUT_ALLOCATIONS},
             steps=ANY_IS_BAD,
             needs=needs.LEADER_RULES,
         ),
@@ -129,12 +154,16 @@ TELEMETRY = Row(
                 Value("Queued", by_job(allocations("queued")), steps=NONE_IS_GOOD),
                 Value("Pending", PENDING, steps=NONE_IS_GOOD),
                 Value("Failures", FAILURES, steps=NONE_IS_GOOD),
-                Value("Restarts", by_job(record("task_restarting")), steps=NONE_IS_GOOD),
+                Value("Restarts", RESTARTS, steps=NONE_IS_GOOD),
                 Value("Lacking CPU", f"1e6 * {of_jobs('nomad_nomad_blocked_evals_job_cpu')}", units.Hertz),
                 Value("Lacking memory", of_jobs("nomad_nomad_blocked_evals_job_memory"), units.Mebibytes),
             ],
             sort=["Failures", "Queued", "Restarts"],
-            all_clear=AllClear("The telemetry shows no such job", EVIDENCE, GAPS),
+            all_clear=AllClear(
+                "The telemetry shows no such job",
+                EVIDENCE,
+                {**GAPS, **WITHOUT_PENDING, **WITHOUT_FAILING, **WITHOUT_ALLOCATIONS},
+            ),
             needs=needs.LEADER_RULES,
         ),
     ],

@@ -11,7 +11,7 @@ from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD
 from tools.dashboards.panels.graphs import MAX_LINES, highest, ranking_graph
 from tools.dashboards.panels.tables import Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile, tile, worst_tile
-from tools.dashboards.queries import AGENT, WHOLE_RANGE, Parts, limited, single
+from tools.dashboards.queries import AGENT, CLUSTER, LACKS, WHOLE_RANGE, Parts, limited, single
 from tools.dashboards.shared import needs, tasks
 from tools.dashboards.shared.agents import of_clients
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
@@ -46,7 +46,8 @@ RUNNING = of_nodes("nomad_client_allocations_running")
 PENDING = of_nodes("nomad_client_allocations_pending")
 CPU = of_nodes(f"1 - {IDLE_PERCENT} / 100", "avg")
 MEMORY = of_nodes(f"1 - {AVAILABLE_BYTES} / {TOTAL_BYTES}")
-DISK = of_nodes(f"({INODES_PERCENT} > {SPACE_PERCENT} or {SPACE_PERCENT}) / 100")
+DISK = of_nodes(f"({SPACE_PERCENT} + clamp_min({INODES_PERCENT} - {SPACE_PERCENT}, 0)) / 100")
+"""The higher of the two shares. One share alone has no result, because the other one may be full."""
 
 MEMORY_STEPS = {BELOW: Color.GOOD, MEMORY_LIMIT: Color.BAD}
 DISK_STEPS = {BELOW: Color.GOOD, DISK_LIMIT: Color.BAD}
@@ -60,7 +61,10 @@ MACHINE_STATES: States = {
     NodeCondition.LOST: NODE_CONDITIONS[NodeCondition.LOST],
 }
 
-MEASURED = f"{AVAILABLE_BYTES} and on ({AGENT}) {SPACE_PERCENT}"
+WITHOUT_CONDITION = (
+    f"nomad_client_uptime and on ({CLUSTER}) nomad_cluster_nodes > 0 unless on ({CLUSTER}) nomad_node_condition"
+)
+"""The clients that may be lost although their telemetry is scraped, because Prometheus drops their conditions."""
 
 SILENT = f"{of_clients(f'max by ({AGENT}) (nomad_agent_live) == 0')} unless on ({AGENT}) nomad_node_condition"
 """The clients that do not respond, and that the servers do not list. Without a leader, no node is known as lost."""
@@ -74,10 +78,17 @@ def in_condition(condition: NodeCondition) -> str:
     )
 
 
+def without_telemetry(one: str, other: str) -> str:
+    """Return the nodes whose telemetry lacks either of two metrics with equal labels."""
+    return f"nomad_client_uptime unless on ({AGENT}) ({one} and {other})"
+
+
 FINDINGS = (
-    ("ok", "its memory and its disks are measured", MEASURED),
-    ("unknown", "its telemetry lacks them", f"nomad_client_uptime unless on ({AGENT}) ({MEASURED})"),
+    ("ok", "it has telemetry, and no other query finds it", "nomad_client_uptime"),
+    ("unknown", "its telemetry lacks the memory", without_telemetry(AVAILABLE_BYTES, TOTAL_BYTES)),
+    ("unknown", "its telemetry lacks the disks", without_telemetry(SPACE_PERCENT, INODES_PERCENT)),
     ("unknown", "a monitored client is not scraped", tasks.WITHOUT_TELEMETRY),
+    ("unknown", f"{LACKS} the conditions of nodes", WITHOUT_CONDITION),
     ("full", "it has nearly no memory left", f"{MEMORY} >= {MEMORY_LIMIT}"),
     ("full", "a disk has nearly no space left", of_nodes(f"{SPACE_PERCENT} >= {100 * DISK_LIMIT:g}")),
     ("full", "a disk has nearly no inodes left", of_nodes(f"{INODES_PERCENT} >= {100 * DISK_LIMIT:g}")),
@@ -94,6 +105,11 @@ MACHINE_STATE: Parts = {
     for state, cause, machines in FINDINGS
 }
 
+UNNAMED_MACHINES: Parts = {
+    f'"{MACHINE_STATES["unknown"].text}" if {cause}.': f"{list(MACHINE_STATES).index('unknown')} * group({gap})"
+    for cause, gap in tasks.WITHOUT_NAMES.items()
+}
+
 CLIENT_LINK = row_link("Show the client", "client", nomad_cluster="Cluster", client="Node")
 NODE_LINK = row_link("Show only this node", "node", nomad_cluster="Cluster", client="Node")
 
@@ -103,7 +119,7 @@ NOW = Row(
         worst_tile(
             "Worst machine",
             "The worst state in the table below. The other tiles leave out the machines that have no telemetry.",
-            MACHINE_STATE,
+            {**MACHINE_STATE, **UNNAMED_MACHINES},
             MACHINE_STATES,
             width=5,
         ),

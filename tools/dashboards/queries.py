@@ -25,6 +25,9 @@ ALIASES = "nomad:job_alias:info"
 WHOLE_RANGE = "[$__range] @ end()"
 """Follows a selector to read the selected time once, instead of at each step of a graph."""
 
+EACH_STEP = "[$__range:$__interval] @ end()"
+"""Follows a query to read its results at all steps of a graph, once."""
+
 OF_REGION = 'unless on (job, instance, nomad_cluster, agent) nomad_agent_info{nomad_region!~"$nomad_region"}'
 """Excludes the agents of other regions. An agent that has never reported its region stays: it may be down."""
 
@@ -35,9 +38,13 @@ OF_EXPORTERS = f"and on (job, instance) last_over_time(nomad_exporter_build_info
 """Limits series that every target of Prometheus has to exporters."""
 
 TARGET = ('job=~"$job"', 'instance=~"$instance"')
+
+JOINED = ", ".join(TARGET)
+"""Enough matchers for a selector that is only joined to series that have all matchers. They keep a query short."""
+
 CLUSTER_NAME = (*TARGET, 'nomad_cluster=~"$nomad_cluster"')
-_CLUSTER_AND_REGION = (*CLUSTER_NAME, 'nomad_region=~"$nomad_region"')
-_SELECTED_JOB = (*_CLUSTER_AND_REGION, 'nomad_namespace=~"$nomad_namespace"', 'nomad_job=~"$nomad_job"')
+CLUSTER_AND_REGION = (*CLUSTER_NAME, 'nomad_region=~"$nomad_region"')
+_SELECTED_JOB = (*CLUSTER_AND_REGION, 'nomad_namespace=~"$nomad_namespace"', 'nomad_job=~"$nomad_job"')
 _SCRAPED_CLUSTER = ('nomad_cluster!=""', 'nomad_cluster=~"$nomad_cluster"', 'nomad_region=~"$nomad_region"')
 """Excludes what another scrape configuration collects from the same agents."""
 
@@ -49,6 +56,8 @@ _SELECTOR = re.compile(
     r"\b(nomad_(?:agent|cluster|exporter|job|node|problem|nomad|client)_\w+|nomad:[\w:]+|process_\w+|scrape_\w+|up)\b"
     r"(?:\{([^}]*)\})?"
 )
+
+_ON_OWN_LINE = re.compile(rf"{_SELECTOR.pattern}|\bALERTS\w*")
 
 _OF_TARGETS = frozenset(
     {
@@ -66,13 +75,16 @@ def select(expr: str, *, role: str = "", has_jobs: bool = False) -> str:
     """Return ``expr`` with the matchers of the variables in each selector, behind its own matchers.
 
     ``role`` is the name of the dashboard's variable for agents, if there is one. ``has_jobs`` is whether the dashboard
-    has the variables for Nomad jobs. Raise KeyError if the exporter lacks a metric.
+    has the variables for Nomad jobs. A selector that already has the matchers ``JOINED`` gets no others.
+    Raise KeyError if the exporter lacks a metric.
     """
 
     def add_matchers(found: re.Match[str]) -> str:
         name, own = found.groups()
         matchers = [own] if own else []
-        matchers += _matchers(name, role, has_jobs)
+        of_variables = _matchers(name, role, has_jobs)
+        if JOINED not in (own or ""):
+            matchers += of_variables
         return f"{name}{{{', '.join(matchers)}}}" if matchers else name
 
     return _SELECTOR.sub(add_matchers, expr)
@@ -83,7 +95,7 @@ def finish(query: str, *, role: str = "", has_jobs: bool = False) -> str:
     lines = query.splitlines()
     comments = [line for line in lines if line.startswith("#")]
     expr = " ".join(line for line in lines if line not in comments)
-    return "\n".join([*comments, select(lay_out(expr, _SELECTOR), role=role, has_jobs=has_jobs)])
+    return "\n".join([*comments, select(lay_out(expr, _ON_OWN_LINE), role=role, has_jobs=has_jobs)])
 
 
 def _matchers(name: str, role: str, has_jobs: bool) -> tuple[str, ...]:
@@ -100,11 +112,11 @@ def _matchers(name: str, role: str, has_jobs: bool) -> tuple[str, ...]:
     if name.startswith("nomad_problem_"):
         return _PROBLEM_OF_SELECTED_JOB if has_jobs else _PROBLEM
     if name.startswith("nomad_job_"):
-        return _SELECTED_JOB if has_jobs else _CLUSTER_AND_REGION
+        return _SELECTED_JOB if has_jobs else CLUSTER_AND_REGION
     if name.startswith("nomad_cluster_"):
-        return _CLUSTER_AND_REGION
+        return CLUSTER_AND_REGION
     if name.startswith("nomad_node_"):
-        return (*_CLUSTER_AND_REGION, *selected_agent)
+        return (*CLUSTER_AND_REGION, *selected_agent)
     return (*CLUSTER_NAME, *selected_agent)
 
 
@@ -117,6 +129,25 @@ def commented(parts: Parts) -> list[str]:
     return [f"# {comment}\n{expr}" for comment, expr in parts.items()]
 
 
+LACKS = "Prometheus lacks"
+"""Begins the comment of each query that ``missing`` returns."""
+
+
+def missing(what: str, series: str, signs: Parts, by: str = "") -> Parts:
+    """Return the gaps of a panel whose ``series`` exist only while something is wrong.
+
+    The absence of such series is good news, unless Prometheus drops their metric, as with an allow-list. Only another
+    metric can tell these cases apart. ``signs`` are queries of other metrics, each by what it shows, whose series imply
+    a series with the same labels ``by``, or any series if ``by`` is empty. ``what`` names the ``series`` in comments.
+    """
+    return {f"{LACKS} {what}, although {shown}": f"{sign} unless on ({by}) {series}" for shown, sign in signs.items()}
+
+
+def unless_any(gaps: Parts) -> str:
+    """Return the end of a query that has no result while any of the ``gaps`` has a series."""
+    return " ".join(f"unless on () ({gap})" for gap in gaps.values())
+
+
 def one_of(label: str, values: Sequence[str]) -> str:
     """Return a matcher for any of the values, which are plain words."""
     operator = "=" if len(values) == 1 else "=~"
@@ -124,10 +155,14 @@ def one_of(label: str, values: Sequence[str]) -> str:
 
 
 def limited(expr: str, by: str, others: str) -> str:
-    """Return the series of ``expr`` whose labels ``by`` are those of a series of ``others``."""
+    """Return the series of ``expr`` whose labels ``by`` are those of a series of ``others``.
+
+    If ``by`` is empty, all labels are compared.
+    """
     left = f"({expr})" if has_operator(expr, "or") else expr
     right = f"({others})" if has_operator(others, "or", "and", "unless") else others
-    return f"{left} and on ({by}) {right}"
+    operator = f"and on ({by})" if by else "and"
+    return f"{left} {operator} {right}"
 
 
 def single(expr: str, by: str = AGENT) -> str:

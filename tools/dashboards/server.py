@@ -46,7 +46,8 @@ NOW = Row(
         table(
             "Servers",
             "The exporter's status page explains each reason. Safe to stop holds for one server at a time, and "
-            "is as old as the last scrape. Run `nomad-exporter check quorum` before you stop a server.",
+            "is as old as the last scrape. Run `nomad-exporter check quorum` before you stop a server. "
+            f"{agents.RESTART_LIMIT}",
             [
                 Value("State", of_servers(agents.AGENT_STATE), states=AGENT_STATES),
                 Label("Server", "agent"),
@@ -57,7 +58,7 @@ NOW = Row(
                 Value("Safe to stop", of_servers(f"1 - min by ({AGENT}) (nomad_agent_safe_to_stop)"), states=YES_NO),
                 agents.reason_column("Quorum", Question.QUORUM),
                 Value("", of_servers(QUORUM_REASON)),
-                Value("Restarts", of_servers(agents.RESTART_COUNT)),
+                Value("Restarts seen", of_servers(agents.RESTART_COUNT)),
                 agents.VERSION_COLUMN,
                 Value("", of_servers(agents.VERSION)),
             ],

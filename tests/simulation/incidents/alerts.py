@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
 from nomad_sim.incidents.requirements import fit_options
@@ -39,15 +39,33 @@ def play_for_alerts(
     restart_minute: int | None = None,
     more_config: Mapping[str, object] | None = None,
 ) -> Timeline:
-    """Play the first steps of an incident, each for its ``step_minutes``. Return the alerts that have a ``state``.
+    """Play an incident as ``record_incident`` does. Return the alerts that have a ``state``, by the minute."""
+    prometheus = record_incident(
+        incident, step_minutes, rules, folder, restart_minute=restart_minute, more_config=more_config
+    )
+    return {minute - HEALTHY_MINUTES: alerts for minute, alerts in prometheus.alerts(folder, state).items()}
 
-    ``rules`` are the texts of rule files. The first step begins just after the scrape of minute 0.
+
+def record_incident(
+    incident: Incident,
+    step_minutes: Sequence[int],
+    rules: Sequence[str],
+    folder: Path,
+    *,
+    restart_minute: int | None = None,
+    more_config: Mapping[str, object] | None = None,
+    more_queries: Iterable[str] = (),
+) -> SimulatedPrometheus:
+    """Play the first steps of an incident, each for its ``step_minutes``. Return the Prometheus that has scraped it.
+
+    ``rules`` are the texts of rule files. Prometheus keeps the metrics that they or ``more_queries`` read.
+    The first step begins just after the scrape of minute 0, which follows the ``HEALTHY_MINUTES``.
     The exporter restarts just before the scrape of ``restart_minute``, which therefore finds it without any result.
     ``more_config`` has further sections of the exporter's configuration file.
     """
     options = fit_options(Options(interval=POLL_INTERVAL), incident, chosen=())
     demo = SimulatedDemo(options, folder, TIMING, more_config)
-    prometheus = SimulatedPrometheus(rules, demo.datacenter)
+    prometheus = SimulatedPrometheus(rules, demo.datacenter, more_queries)
     minute = 0
 
     def get_page(path: str) -> str | None:
@@ -70,4 +88,4 @@ def play_for_alerts(
             watch(minutes)
     finally:
         demo.stop()
-    return {minute - HEALTHY_MINUTES: alerts for minute, alerts in prometheus.alerts(folder, state).items()}
+    return prometheus

@@ -122,12 +122,18 @@ def ranking_graph(
     return panel.legend(legend).height(9)
 
 
-def highest(expr: str, ranking: str, by: str) -> str:
-    """Limit ``expr`` to the ``MAX_LINES`` highest series of ``ranking``. The labels ``by`` join the two queries.
+def highest(expr: str, ranking: str, by: str = "", count: int = MAX_LINES) -> str:
+    """Limit ``expr`` to the ``count`` highest series of ``ranking``. The labels ``by``, or else all, join the two.
 
-    ``ranking`` must read ``WHOLE_RANGE``. A ranking at each step would add a line for every series that was ever high.
+    ``ranking`` must read ``WHOLE_RANGE`` or ``EACH_STEP``. A new ranking at each step would add a line for every series
+    that was ever high.
     """
-    return limited(expr, by, f"topk({MAX_LINES}, {ranking})")
+    return limited(expr, by, f"topk({count}, {ranking})")
+
+
+def all_but_highest(expr: str, ranking: str, count: int) -> str:
+    """Return the series of ``expr`` that ``highest`` leaves out. Both queries must have the same labels."""
+    return f"{expr} unless topk({count}, {ranking})"
 
 
 def timeline(

@@ -116,6 +116,7 @@ class AllClear:
     text: str
     evidence: str
     gaps: Parts = field(default_factory=dict)
+    color: Color = Color.GOOD
 
 
 def table(
@@ -131,7 +132,7 @@ def table(
 ) -> Table:
     """Return a table in which series with equal labels are one row.
 
-    Without rows, the table shows the green ``all_clear`` or a grey ``NO_DATA``. ``sort`` has titles of columns, whose
+    Without rows, the table shows ``all_clear`` or a grey ``NO_DATA``. ``sort`` has titles of columns, whose
     highest values come first. ``order`` instead names a label by which the rows are sorted alphabetically, and keeps
     rows with the same text in the order of their queries.
     """
@@ -201,7 +202,7 @@ def _summary_queries(all_clear: AllClear | None) -> Parts:
 def _show_summary(panel: Table, all_clear: AllClear | None) -> None:
     shown = {str(_NO_DATA): NO_DATA}
     if all_clear:
-        shown[str(_ALL_CLEAR)] = State(all_clear.text, Color.GOOD)
+        shown[str(_ALL_CLEAR)] = State(all_clear.text, all_clear.color)
         shown[str(_GAP)] = PARTLY_UNKNOWN
     panel.override_by_name(_SUMMARY, _properties({**_color_options(shown), "custom.align": "left", **_HIDDEN}))
     without_rows = MatcherConfig("byValue", options={"reducer": "max", "op": "lt", "value": _SUMMARY_LIMIT})

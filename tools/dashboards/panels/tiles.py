@@ -46,8 +46,9 @@ def tile(
     needs: str = NEEDS_EXPORTER,
     width: int = 4,
     text_size: int = _TEXT_SIZE,
+    has_names: bool = False,
 ) -> Stat:
-    """Return a tile with the current value of each series."""
+    """Return a tile with the current value of each series. Unless the tile ``has_names``, a single value has none."""
     panel = (
         Stat()
         .targets([query.instant() for query in frame.targets(queries)])
@@ -59,6 +60,8 @@ def tile(
         .text_mode(common.BigValueTextMode.AUTO)
         .text(parts.VizTextDisplayOptions().value_size(text_size))
     )
+    if has_names:
+        panel.text_mode(common.BigValueTextMode.VALUE_AND_NAME)
     if link:
         panel.override_by_regexp(".*", [DynamicConfigValue("links", [link._asdict()])])
     return frame.framed(_showing(panel, frame.by_number(states)), title, description, needs, width, _HEIGHT)
@@ -83,7 +86,7 @@ def worst_tile(
 def problem_tile(
     title: str,
     description: str,
-    count: str,
+    count: str | Parts,
     *,
     evidence: str = "",
     gaps: Parts | None = None,
@@ -94,11 +97,14 @@ def problem_tile(
 ) -> Stat:
     """Return a tile with a number of problems, of which some may go unnoticed.
 
+    Of several counts, the tile shows the highest.
     If ``count`` has no series without problems, ``evidence`` must return a series to prove that they are 0.
     ``gaps`` return a series for each part of the selection that is not measured. While there is a gap, a count of 0
     proves nothing, and the tile shows ``UNKNOWN`` instead.
     """
-    queries = {"The count. The tile shows the highest result of all its queries.": count}
+    if isinstance(count, str):
+        count = {"The count. The tile shows the highest result of all its queries.": count}
+    queries = dict(count)
     if evidence:
         queries["0 if anything was measured."] = f"0 * group({evidence})"
     for cause, expr in (gaps or {}).items():

@@ -91,6 +91,8 @@ VERSION_COLUMN = Label("Version", "version", width=100)
 
 RESTART_COUNT = f"max by ({AGENT}) (round(increase(nomad_agent_restarts_total[$__range]))) {OF_MONITORED}"
 
+RESTART_LIMIT = "Nomad reports no start time, so the exporter can miss a restart that is over between two polls."
+
 
 def not_ready_since(agents: str) -> Value:
     """Return a column with the time at which each of the ``agents`` was last seen ready."""

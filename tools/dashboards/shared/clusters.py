@@ -9,7 +9,7 @@ from nomad_exporter.agents.judge.cluster import ClusterStatus
 from tools.dashboards.panels.frame import BELOW
 from tools.dashboards.panels.graphs import timeline
 from tools.dashboards.panels.tables import Label
-from tools.dashboards.queries import AGENT, CLUSTER, Parts, single
+from tools.dashboards.queries import AGENT, CLUSTER, Parts, missing, single
 from tools.dashboards.states import CLUSTER_STATES, Color, States, current_state, worst_state
 
 CLUSTER_COLUMN = Label("Cluster", "nomad_cluster", width=110)
@@ -43,13 +43,21 @@ def lacking(series: str, cause: str) -> Parts:
 
 WITHOUT_NODES = lacking("nomad_cluster_nodes", "no exporter has a region's list of nodes")
 
+WITHOUT_CONDITIONS = missing(
+    "the conditions of nodes", "nomad_node_condition", {"a region has nodes": "nomad_cluster_nodes > 0"}, by=CLUSTER
+)
+
+LOST_NODES = 'nomad_node_condition{condition=~"lost|disconnected"}'
+
 
 def in_state(pattern: str) -> str:
     """Return a series for each exporter that sees a cluster in a state that matches ``pattern``."""
     return f'nomad_cluster_state{{state=~"{pattern}"}} == 1'
 
 
-WITH_LEADER = in_state("ok|degraded|no_tolerance")
+STATES_WITH_LEADER = "ok|degraded|no_tolerance"
+
+WITH_LEADER = in_state(STATES_WITH_LEADER)
 
 BY_URGENCY: States = {status: CLUSTER_STATES[status] for status in reversed(ClusterStatus)}
 """The states of clusters in the order in which they need attention."""

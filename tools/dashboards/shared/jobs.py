@@ -18,7 +18,7 @@ from tools.dashboards.links import row_link, tile_link
 from tools.dashboards.panels.frame import ANY_IS_BAD
 from tools.dashboards.panels.tables import Label
 from tools.dashboards.panels.tiles import problem_tile
-from tools.dashboards.queries import CLUSTER, JOB, Parts, one_of
+from tools.dashboards.queries import CLUSTER, JOB, Parts, missing, one_of
 from tools.dashboards.shared import needs
 from tools.dashboards.shared.clusters import ALL_CLUSTERS, CLUSTER_COLUMN, REGION_COLUMN, lacking
 from tools.dashboards.states import Color, State, States
@@ -74,9 +74,9 @@ def in_condition(*conditions: Condition) -> str:
 DOWN_JOBS = in_condition(Condition.DOWN, Condition.STARTING)
 """The jobs with a task group that runs nowhere. A job can alternate between down and starting."""
 
-_WITH_PROBLEM = f"nomad_job_state{{{one_of('condition', PROBLEMS)}}}"
+WITH_PROBLEM = f"nomad_job_state{{{one_of('condition', PROBLEMS)}}}"
 
-WORKING_JOBS = f"group by ({JOB}) (nomad_job_state{{{WORKING}}} unless on ({JOB}) {_WITH_PROBLEM})"
+WORKING_JOBS = f"group by ({JOB}) (nomad_job_state{{{WORKING}}} unless on ({JOB}) {WITH_PROBLEM})"
 
 IMPAIRED_JOBS = in_condition(Condition.DEGRADED, Condition.FAULTY)
 
@@ -89,9 +89,17 @@ ALL_READ = 'nomad_cluster_jobs{condition="unknown"} == 0'
 UNKNOWN_CHECKS = f'nomad_problem_start_timestamp_seconds{{kind="{Kind.CHECKS_UNKNOWN.label}"}}'
 """The regions in which service checks are monitored, but some of their results are unknown."""
 
+
+def unreported(signs: Parts) -> Parts:
+    """Return the gaps for the exporters that show one of the ``signs`` of a problem, but have no problem at all."""
+    return missing("the problems", "nomad_problem_start_timestamp_seconds", signs, by="job, instance")
+
+
+UNREPORTED_CHECKS = unreported({"results of service checks are unknown": "nomad_job_allocations_unknown_checks > 0"})
+
 NOT_ALL_READ = lacking(ALL_READ, "no exporter has read all jobs of a region")
 
-GAPS: Parts = {**NOT_ALL_READ, "results of service checks are unknown": UNKNOWN_CHECKS}
+GAPS: Parts = {**NOT_ALL_READ, "results of service checks are unknown": UNKNOWN_CHECKS, **UNREPORTED_CHECKS}
 """The regions in which a problem of a job would go unnoticed."""
 
 EVIDENCE = 'nomad_job_state{condition!="unknown"} or sum(nomad_cluster_jobs) == 0'

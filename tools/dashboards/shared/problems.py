@@ -16,23 +16,37 @@ from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.traits import Severity
 from tools.dashboards.links import cell, row_link
 from tools.dashboards.panels.tables import AllClear, Hidden, Label, Sentences, Value, table
-from tools.dashboards.queries import AGENT, CLUSTER, JOB, Parts, one_of, with_copy, with_job_path, with_label
+from tools.dashboards.queries import (
+    AGENT,
+    CLUSTER,
+    JOB,
+    OF_REGION,
+    Parts,
+    missing,
+    one_of,
+    with_copy,
+    with_job_path,
+    with_label,
+)
 from tools.dashboards.shared import clusters, jobs, needs
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN, REGION_COLUMN
 from tools.dashboards.states import Color
 
 
-def _problems(*matchers: str) -> str:
-    present = f'cause!="{ENDED}"'
-    return f"{PROBLEMS.name}{{{', '.join([*matchers, present])}}}"
+def present(*matchers: str) -> str:
+    """Return the problems that have the ``matchers``, and that have not ended."""
+    not_ended = f'cause!="{ENDED}"'
+    return f"{PROBLEMS.name}{{{', '.join([*matchers, not_ended])}}}"
 
 
-def _pattern(*kinds: Kind) -> str:
+def pattern(*kinds: Kind) -> str:
+    """Return a regular expression for the label ``kind``."""
     return "|".join(kind.label for kind in kinds)
 
 
-def _of_kinds(*kinds: Kind) -> str:
-    return _problems(one_of("kind", [kind.label for kind in kinds]))
+def of_kinds(*kinds: Kind) -> str:
+    """Return the present problems of these kinds."""
+    return present(one_of("kind", [kind.label for kind in kinds]))
 
 
 def _rows(problems: str, by: str) -> str:
@@ -61,43 +75,43 @@ def _job_rows(problems: str) -> str:
 # One exporter may be cut off, so the best evidence about agents and clusters counts, as in the alerting rules.
 # About a job, the worse view counts.
 
-_WEAK = (Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED)
-_REFUTABLE = (*OUTAGES, *_WEAK, Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD, Kind.JOBS_UNREAD)
+WEAK = (Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED)
+_REFUTABLE = (*OUTAGES, *WEAK, Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD, Kind.JOBS_UNREAD)
 """The kinds about regions that the view of another exporter can refute."""
 
-_OF_AGENTS = "(agent|client)_.+"
+OF_AGENTS = "(agent|client)_.+"
 """The pattern of the kinds that are refuted if another exporter sees the agent ready."""
 
-_OF_ANY_AGENT = _problems(f'kind=~"{_OF_AGENTS}"')
+_OF_ANY_AGENT = present(f'kind=~"{OF_AGENTS}"')
 
 # The exporter that reports a recurring fault sees the agent ready during each pause.
 _UNLESS_READY = f"unless on ({AGENT}) (nomad_agent_ready == 1 unless on (job, instance, {AGENT}) {_OF_ANY_AGENT})"
-_UNLESS_DOWN = f"unless on ({AGENT}) {_of_kinds(Kind.NODE_LOST, Kind.NODE_DISCONNECTED)}"
+_UNLESS_DOWN = f"unless on ({AGENT}) {of_kinds(Kind.NODE_LOST, Kind.NODE_DISCONNECTED)}"
 
-_SILENT_CLIENTS = _problems(f'kind="{Kind.CLIENT_SILENT.label}"', f'cause!="{RECURRING}"')
-_RECURRING_CLIENTS = _problems(f'kind="{Kind.CLIENT_SILENT.label}"', f'cause="{RECURRING}"')
+_SILENT_CLIENTS = present(f'kind="{Kind.CLIENT_SILENT.label}"', f'cause!="{RECURRING}"')
+_RECURRING_CLIENTS = present(f'kind="{Kind.CLIENT_SILENT.label}"', f'cause="{RECURRING}"')
 
-_OF_JOBS = _problems('nomad_job!=""')
-_OF_NODES = _problems('agent!=""', f'kind!~"{_OF_AGENTS}"', 'nomad_fault!="monitoring"')
-_OF_POLLS = _problems('agent!=""', f'kind!~"{_OF_AGENTS}"', 'nomad_fault="monitoring"')
-_OTHERS_OF_REGIONS = _problems('agent=""', 'nomad_job=""', f'kind!~"{_pattern(*_REFUTABLE)}"')
-_OTHERS_OF_AGENTS = _problems(
-    f'kind=~"{_OF_AGENTS}"', f'kind!~"{_pattern(Kind.AGENT_SILENT, Kind.CLIENT_SILENT, Kind.AGENT_NOT_READY)}"'
+_OF_JOBS = present('nomad_job!=""')
+_OF_NODES = present('agent!=""', f'kind!~"{OF_AGENTS}"', 'nomad_fault!="monitoring"')
+_OF_POLLS = present('agent!=""', f'kind!~"{OF_AGENTS}"', 'nomad_fault="monitoring"')
+_OTHERS_OF_REGIONS = present('agent=""', 'nomad_job=""', f'kind!~"{pattern(*_REFUTABLE)}"')
+_OTHERS_OF_AGENTS = present(
+    f'kind=~"{OF_AGENTS}"', f'kind!~"{pattern(Kind.AGENT_SILENT, Kind.CLIENT_SILENT, Kind.AGENT_NOT_READY)}"'
 )
 
 _OUTAGES: Parts = {
     "Regions without a working leader, unless another exporter sees one.": _region_rows(
-        f"{_of_kinds(*OUTAGES, Kind.CLUSTER_UNKNOWN)} unless on ({CLUSTER}) {clusters.WITH_LEADER}"
+        f"{of_kinds(*OUTAGES, Kind.CLUSTER_UNKNOWN)} unless on ({CLUSTER}) {clusters.WITH_LEADER}"
     ),
 }
 
 _JOBS: Parts = {
-    "Jobs that are down.": _job_rows(_of_kinds(Kind.JOB_DOWN)),
-    "Other problems of jobs.": _job_rows(f"{_OF_JOBS} unless on ({JOB}) {_of_kinds(Kind.JOB_DOWN)}"),
+    "Jobs that are down.": _job_rows(of_kinds(Kind.JOB_DOWN)),
+    "Other problems of jobs.": _job_rows(f"{_OF_JOBS} unless on ({JOB}) {of_kinds(Kind.JOB_DOWN)}"),
 }
 
-_UNREAD_IN_REGION = _problems(f'kind="{Kind.JOBS_UNREAD.label}"', f'nomad_region!="{UNKNOWN_REGION}"')
-_UNREAD_IN_CLUSTER = _problems(f'kind="{Kind.JOBS_UNREAD.label}"', f'nomad_region="{UNKNOWN_REGION}"')
+_UNREAD_IN_REGION = present(f'kind="{Kind.JOBS_UNREAD.label}"', f'nomad_region!="{UNKNOWN_REGION}"')
+_UNREAD_IN_CLUSTER = present(f'kind="{Kind.JOBS_UNREAD.label}"', f'nomad_region="{UNKNOWN_REGION}"')
 
 _UNREAD_JOBS: Parts = {
     "Regions whose jobs no exporter can list.": _region_rows(
@@ -110,9 +124,9 @@ _UNREAD_JOBS: Parts = {
 
 _ALL_ROWS: Parts = {
     **_OUTAGES,
-    "Dead servers.": _agent_rows(f"{_of_kinds(Kind.AGENT_SILENT)} {_UNLESS_READY}", "server"),
+    "Dead servers.": _agent_rows(f"{of_kinds(Kind.AGENT_SILENT)} {_UNLESS_READY}", "server"),
     "Regions that are short of servers, unless another exporter sees them all.": _region_rows(
-        f"{_of_kinds(*_WEAK)} unless on ({CLUSTER}) {clusters.in_state('ok')}"
+        f"{of_kinds(*WEAK)} unless on ({CLUSTER}) {clusters.in_state('ok')}"
     ),
     # The exporter may know a node only from the servers' list, and then the dashboard Client does not have it.
     "Nodes, their drivers, and the certificates and settings of agents.": _agent_rows(_OF_NODES, "cluster"),
@@ -122,10 +136,10 @@ _ALL_ROWS: Parts = {
         f"{_SILENT_CLIENTS} unless on ({AGENT}) nomad_agent_ready == 1 {_UNLESS_DOWN}", "client"
     ),
     "Clients that stop responding again and again.": _agent_rows(f"{_RECURRING_CLIENTS} {_UNLESS_DOWN}", "client"),
-    "Agents that no exporter sees ready.": _agent_rows(f"{_of_kinds(Kind.AGENT_NOT_READY)} {_UNLESS_READY}", "cluster"),
+    "Agents that no exporter sees ready.": _agent_rows(f"{of_kinds(Kind.AGENT_NOT_READY)} {_UNLESS_READY}", "cluster"),
     **_UNREAD_JOBS,
     "Regions whose nodes no exporter can list.": _region_rows(
-        f"{_of_kinds(Kind.NODES_UNREAD)} unless on ({CLUSTER}) nomad_cluster_nodes", "exporter"
+        f"{of_kinds(Kind.NODES_UNREAD)} unless on ({CLUSTER}) nomad_cluster_nodes", "exporter"
     ),
     "Agents that no exporter can judge.": _agent_rows(f"{_OTHERS_OF_AGENTS} {_UNLESS_READY}", "exporter"),
     "Other problems of the monitoring of agents.": _agent_rows(_OF_POLLS, "exporter"),
@@ -137,7 +151,7 @@ _JOB_ROWS: Parts = {
         f"{_OF_NODES} and on ({CLUSTER}, nomad_fault) {_OF_JOBS}", "cluster"
     ),
     "The scheduler, and jobs or checks that are read only in part.": _region_rows(
-        _of_kinds(Kind.SCHEDULING_STALLED, Kind.JOBS_INCOMPLETE, Kind.CHECKS_UNKNOWN)
+        of_kinds(Kind.SCHEDULING_STALLED, Kind.JOBS_INCOMPLETE, Kind.CHECKS_UNKNOWN)
     ),
     **_JOBS,
     **_UNREAD_JOBS,
@@ -174,10 +188,27 @@ _OLD_EXPORTERS = 'nomad_exporter_build_info{version=~"0[.][0-3][.].*"}'
 
 _NEW_EXPORTERS = f"nomad_exporter_build_info unless {_OLD_EXPORTERS}"
 
-_GAPS: Parts = {"an exporter is older than 0.4": _OLD_EXPORTERS, **jobs.NOT_ALL_READ}
+
+UNREPORTED_JOBS = jobs.unreported({"a job is broken": f"{jobs.WITH_PROBLEM} unless on ({JOB}) nomad_job_muted"})
+
+UNREPORTED_NODES = jobs.unreported(
+    {"a node or its driver has failed": f"({clusters.LOST_NODES} or nomad_node_driver_failing)"}
+)
+
+_NOT_RETIRED = f'unless on ({AGENT}) nomad_node_condition{{condition=~"drained|replaced"}}'
+
+_UNREPORTED_AGENTS = jobs.unreported({"an agent is not ready": f"nomad_agent_ready == 0 {OF_REGION} {_NOT_RETIRED}"})
+
+_GAPS: Parts = {
+    "an exporter is older than 0.4": _OLD_EXPORTERS,
+    **jobs.NOT_ALL_READ,
+    **jobs.unreported({"a cluster is not OK": 'nomad_cluster_state{state!="ok"} == 1'}),
+    **jobs.UNREPORTED_CHECKS,
+    **UNREPORTED_JOBS,
+}
 
 
-def _table(title: str, description: str, rows: Parts, evidence: str, gaps: Parts) -> Builder[Panel]:
+def _table(title: str, description: str, rows: Parts, evidence: str, gaps: Parts, height: int) -> Builder[Panel]:
     return table(
         title,
         f"{description} Critical problems come first, and servers and nodes come before the jobs that they affect. "
@@ -186,18 +217,22 @@ def _table(title: str, description: str, rows: Parts, evidence: str, gaps: Parts
         order="severity",
         all_clear=AllClear("No problem was found", evidence, gaps),
         needs=needs.PROBLEMS,
-        height=11,
+        height=height,
     )
 
 
-def all_problems_table() -> Builder[Panel]:
-    """Return a table of all problems."""
+def all_problems_table(alerts: str) -> Builder[Panel]:
+    """Return a table of all problems. ``alerts`` are the firing alerts that imply a problem."""
+    # An alert can outlast its problem.
+    recent = f"last_over_time({PROBLEMS.name}[1h])"
+    despite_alerts = missing("the problems", recent, {"an alert about a problem fires": alerts})
     return _table(
         "Problems",
         "What the exporters find wrong with clusters, agents, nodes, jobs and their own work.",
         _ALL_ROWS,
         f"{_NEW_EXPORTERS} and on (job, instance) nomad_exporter_agent_info",
-        {**_GAPS, **clusters.WITHOUT_NODES},
+        {**_GAPS, **clusters.WITHOUT_NODES, **UNREPORTED_NODES, **_UNREPORTED_AGENTS, **despite_alerts},
+        height=7,
     )
 
 
@@ -209,4 +244,5 @@ def job_problems_table() -> Builder[Panel]:
         _JOB_ROWS,
         f"{_NEW_EXPORTERS} and on () ({jobs.EVIDENCE})",
         _GAPS,
+        height=9,  # The sentences about jobs are long.
     )

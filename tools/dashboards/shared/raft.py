@@ -14,7 +14,7 @@ from tools.dashboards.shared import needs
 from tools.dashboards.shared.agents import of_servers
 
 DEFAULTS = Thresholds()
-"""The limits of a ready server, unless the exporter is configured otherwise."""
+"""The limits of a ready agent, unless the exporter is configured otherwise."""
 
 
 def each_server(expr: str) -> dict[str, str]:

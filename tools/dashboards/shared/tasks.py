@@ -12,7 +12,7 @@ from grafana_foundation_sdk.models.dashboard import Panel
 from tools.dashboards.links import row_link
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile
-from tools.dashboards.queries import AGENT, ALIASES, CLUSTER, Parts, with_copy, with_job_name
+from tools.dashboards.queries import AGENT, ALIASES, CLUSTER, JOINED, Parts, missing, with_copy, with_job_name
 from tools.dashboards.shared import needs
 from tools.dashboards.shared.agents import of_clients
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
@@ -22,10 +22,25 @@ MONITORED_CLIENTS = of_clients("nomad_exporter_agent_info")
 
 WITHOUT_TELEMETRY = f"{MONITORED_CLIENTS} unless on ({AGENT}) nomad_client_uptime"
 
-GAPS: Parts = {"a monitored client has no telemetry": WITHOUT_TELEMETRY}
+WITHOUT_NAMES = missing(
+    "the names of the monitored clients",
+    f"(nomad_agent_info{{{JOINED}}} and on ({AGENT}) nomad_exporter_agent_info{{{JOINED}}})",
+    {"it has their number": "nomad_cluster_clients > 0"},
+)
+"""Without these names, ``WITHOUT_TELEMETRY`` finds nothing."""
+
+GAPS: Parts = {"a monitored client has no telemetry": WITHOUT_TELEMETRY, **WITHOUT_NAMES}
 
 _EVIDENCE = f"nomad:telemetry_client:info and on ({AGENT}) nomad_client_uptime"
 """The clients whose restarts the rules record. The record alone outlasts its client by three minutes."""
+
+_RESTARTS = "nomad:task_restarts:increase"
+
+_WITHOUT_RESTARTS = missing(
+    "the recorded restarts",
+    f"last_over_time({_RESTARTS}[1h])",
+    {"a task has restarted": "(nomad_client_allocs_restart or nomad:task_restarting:count)"},
+)
 
 _ROWS = 200
 
@@ -86,36 +101,51 @@ def _memory(matchers: str = "") -> str:
     return " or ".join(f"nomad_client_allocs_memory_{name}{{{matchers}}} > 0" for name in ("rss", "usage"))
 
 
-def restarts_table(matchers: str = "") -> Builder[Panel]:
-    """Return a table of the tasks that restarted. ``matchers`` select among the series of the rules."""
+def _restarts(time: str, matchers: str) -> Parts:
+    """Return the restarts of each selected task in ``time``, which is a range in PromQL, with the ID of its job."""
 
     def restarts(own: str = "") -> str:
-        return with_copy(f"sum_over_time(nomad:task_restarts:increase{{{own}}}[$__range])", "exported_job", "nomad_job")
+        return with_copy(f"sum_over_time({_RESTARTS}{{{own}}}{time})", "exported_job", "nomad_job")
 
     same_name = f"on ({CLUSTER}, nomad_namespace, exported_job)"
-    parts = {
+    return {
         _BY_ID: f"{restarts(matchers)} unless {same_name} {ALIASES}",
         _BY_NAME: f"{restarts()} * {same_name} group_left (nomad_job) {ALIASES}{{{matchers}}}",
     }
+
+
+def restarts_table(matchers: str = "") -> Builder[Panel]:
+    """Return a table of the tasks that restarted. ``matchers`` select among the series of the rules."""
+    parts = _restarts("[$__range]", matchers)
     most = {comment: f"topk({_ROWS}, sum by (nomad_namespace, {_TASK}) ({expr}))" for comment, expr in parts.items()}
     return table(
         "Restarts of tasks",
         f"The {_ROWS} tasks with the most restarts in the selected time. `nomad alloc status` has the cause.",
         [*_task_columns("nomad_namespace"), Value("Restarts", most)],
         sort=["Restarts"],
-        all_clear=AllClear("No restart was recorded on the clients with telemetry", _EVIDENCE),
+        all_clear=AllClear("No restart was recorded on the clients with telemetry", _EVIDENCE, _WITHOUT_RESTARTS),
         needs=needs.TASK_RULES,
         height=6,
     )
+
+
+def restarting(matchers: str = "") -> Parts:
+    """Return the recent restarts of the tasks that keep restarting. ``matchers`` select among the rules' series."""
+    # By default, Nomad replaces an allocation after two restarts, so such a crash loop never reaches the rule's four.
+    recent = " or ".join(_restarts("[15m]", matchers).values())
+    return {"Quick restarts.": f"({recent}) >= 2", "Many restarts.": f"nomad:task_restarting:count{{{matchers}}}"}
 
 
 def restarting_tasks(matchers: str = "") -> Builder[Panel]:
     """Return the number of tasks that keep restarting. ``matchers`` select among the series of the rules."""
     return problem_tile(
         "Restarting tasks",
-        "Tasks that restart again and again without failing their allocation.",
-        f"count(nomad:task_restarting:count{{{matchers}}})",
+        "Tasks that have restarted twice in 15 minutes, or four times in an hour, in one of their allocations.",
+        {
+            comment: f"count(group without (agent, alloc_id) ({tasks}))"
+            for comment, tasks in restarting(matchers).items()
+        },
         evidence=_EVIDENCE,
-        gaps=GAPS,
+        gaps={**GAPS, **_WITHOUT_RESTARTS},
         needs=needs.TASK_RULES,
     )

@@ -1,0 +1,239 @@
+"""The timeline of the exporter's problems: what was broken, and when.
+
+Each query keeps only the labels that name a subject, so that a fault stays one line while its cause, its kind or the
+reporting exporter changes. Each step reads all samples since the step before, so that no short problem is lost.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from grafana_foundation_sdk.cog.builder import Builder
+from grafana_foundation_sdk.models.dashboard import Panel
+
+from nomad_exporter.metrics.families.problems import PROBLEMS
+from nomad_exporter.problems.kinds import DEPENDENCIES, OUTAGES, Kind
+from nomad_exporter.problems.traits import NEVER, Fault
+from tools.dashboards.panels.graphs import all_but_highest, highest, timeline
+from tools.dashboards.queries import (
+    AGENT,
+    CLUSTER,
+    CLUSTER_AND_REGION,
+    EACH_STEP,
+    JOB,
+    JOINED,
+    WHOLE_RANGE,
+    with_copy,
+    with_label,
+)
+from tools.dashboards.shared import clusters, jobs
+from tools.dashboards.shared.problems import OF_AGENTS, WEAK, of_kinds, pattern, present
+from tools.dashboards.states import STEP, Color, State, States
+
+STATES: States = {
+    "ok": State("OK", Color.GOOD),
+    "unknown": State("Unknown", Color.UNKNOWN),
+    "problem": State("Problem", Color.WARNING),
+    "down": State("Not working", Color.BAD),
+}
+
+_OK, _UNKNOWN, _PROBLEM, _DOWN = range(len(STATES))
+
+MACHINE_LINES = 6
+DETAIL_LINES = 3
+JOB_LINES = 8
+JOB_LINES_ON_JOBS = 12
+"""How many subjects have a line of their own. The other subjects share one line."""
+
+_Lines = Mapping[str, str]
+"""Queries by the name of their lines."""
+
+_REGION = "{{nomad_cluster}}/{{nomad_region}}"
+_MACHINE = "{{agent}} in {{nomad_cluster}}"
+_JOB = "{{nomad_namespace}}/{{nomad_job}} in " + _REGION
+
+
+def _in_step(series: str) -> str:
+    return f"present_over_time({series}[{STEP}])"
+
+
+# Summaries. They do not read the problems, so they are not green if Prometheus lacks that metric.
+
+
+def _summary(faults: str, known: str, working: str) -> str:
+    """Return one line for all regions.
+
+    It shows a problem if ``faults`` has a series, and is unknown while a region lacks the series ``known``.
+    It is green only while ``working``, which must read the same metric as ``faults``, has a series.
+    """
+    # Either metric is enough, in case Prometheus lacks the other.
+    of_servers = ", ".join(['__name__=~"nomad_cluster_(quorum_size|voters)"', *CLUSTER_AND_REGION])
+    regions = f"last_over_time({{{of_servers}}}{WHOLE_RANGE})"
+    gaps = f"present_over_time(group({regions} unless on ({CLUSTER}) {known})[{STEP}:1m])"
+    return f"{_PROBLEM} * group({faults}) or {_UNKNOWN} * {gaps} or {_OK} * group({working})"
+
+
+_ALWAYS_OK = f'min_over_time(nomad_cluster_state{{state="ok", {JOINED}}}[{STEP}]) == 1'
+
+_CONTROL_PLANE = _summary(
+    f'max_over_time(nomad_cluster_state{{state!~"ok|unknown"}}[{STEP}]) == 1 unless on ({CLUSTER}) {_ALWAYS_OK}',
+    known=f'nomad_cluster_state{{state!="unknown", {JOINED}}} == 1',
+    working='nomad_cluster_state{state="ok"} == 1',
+)
+
+_CLIENTS = _summary(
+    _in_step(clusters.LOST_NODES),
+    known="nomad_cluster_nodes",
+    working="nomad_node_condition",
+)
+
+_JOBS = _summary(
+    _in_step(jobs.WITH_PROBLEM),
+    known=f'nomad_cluster_jobs{{condition="unknown", {JOINED}}} == 0',
+    working="nomad_job_state",
+)
+
+# Regions. As in the table, an exporter that is cut off is refuted by an exporter that sees more.
+
+
+def _regions(state: int, problems: str, refuted: str) -> str:
+    return f"{state} * group by ({CLUSTER}) ({_in_step(problems)} unless on ({CLUSTER}) {refuted})"
+
+
+def _regions_by_kind(problems: str) -> _Lines:
+    return {_REGION + ": {{kind}}": f"{_PROBLEM} * group by ({CLUSTER}, kind) ({_in_step(problems)})"}
+
+
+_LEADERLESS = f'max_over_time(nomad_cluster_state{{state!~"{clusters.STATES_WITH_LEADER}"}}[{STEP}])'
+
+_OUTAGES: _Lines = {
+    f"{_REGION}: no working leader": _regions(_DOWN, of_kinds(*OUTAGES), f"max without (state) ({_LEADERLESS}) == 0")
+}
+
+# During an outage, these kinds have the servers as their fault. The summaries are then grey.
+_OF_MONITORING = [kind for kind in Kind if kind.value.fault is Fault.MONITORING and kind.value.wait != NEVER]
+
+_REGIONS: _Lines = {
+    **_OUTAGES,
+    f"{_REGION}: short of servers": _regions(_PROBLEM, of_kinds(*WEAK), _ALWAYS_OK),
+    **_regions_by_kind(present('agent=""', 'nomad_job=""', f'kind!~"{pattern(*OUTAGES, *WEAK, *_OF_MONITORING)}"')),
+}
+
+# Machines and jobs, of which hundreds can break at once.
+
+
+_FROM = "$__from / 1000"
+"""The beginning of the selected time, in seconds."""
+
+
+def _starts(problems: str, by: str) -> str:
+    """Return the start of the newest problem that each subject has in a step."""
+    return f"max by ({by}) (max_over_time({problems}[{STEP}]))"
+
+
+def _steps_with_new_problem(starts: str) -> str:
+    """Return a ranking of subjects by their time with problems that began in the selected time.
+
+    Older problems count 0. Otherwise, a few jobs that have been faulty for days would take all lines.
+    """
+    # A step of a new problem counts about 1, and a little more if the problem began later. Prometheus breaks ties by
+    # chance, so with equal ranks, a subject could be left out by both its own line and the shared line.
+    weight = f"clamp_min({starts} - {_FROM}, 0) ^ 0.001"
+    return f"sum_over_time(({weight}){EACH_STEP})"
+
+
+def _ranked(name: str, lines: str, ranking: str, count: int, others: _Lines) -> _Lines:
+    """Return the ``count`` highest ``lines``, and one line for the remaining subjects of each query in ``others``."""
+    shared = {title: f"{_PROBLEM} * group({all_but_highest(expr, ranking, count)})" for title, expr in others.items()}
+    return {name: highest(lines, ranking, count=count), **shared}
+
+
+_DOWN_NODES = "node_(lost|disc.+)"
+
+_NOT_WORKING = f".+_silent|.+_not_ready|{_DOWN_NODES}"
+"""The pattern of the kinds that follow each other when a machine dies or is cut off."""
+
+
+def _unless_ready(time: str) -> str:
+    return f"unless on ({AGENT}) min_over_time(nomad_agent_ready{{{JOINED}}}{time}) == 1"
+
+
+def _broken_machines() -> _Lines:
+    """Return the machines that did not work. A machine that any exporter saw ready for a whole step did work."""
+    kinds = f'kind=~"{_NOT_WORKING}"'
+
+    def machines(*matchers: str) -> str:
+        reported = f"group by ({AGENT}) ({_in_step(present(kinds, *matchers))})"
+        return f"{reported} {_unless_ready(f'[{STEP}]')}"
+
+    samples = f"count_over_time({PROBLEMS.name}{{{kinds}}}{WHOLE_RANGE})"
+    ranking = f"sum by ({AGENT}) ({samples}) {_unless_ready(WHOLE_RANGE)}"
+    lines = f"{_DOWN} * {machines(JOINED)}"
+    return _ranked(_MACHINE, lines, ranking, MACHINE_LINES, {"More machines": machines()})
+
+
+def _details_of_machines() -> _Lines:
+    """Return the other problems of machines, such as those of drivers and certificates."""
+    problems = present('agent!=""', 'nomad_fault!="monitoring"', f'kind!~"{OF_AGENTS}|{_DOWN_NODES}"')
+    by = f"{AGENT}, kind"
+    starts = _starts(problems, by)
+    lines = f"{_PROBLEM} * group by ({by}) ({_in_step(problems)})"
+    ranking = _steps_with_new_problem(starts)
+    return _ranked(_MACHINE + ": {{kind}}", lines, ranking, DETAIL_LINES, {"More problems of machines": starts})
+
+
+def _jobs(count: int) -> _Lines:
+    """Return the jobs. If exporters disagree, the worse view counts."""
+    marked = with_copy(_in_step(present(JOINED)), "state", "kind", "job_(down)")
+    numbers = f"vector({_PROBLEM}) or {with_label(f'vector({_DOWN})', 'state', 'down')}"
+    lines = f"max by ({JOB}) ({marked} * on (state) group_left () ({numbers}))"
+    starts = _starts(present('nomad_job!=""'), JOB)
+    # In a single line, the jobs that are always faulty would cover every short problem.
+    others = {"More jobs": f"{starts} > {_FROM}", "More jobs, broken before": f"{starts} <= {_FROM}"}
+    ranking = _steps_with_new_problem(_starts(f'{PROBLEMS.name}{{nomad_job!=""}}', JOB))
+    return _ranked(_JOB, lines, ranking, count, others)
+
+
+_OF_EXPORTERS = present('nomad_job=""', 'nomad_fault="monitoring"')
+
+# Panels
+
+
+def _timeline(description: str, lines: _Lines, height: int) -> Builder[Panel]:
+    return timeline(
+        "Problems over time",
+        f"{description} If many were broken, those with the longest problems have a line each, and the others share "
+        'a line "More". To see other names and more exact times, drag across a shorter time. The lines "All" show the '
+        "state of servers, lost clients and broken jobs, even muted ones, and are grey while a region was not "
+        "measured.",
+        lines,
+        STATES,
+        is_coarse=True,
+        height=height,
+    )
+
+
+def all_problems_timeline() -> Builder[Panel]:
+    """Return a timeline of all problems."""
+    lines = {
+        "All control planes": _CONTROL_PLANE,
+        "All clients": _CLIENTS,
+        "All jobs": _JOBS,
+        **_REGIONS,
+        **_broken_machines(),
+        **_details_of_machines(),
+        **_jobs(JOB_LINES),
+        "The monitoring": f"{_PROBLEM} * group({_in_step(_OF_EXPORTERS)})",
+    }
+    return _timeline("The regions, machines and jobs that had a problem, also if they are gone.", lines, 11)
+
+
+def job_problems_timeline() -> Builder[Panel]:
+    """Return a timeline of the problems of the selected jobs, and of the faults that stop a region's jobs."""
+    lines = {
+        "All selected jobs": _JOBS,
+        **_OUTAGES,
+        **_regions_by_kind(of_kinds(Kind.SCHEDULING_STALLED, *DEPENDENCIES)),
+        **_jobs(JOB_LINES_ON_JOBS),
+    }
+    return _timeline("The selected jobs that had a problem, also if they are gone.", lines, 10)
