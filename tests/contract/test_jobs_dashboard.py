@@ -108,7 +108,10 @@ def test_checks_of_all_task_groups_count_as_the_exporter_that_knows_them_reports
         | checks("b", "app", failing=0, unknown=3)
         | checks("b", "cache", failing=1, unknown=1),
         {
+            # With unknown results of checks, a count of 0 proves nothing.
+            **{title: {"{}": GAP} for title in PROBLEM_TILES},
             "Degraded": {"{}": 1},
+            "OK": {"{}": 0},
             "State of all jobs / Condition": {f'{{{WEB}, state="checks_failing"}}': RANKS[Condition.DEGRADED]},
             CHECK_FAILS: {f"{{{WEB}}}": 3},
             CHECK_UNKNOWN: {f"{{{WEB}}}": 1},
