@@ -1,5 +1,6 @@
 # A whole cluster from one address: nomad-exporter --config.file examples/discover.yml
-# docs/reference/discovery.md explains the rules; fleet.yml, beside this file, lists agents by hand and has the other settings.
+# docs/reference/discovery.md explains the rules.
+# fleet.yml, beside this file, lists agents by hand and has the other settings.
 
 discover:
   - address: https://10.0.0.1:4646

@@ -12,7 +12,8 @@ scrape_configs:
     static_configs:
       - targets: ["localhost:9441"]
 
-  # Nomad's own telemetry, from every agent. docs/reference/prometheus.md has the agents' settings, and the scrape jobs for TLS.
+  # Nomad's own telemetry, from every agent.
+  # docs/reference/prometheus.md has the agents' settings, and the scrape jobs for TLS.
   # Add no ACL token: Nomad serves its telemetry without one, and Prometheus would send the token to every target.
   - job_name: nomad-agents
     http_sd_configs:
