@@ -116,7 +116,10 @@ class Failure:
     remedy: str = ""
     """A remedy for this very failure, which replaces that of the mistake and that of the reason."""
     is_leaderless: bool = False
-    """Whether the server had no leader. The poll counts as failed, but does not replace the previous reading."""
+    """Whether the server had no leader, or may not have heard from its leader since its start.
+
+    The poll counts as failed, but does not replace the previous reading.
+    """
     is_cut_short: bool = False
     """Whether ``check`` gave up before the agent had a fair time to respond."""
 

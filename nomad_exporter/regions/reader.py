@@ -34,6 +34,8 @@ _log = logs.get_logger(__name__)
 MAX_ATTEMPTS = 3
 """How many servers one read asks in turn. The next read begins with the servers that were not asked."""
 
+_STARTING = Failure(FailureReason.STATUS, "the server may still be starting", is_leaderless=True)
+
 
 @dataclass(frozen=True, slots=True)
 class Receipt:
@@ -118,8 +120,7 @@ class RegionReader:
     ) -> Reading[Any] | None:
         """Ask one server, and record the outcome in both stores.
 
-        Return None if the server has stopped being a server of ``region`` since it was chosen, or if it may be
-        starting.
+        Return None if the server has stopped being a server of ``region`` since it was chosen.
         """
         wire = self.find_wire(server.agent)
         if wire is None:
@@ -137,7 +138,7 @@ class RegionReader:
         reading = replace(reading, began=reading.began.skewed(-skew))  # Every poll is dated by the exporter's clock.
         log_poll(server.agent, reading)
         if self._may_be_starting(server, self.regions.get(region, source), reading):
-            return None
+            reading = replace(reading, outcome=_STARTING)
         if subject.has_jobs_token:
             # A failed read gets the validity, too. Otherwise the problem of the token would end with the token.
             reading = replace(reading, token=self._find_jobs_token(server, wire, subject.timeout))

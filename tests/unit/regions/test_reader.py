@@ -214,15 +214,22 @@ def test_healthy_server_whose_list_fails_is_replaced_within_the_same_read(monito
     assert monitor.series('poll_failing.*"nodes"') == []
 
 
-@pytest.mark.parametrize(("has_restarted", "failures"), [(True, 0), (False, 1)])
-def test_denial_is_no_failure_just_after_a_restart(monitor: Monitor, has_restarted: bool, failures: int) -> None:
-    monitor.faults["s1.global"] = DENIED
-    monitor.closes_connections = has_restarted
-    monitor.cluster.drain("c2")
-    monitor.poll_for(INTERVAL)
+def test_denials_after_a_restart_blame_no_token_and_keep_the_sign_of_the_restart(monitor: Monitor) -> None:
+    monitor.faults = dict.fromkeys(SERVERS, DENIED)
+    for closes_connections in (True, False):
+        monitor.closes_connections = closes_connections
+        read_regions(monitor.reader)
 
-    assert monitor.series('nomad_node_eligible.*"c2"') == ['nomad_node_eligible{agent="c2"} 0']
-    assert monitor.series('poll_failures_total.*"s1.global".*"nodes"')[0].endswith(f" {failures}")
+    assert monitor.requests == dict.fromkeys(SERVERS, 2)
+    assert monitor.series('poll_failing.*"nodes"') == []
+    assert monitor.snapshot("s1.global").history.may_have_restarted
+
+
+def test_denial_without_a_restart_counts_at_once(monitor: Monitor) -> None:
+    monitor.faults = dict.fromkeys(SERVERS, DENIED)
+    read_regions(monitor.reader)
+
+    assert monitor.snapshot("s1.global")[NODES].failure.reason is FailureReason.UNAUTHORIZED
 
 
 def test_lasting_denial_counts_although_every_connection_is_closed(monitor: Monitor) -> None:
