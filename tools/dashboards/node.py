@@ -11,10 +11,10 @@ from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD
 from tools.dashboards.panels.graphs import MAX_LINES, highest, ranking_graph
 from tools.dashboards.panels.tables import Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile, tile, worst_tile
-from tools.dashboards.queries import AGENT, CLUSTER, LACKS, WHOLE_RANGE, Parts, limited, single
+from tools.dashboards.queries import AGENT, CLUSTER, WHOLE_RANGE, Parts, limited, single
 from tools.dashboards.shared import needs, tasks
 from tools.dashboards.shared.agents import of_clients
-from tools.dashboards.shared.clusters import CLUSTER_COLUMN
+from tools.dashboards.shared.clusters import CLUSTER_COLUMN, WITHOUT_CONDITIONS
 from tools.dashboards.states import AGENT_STATES, NODE_CONDITIONS, STEP, Color, State, States
 
 # The used shares at which the rules alert.
@@ -61,9 +61,9 @@ MACHINE_STATES: States = {
     NodeCondition.LOST: NODE_CONDITIONS[NodeCondition.LOST],
 }
 
-WITHOUT_CONDITION = (
-    f"nomad_client_uptime and on ({CLUSTER}) nomad_cluster_nodes > 0 unless on ({CLUSTER}) nomad_node_condition"
-)
+WITHOUT_CONDITION: Parts = {
+    cause: limited("nomad_client_uptime", CLUSTER, regions) for cause, regions in WITHOUT_CONDITIONS.items()
+}
 """The clients that may be lost although their telemetry is scraped, because Prometheus drops their conditions."""
 
 SILENT = f"{of_clients(f'max by ({AGENT}) (nomad_agent_live) == 0')} unless on ({AGENT}) nomad_node_condition"
@@ -88,7 +88,7 @@ FINDINGS = (
     ("unknown", "its telemetry lacks the memory", without_telemetry(AVAILABLE_BYTES, TOTAL_BYTES)),
     ("unknown", "its telemetry lacks the disks", without_telemetry(SPACE_PERCENT, INODES_PERCENT)),
     ("unknown", "a monitored client is not scraped", tasks.WITHOUT_TELEMETRY),
-    ("unknown", f"{LACKS} the conditions of nodes", WITHOUT_CONDITION),
+    *(("unknown", cause, machines) for cause, machines in WITHOUT_CONDITION.items()),
     ("full", "it has nearly no memory left", f"{MEMORY} >= {MEMORY_LIMIT}"),
     ("full", "a disk has nearly no space left", of_nodes(f"{SPACE_PERCENT} >= {100 * DISK_LIMIT:g}")),
     ("full", "a disk has nearly no inodes left", of_nodes(f"{INODES_PERCENT} >= {100 * DISK_LIMIT:g}")),

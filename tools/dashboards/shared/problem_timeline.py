@@ -148,7 +148,7 @@ def _ranked(name: str, lines: str, ranking: str, count: int, others: _Lines) -> 
     return {name: highest(lines, ranking, count=count), **shared}
 
 
-_DOWN_NODES = "node_(lost|disc.+)"
+_DOWN_NODES = pattern(Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
 
 _NOT_WORKING = f".+_silent|.+_not_ready|{_DOWN_NODES}"
 """The pattern of the kinds that follow each other when a machine dies or is cut off."""
