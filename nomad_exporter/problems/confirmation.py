@@ -43,10 +43,11 @@ def confirm(problems: Sequence[Problem], now: float, before: Container[ProblemKe
 
 
 def _confirms_its_cause(problem: Problem) -> bool:
-    """Return whether the cause of a problem needs no more patience once that problem is confirmed.
+    """Return whether confirming this problem also confirms its cause.
 
-    If a job is broken, it no longer matters whether its client only reboots. A silent client is confirmed by itself
-    only if the list of nodes is out of date, and then stands in for its node.
+    That holds for a broken job, because it no longer matters then whether the job's client only reboots. It also holds
+    for a client that does not respond. While the list of nodes is out of date, the client's silence is the only
+    evidence that its node is still lost.
     """
     return problem.about.job is not None or problem.repeats_its_cause
 

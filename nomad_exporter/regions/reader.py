@@ -165,13 +165,17 @@ class RegionReader:
         return reading
 
     def _may_be_starting(self, server: Snapshot, last: Listing[Any, Any] | None, reading: Reading[Any]) -> bool:
-        """Return whether a restart can explain a denial. Until it has replayed its log, a server knows no token."""
+        """Return whether the server may have rejected the token only because it has just restarted.
+
+        A server rejects every token until it has replayed its Raft log. ``last`` is the region's last successful read.
+        """
         outcome = reading.outcome
         if not isinstance(outcome, Failure) or outcome.reason is not FailureReason.UNAUTHORIZED:
             return False
         if not (reading.was_closed or server.history.may_have_restarted):
             return False
-        # Some gateways close every connection. So a denial counts as soon as the last answer is out of date.
+        # Behind a gateway that closes every connection, each read looks like the first after a restart.
+        # So believe the rejection as soon as the last successful read is out of date.
         return last is not None and last.is_fresh(self.clock())
 
     def _find_jobs_token(self, server: Snapshot, wire: Wire, seconds: float) -> Validity | None:

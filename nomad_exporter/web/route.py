@@ -37,7 +37,7 @@ class Route:
     is_per_agent: bool = False
     """Whether the route takes ``?agent``, so that the page of a machine links to it."""
     needs_one_agent: bool = False
-    """Whether the route refuses a request about several agents, so that a page about several does not link to it."""
+    """Whether the route answers only for one agent. The status page links to it only where that agent is clear."""
     is_probe: bool = False
     """Whether the route is a health probe. Probes are also served at the separate listen addresses for probes."""
     has_default_agent: bool = True

@@ -26,7 +26,7 @@ WHOLE_RANGE = "[$__range] @ end()"
 """Follows a selector to read the selected time once, instead of at each step of a graph."""
 
 EACH_STEP = "[$__range:$__interval] @ end()"
-"""Follows a query to read its results at all steps of a graph, once."""
+"""Follows a query to make it a subquery over all steps of the graph, which Prometheus evaluates only once."""
 
 OF_REGION = 'unless on (job, instance, nomad_cluster, agent) nomad_agent_info{nomad_region!~"$nomad_region"}'
 """Excludes the agents of other regions. An agent that has never reported its region stays: it may be down."""
@@ -40,7 +40,10 @@ OF_EXPORTERS = f"and on (job, instance) last_over_time(nomad_exporter_build_info
 TARGET = ('job=~"$job"', 'instance=~"$instance"')
 
 JOINED = ", ".join(TARGET)
-"""Enough matchers for a selector that is only joined to series that have all matchers. They keep a query short."""
+"""The matchers for a selector that is only joined to another selector.
+
+The other selector already applies the dashboard's variables, so repeating them would only make the query longer.
+"""
 
 CLUSTER_NAME = (*TARGET, 'nomad_cluster=~"$nomad_cluster"')
 CLUSTER_AND_REGION = (*CLUSTER_NAME, 'nomad_region=~"$nomad_region"')
@@ -137,8 +140,11 @@ def missing(what: str, series: str, signs: Parts, by: str = "") -> Parts:
     """Return the gaps of a panel whose ``series`` exist only while something is wrong.
 
     The absence of such series is good news, unless Prometheus drops their metric, as with an allow-list. Only another
-    metric can tell these cases apart. ``signs`` are queries of other metrics, each by what it shows, whose series imply
-    a series with the same labels ``by``, or any series if ``by`` is empty. ``what`` names the ``series`` in comments.
+    metric can tell these cases apart.
+
+    ``signs`` maps the description of a fault to a query of another metric that shows this fault. There is a gap if such
+    a query has a result, but ``series`` has none with the same labels ``by``. If ``by`` is empty, any series counts.
+    ``what`` names the ``series`` in the comment above each query.
     """
     return {f"{LACKS} {what}, although {shown}": f"{sign} unless on ({by}) {series}" for shown, sign in signs.items()}
 

@@ -24,7 +24,7 @@ MAX_CLUSTER_LINKS = 20
 
 
 class Link(NamedTuple):
-    """A link. Among the links that choose the value of a parameter, one is current."""
+    """The text and the URL of a link. ``is_current`` marks the link whose value of a parameter is now selected."""
 
     text: str
     url: str
@@ -95,14 +95,14 @@ class Links:
         return ""
 
     def for_programs(self, routes: Sequence[Route], machine: Machine | None = None) -> list[Link]:
-        """Return the links to the routes for programs, which are about the agent of ``machine`` if it has one."""
-        has_default_agent = self.site.store.size == 1 or bool(self.site.own_agent)
+        """Return the links at the foot of a page. On the page of a ``machine``, they select that machine's agent."""
+        is_agent_implied = self.site.store.size == 1 or bool(self.site.own_agent)
         links = []
         for route in routes:
             if route.is_per_agent and machine and machine.agent:
                 clusters = [machine.region.cluster] if self.has_several_regions else []
                 links.append(Link(route.title, _url(route.path, {"agent": [machine.name], "cluster": clusters})))
-            elif has_default_agent or not route.needs_one_agent:
+            elif is_agent_implied or not route.needs_one_agent:
                 links.append(Link(route.title, _url(route.path, {})))
         return links
 

@@ -48,7 +48,10 @@ def tile(
     text_size: int = _TEXT_SIZE,
     has_names: bool = False,
 ) -> Stat:
-    """Return a tile with the current value of each series. Unless the tile ``has_names``, a single value has none."""
+    """Return a tile with the current value of each series.
+
+    Grafana names the series only if there are several. With ``has_names``, it also names a single series.
+    """
     panel = (
         Stat()
         .targets([query.instant() for query in frame.targets(queries)])

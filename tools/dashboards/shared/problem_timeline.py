@@ -110,7 +110,8 @@ _OUTAGES: _Lines = {
     f"{_REGION}: no working leader": _regions(_DOWN, of_kinds(*OUTAGES), f"max without (state) ({_LEADERLESS}) == 0")
 }
 
-# During an outage, these kinds have the servers as their fault. The summaries are then grey.
+# The kinds that say that the exporter cannot see something. They get no line for a region, because the summaries are
+# grey then. They are selected by kind, because during an outage their label nomad_fault is "servers".
 _OF_MONITORING = [kind for kind in Kind if kind.value.fault is Fault.MONITORING and kind.value.wait != NEVER]
 
 _REGIONS: _Lines = {
