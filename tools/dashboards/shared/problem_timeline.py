@@ -149,7 +149,8 @@ def _ranked(name: str, lines: str, ranking: str, count: int, others: _Lines) -> 
     return {name: highest(lines, ranking, count=count), **shared}
 
 
-_DOWN_NODES = pattern(Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
+_DOWN_NODES = "node_(lost|disc.+)"
+"""The kinds of lost and disconnected nodes. Their full names would exceed the limit on the length of a query."""
 
 _NOT_WORKING = f".+_silent|.+_not_ready|{_DOWN_NODES}"
 """The pattern of the kinds that follow each other when a machine dies or is cut off."""
