@@ -142,6 +142,28 @@ def test_client_of_a_removed_ca_is_disconnected(exporter: Exporter, folder: Path
             session.get(f"{exporter.url}/-/healthy", timeout=PATIENCE)
 
 
+@pytest.mark.parametrize("credential", ["auth", "cert"])
+def test_protection_that_is_added_applies_without_a_restart(folder: Path, credential: str) -> None:
+    (folder / "web.yml").write_text("tls_server_config: {cert_file: server.crt, key_file: server.key}")
+
+    def is_served(exporter: Exporter, *left_out: str) -> bool:
+        with client(folder) as session:
+            for name in left_out:
+                setattr(session, name, None)
+            try:
+                return session.get(f"{exporter.url}/-/healthy", timeout=PATIENCE).ok
+            except requests.ConnectionError:
+                return False
+
+    with running("--web.config.file", str(folder / "web.yml"), "--nomad.address", "http://127.0.0.1:1") as exporter:
+        assert is_served(exporter, credential)
+        (folder / "web.yml").write_text(WEB_FILE)
+        exporter.wait_for_line("reloaded the web configuration")
+
+        assert not is_served(exporter, credential)
+        assert is_served(exporter)
+
+
 def test_invalid_change_keeps_the_previous_configuration(exporter: Exporter, folder: Path) -> None:
     (folder / "web.yml").write_text(WEB_FILE.replace("cert_file: server.crt", "cert_file: new.crt"))
     line = exporter.wait_for_line("failed to reload the web configuration, keeping the previous one")
