@@ -1,4 +1,4 @@
 """A Prometheus exporter and health bridge for HashiCorp Nomad agents."""
 
 # The only place where the version is set. After a change, run `make version`, which writes it into the Helm chart.
-__version__ = "0.5.0"
+__version__ = "0.6.0"
