@@ -1,4 +1,7 @@
-"""A Prometheus exporter and health bridge for HashiCorp Nomad agents."""
+"""A Prometheus exporter and health bridge for HashiCorp Nomad agents.
+
+Start reading at ``agents/``, which is the core.
+"""
 
 # The only place where the version is set. After a change, run `make version`, which writes it into the Helm chart.
 __version__ = "0.6.0"

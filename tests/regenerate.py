@@ -6,7 +6,7 @@ import re
 import sys
 from pathlib import Path
 
-from nomad_exporter.metrics.formats import Format
+from nomad_exporter.output.metrics.formats import Format
 from tests.support.pages import AT, MAX_AGE, page_of, replay
 from tests.support.recordings import Situation, situations
 

@@ -6,24 +6,24 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
+from nomad_exporter.agents.metrics.catalogue import CATALOGUE
+from nomad_exporter.agents.metrics.clusters import CLUSTERS
+from nomad_exporter.agents.metrics.polls import OMITTED_FAMILIES
 from nomad_exporter.app.subjects import subjects
 from nomad_exporter.base.clock import now
+from nomad_exporter.cluster.discovery.metrics import DISCOVERY, OMITTED_TARGETS
+from nomad_exporter.cluster.jobs.checks import allocations
+from nomad_exporter.cluster.jobs.metrics import JOB_LABELS, job_metrics
+from nomad_exporter.cluster.jobs.read.endpoints import job_list
+from nomad_exporter.cluster.jobs.read.options import JobOptions
+from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
+from nomad_exporter.cluster.nodes.read.source import NODE_LIST
+from nomad_exporter.cluster.nodes.subject import NODES
 from nomad_exporter.config.model import build_config
-from nomad_exporter.jobs.checks import allocations
-from nomad_exporter.jobs.read.endpoints import job_list
-from nomad_exporter.jobs.read.options import JobOptions
-from nomad_exporter.jobs.subject import CHECKS, JOBS
-from nomad_exporter.metrics.catalogue import CATALOGUE
-from nomad_exporter.metrics.families.clusters import CLUSTERS
-from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
-from nomad_exporter.metrics.families.jobs import JOB_LABELS, job_metrics
-from nomad_exporter.metrics.families.polls import OMITTED_FAMILIES
-from nomad_exporter.metrics.families.problems import PROBLEMS
-from nomad_exporter.metrics.family import Family
-from nomad_exporter.nodes.read.source import NODE_LIST
-from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.session import Request
 from nomad_exporter.nomad.sources import SOURCES, Source
+from nomad_exporter.output.metrics.family import Family
+from nomad_exporter.problems.metrics import PROBLEMS
 from tests.support.settings import settings
 
 _SUBJECTS = subjects(build_config(settings(), agents=()))
@@ -46,9 +46,12 @@ ONE_ENDPOINT_SOURCES = tuple(source for source in ALL_SOURCES if source not in (
 
 FAMILIES: tuple[Family[Any], ...] = (
     *(family for table in CATALOGUE for family in table),
+    *DISCOVERY,
+    OMITTED_TARGETS,
+    PROBLEMS,
     *(family for metrics in _SUBJECT_METRICS for family in metrics.families),
 )
-"""The families about agents, clusters and discovery, followed by the families of the subjects of regions."""
+"""The families about agents, clusters, discovery and problems, followed by the families of the subjects of regions."""
 
 FAMILY_NAMES = frozenset(family.name for family in FAMILIES)
 

@@ -31,23 +31,23 @@ TESTS = (
     # uvicorn, uvloop and bcrypt
     "tests/unit/http_server",
     "tests/unit/nomad_sim/test_listener.py",
-    "tests/contract/test_stop.py",
-    "tests/contract/test_web_config.py",
+    "tests/contract/process/test_stop.py",
+    "tests/contract/http_server/test_web_config.py",
     # apscheduler
     "tests/unit/schedule",
-    "tests/contract/test_clock.py",
+    "tests/contract/agents/test_clock.py",
     # click and PyYAML
     "tests/unit/cli",
     "tests/unit/config",
-    "tests/contract/test_secrets_in_settings.py",
+    "tests/contract/credentials/test_secrets_in_settings.py",
     # requests, httptools, cryptography, trustme and msgspec
     "tests/unit/nomad",
-    "tests/contract/test_recordings.py",
+    "tests/contract/agents/test_recordings.py",
     # croniter
-    "tests/unit/jobs/judge/test_cron.py",
+    "tests/unit/cluster/jobs/judge/test_cron.py",
     # jinja2 and prometheus_client
     "tests/unit/web",
-    "tests/unit/metrics/test_self_metrics.py",
+    "tests/unit/web/test_self_metrics.py",
 )
 
 

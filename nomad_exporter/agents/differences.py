@@ -9,11 +9,11 @@ from nomad_exporter.agents.events import MEMBER_KINDS, AgentChange, ChangedMembe
 from nomad_exporter.agents.history import Gossip, LastLeader, Transition
 from nomad_exporter.agents.identity import Identity
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.events.event import Event
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import RAFT_STATES, AgentSelf, Check, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
+from nomad_exporter.output.events.event import Event
 
 
 class _FailedSource(NamedTuple):

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from nomad_exporter.agents.history import TransitionKey
-from nomad_exporter.events.event import Category, Entity, Event, EventKind
 from nomad_exporter.nomad.agent import Agent, AgentKey
+from nomad_exporter.output.events.event import Category, Entity, Event, EventKind
 
 _AGENTS = Category("agent")
 

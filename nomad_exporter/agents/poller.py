@@ -14,7 +14,6 @@ from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock
-from nomad_exporter.events.event import Event
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, RegionKey, Secret
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -22,6 +21,7 @@ from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.session import Read, Session
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, A, AgentSource, Reply, Source
 from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.output.events.event import Event
 from nomad_exporter.schedule.timetable import PollOutcome
 
 PAUSE_SECONDS = 15.0

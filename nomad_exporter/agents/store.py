@@ -15,11 +15,11 @@ from nomad_exporter.agents.servers import ServerIndex
 from nomad_exporter.agents.snapshot import Leadership, Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.events.event import Event
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey, RegionKey
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import Source
 from nomad_exporter.nomad.stats import Number
+from nomad_exporter.output.events.event import Event
 
 R = TypeVar("R")
 

@@ -14,11 +14,11 @@ from nomad_exporter.agents.identity import Identity
 from nomad_exporter.agents.replication import Replication
 from nomad_exporter.agents.restarts import find_restart_proofs
 from nomad_exporter.agents.snapshot import Reading, Snapshot
-from nomad_exporter.events.event import Event
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.nomad.stats import Number
+from nomad_exporter.output.events.event import Event
 
 SILENT_POLLS = 2
 """After this many polls in a row without a response, the agent may have restarted. A restart takes only seconds."""

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from nomad_exporter.agents.metrics.render import Rendered, render_agent, render_agent_minimally
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.store import Render, Store
@@ -23,38 +24,37 @@ from nomad_exporter.app.warnings import (
     warn_of_required_restart,
 )
 from nomad_exporter.base import logs
+from nomad_exporter.cluster.discovery.discoverer import CLIENT_CHANGE_SECONDS, SERVER_CHANGE_SECONDS, Discoverer
+from nomad_exporter.cluster.discovery.discoverer import poll_name as discovery_poll_name
+from nomad_exporter.cluster.discovery.fleet import whole_fleet, without_duplicates
+from nomad_exporter.cluster.discovery.log import log_discoveries
+from nomad_exporter.cluster.jobs.read.check_results import RegionChecks
+from nomad_exporter.cluster.nodes.subject import NODES
+from nomad_exporter.cluster.pace import Pacer
+from nomad_exporter.cluster.regions.listing import Listing
+from nomad_exporter.cluster.regions.reader import RegionReader
+from nomad_exporter.cluster.regions.render import render_listing
+from nomad_exporter.cluster.regions.store import RegionStore
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.reload import reject_unsafe_reload
-from nomad_exporter.discovery.discoverer import CLIENT_CHANGE_SECONDS, SERVER_CHANGE_SECONDS, Discoverer
-from nomad_exporter.discovery.discoverer import poll_name as discovery_poll_name
-from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
-from nomad_exporter.discovery.log import log_discoveries
-from nomad_exporter.events.limits import BURST_SECONDS
-from nomad_exporter.events.log import EventLog
 from nomad_exporter.http_server.systemd import ALIVE, READY, STOPPING, Notify, reloading
 from nomad_exporter.http_server.uvicorn import CallSoon
-from nomad_exporter.jobs.read.check_results import RegionChecks
-from nomad_exporter.metrics.page import ProblemsText
-from nomad_exporter.metrics.render import Rendered, render_agent, render_agent_minimally
-from nomad_exporter.metrics.render_region import render_listing
-from nomad_exporter.metrics.self_metrics import SelfMetrics
-from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.sources import SELF, AgentSource, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.problems.recorder import Recorder
-from nomad_exporter.regions.listing import Listing
-from nomad_exporter.regions.reader import RegionReader
-from nomad_exporter.regions.store import RegionStore
+from nomad_exporter.output.events.limits import BURST_SECONDS
+from nomad_exporter.output.events.log import EventLog
+from nomad_exporter.problems.metrics import ProblemsText
+from nomad_exporter.problems.record.recorder import Recorder
+from nomad_exporter.problems.situation.region_checks import region_checks
+from nomad_exporter.problems.situation.watch import CHECK_SECONDS, Watch
 from nomad_exporter.schedule.schedule import Schedule
 from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable
-from nomad_exporter.situation.pace import Pacer
-from nomad_exporter.situation.region_checks import region_checks
-from nomad_exporter.situation.watch import CHECK_SECONDS, Watch
+from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_exporter.web.site import ReloadError, Site
 
 STOP_SECONDS = 0.5

@@ -8,6 +8,7 @@ from itertools import zip_longest
 from typing import Any
 
 from nomad_exporter.agents.poller import Poller, PollGroup
+from nomad_exporter.cluster.pace import Pacer
 from nomad_exporter.config.intervals import PollConfig
 from nomad_exporter.config.model import Config
 from nomad_exporter.nomad.agent import Agent, AgentKey
@@ -15,7 +16,6 @@ from nomad_exporter.nomad.client.transport import Transport, find_transport
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, AgentSource
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
-from nomad_exporter.situation.pace import Pacer
 
 BATCH_SIZE = 200
 """How many clients of a large fleet get their first polls before the next clients do."""

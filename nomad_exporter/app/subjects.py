@@ -9,34 +9,34 @@ from functools import partial
 from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.cluster.discovery.cluster import Discovery
+from nomad_exporter.cluster.discovery.node_names import node_names
+from nomad_exporter.cluster.jobs.checks.metrics import CHECK_METRICS
+from nomad_exporter.cluster.jobs.checks.options import CheckOptions, may_have_acls
+from nomad_exporter.cluster.jobs.checks.source import Checks, read_checks
+from nomad_exporter.cluster.jobs.checks.summary import sum_checks
+from nomad_exporter.cluster.jobs.judge.all_jobs import is_selected, judge_jobs, shift_jobs
+from nomad_exporter.cluster.jobs.metrics import job_metrics
+from nomad_exporter.cluster.jobs.read.check_results import RegionChecks
+from nomad_exporter.cluster.jobs.read.model import Jobs
+from nomad_exporter.cluster.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
+from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes, shift_nodes
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.cluster.nodes.metrics import MINIMAL_NODE_METRICS, NODE_METRICS
+from nomad_exporter.cluster.nodes.read.history_source import read_nodes
+from nomad_exporter.cluster.nodes.read.model import Nodes, with_names
+from nomad_exporter.cluster.nodes.read.source import read_node_list
+from nomad_exporter.cluster.nodes.subject import NODES
+from nomad_exporter.cluster.regions.listing import Listing
+from nomad_exporter.cluster.regions.metrics import SubjectMetrics
+from nomad_exporter.cluster.regions.subject import Subject
 from nomad_exporter.config.jobs import JobsConfig
 from nomad_exporter.config.model import Config
-from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.discovery.node_names import node_names
-from nomad_exporter.jobs.checks.options import CheckOptions, may_have_acls
-from nomad_exporter.jobs.checks.source import Checks, read_checks
-from nomad_exporter.jobs.checks.summary import sum_checks
-from nomad_exporter.jobs.judge.all_jobs import is_selected, judge_jobs, shift_jobs
-from nomad_exporter.jobs.read.check_results import RegionChecks
-from nomad_exporter.jobs.read.model import Jobs
-from nomad_exporter.jobs.read.source import JobOptions, read_jobs
-from nomad_exporter.jobs.subject import CHECKS, JOBS
-from nomad_exporter.metrics.families.checks import CHECK_METRICS
-from nomad_exporter.metrics.families.jobs import job_metrics
-from nomad_exporter.metrics.families.nodes import MINIMAL_NODE_METRICS, NODE_METRICS
-from nomad_exporter.metrics.subject_metrics import SubjectMetrics
-from nomad_exporter.nodes.judge.all_nodes import judge_nodes, shift_nodes
-from nomad_exporter.nodes.judge.verdict import JudgedNodes
-from nomad_exporter.nodes.read.history_source import read_nodes
-from nomad_exporter.nodes.read.model import Nodes, with_names
-from nomad_exporter.nodes.read.source import read_node_list
-from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.session import Session
-from nomad_exporter.regions.listing import Listing
-from nomad_exporter.regions.subject import Subject
 
 FindNodes = Callable[[RegionKey], Listing[Nodes, JudgedNodes] | None]
 """Returns the newest listing of the nodes of a region."""

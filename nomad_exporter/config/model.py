@@ -9,13 +9,13 @@ from ipaddress import ip_network
 from pathlib import Path
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.cluster.discovery.trust import Seed, needs_allow
 from nomad_exporter.config.checks import ChecksConfig, build_checks_config
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.intervals import PollConfig, build_poll_config, find_long_intervals, limit_requests
 from nomad_exporter.config.jobs import JobsConfig, build_jobs_config
 from nomad_exporter.config.settings import Settings
 from nomad_exporter.config.tls import build_tls
-from nomad_exporter.discovery.trust import Seed, needs_allow
 from nomad_exporter.http_server.listen import Listen
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Address, Agent, Credentials, Proxy, RegionKey
 

@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from nomad_exporter.base.text import format_list
+from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.file import AgentEntries, File
 from nomad_exporter.config.jobs import JobsConfig
@@ -27,7 +28,6 @@ from nomad_exporter.config.settings import (
     Settings,
     former_warning,
 )
-from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Issuer, shared_names, unique_name
 
 _VARIABLE_TO_SET: Mapping[str, str] = {

@@ -1,8 +1,9 @@
-"""The problems, which answer the question "what is wrong?".
+"""The problems, which answer the question "what is wrong?". They are made in three steps.
 
-``kinds.py`` lists what can be wrong. Each ``of_`` module finds the problems of one subject, ``causes.py`` connects
-effects to their causes, and ``find.py`` returns the whole list. ``recorder.py`` runs these finders on a schedule, and
-keeps the result in the record (``record.py``), after ``recurrence.py`` and ``confirmation.py`` have decided which
-problems are more than normal work. ``all_clear.py`` decides when the alert about an ended problem may end.
-``findings.py`` and ``events.py`` word the record for alerts and for the log.
+1. ``situation/`` collects the verdicts about agents, nodes and jobs at one instant.
+2. ``finders/`` finds the problems in that situation.
+3. ``record/`` follows the problems over time, and decides when each is confirmed and when it ends.
+
+``problem.py`` defines a problem, and ``kinds.py`` lists what can be wrong. ``metrics.py`` and ``report.py`` turn the
+record into the series behind the alerts, and into the answer of ``/health/problems``.
 """

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from nomad_exporter.jobs.judge.causes import placement_cause
-from nomad_exporter.jobs.judge.states import JobState
-from nomad_exporter.jobs.judge.verdict import JudgedJob
-from nomad_exporter.jobs.read.troubles import Cause
+from nomad_exporter.cluster.jobs.judge.causes import placement_cause
+from nomad_exporter.cluster.jobs.judge.states import JobState
+from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
+from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Fault
 

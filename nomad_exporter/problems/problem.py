@@ -8,16 +8,16 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.jobs.judge.region import RegionJobs
-from nomad_exporter.jobs.judge.verdict import JudgedJob
-from nomad_exporter.jobs.read.model import JobKey
-from nomad_exporter.nodes.read.node import Node
+from nomad_exporter.cluster.jobs.judge.region import RegionJobs
+from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
+from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.situation.timeline import Timeline
 from nomad_exporter.problems.traits import Area, Severity, Topic
-from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.situation.timeline import Timeline
 
 MAX_NAME_LENGTH = 100
 """The maximum length of a name in a notification."""

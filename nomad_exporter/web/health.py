@@ -22,8 +22,8 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.http_server.http import JSON, Request, Response
 from nomad_exporter.nomad.agent import unique_name
-from nomad_exporter.reports.report import to_dict
-from nomad_exporter.situation.evaluations import evaluate_agents, evaluate_clusters
+from nomad_exporter.output.reports.report import to_dict
+from nomad_exporter.problems.situation.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.web.resting_clients import without_outdated
 from nomad_exporter.web.selection import find_selection_gap, require_clusters, select_agents
 from nomad_exporter.web.site import Site

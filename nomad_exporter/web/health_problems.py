@@ -7,20 +7,20 @@ from dataclasses import dataclass
 
 from nomad_exporter.agents.judge.summaries import NO_AGENT
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.cluster.jobs.judge.region import GapReason
+from nomad_exporter.cluster.jobs.report.answer import report_jobs
+from nomad_exporter.cluster.jobs.report.entries import SelectionReason
+from nomad_exporter.cluster.jobs.report.selection import JobSelection
 from nomad_exporter.http_server.http import HTTPError, Request, Response
-from nomad_exporter.jobs.judge.region import GapReason
-from nomad_exporter.jobs.report.answer import report_jobs
-from nomad_exporter.jobs.report.entries import SelectionReason
-from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.output.reports.report import CheckState, Report, to_dict
 from nomad_exporter.problems.kinds import BLIND
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.report import LEAST_SEVERITIES, PROBLEMS_QUESTION, ProblemsReason, report_problems
+from nomad_exporter.problems.situation.region_jobs import of_clusters
+from nomad_exporter.problems.situation.silent_clients import node_id_of
 from nomad_exporter.problems.traits import Area, Severity
-from nomad_exporter.reports.report import CheckState, Report, to_dict
-from nomad_exporter.situation.region_jobs import of_clusters
-from nomad_exporter.situation.silent_clients import node_id_of
 from nomad_exporter.web.health import json_response
 from nomad_exporter.web.health_jobs import STATUSES, parse_selection, single_value
 from nomad_exporter.web.selection import select_agents, selected_clusters

@@ -10,8 +10,8 @@ from http.client import responses
 from typing import Any
 
 from nomad_exporter.http_server.http import JSON, Request, Respond, Response, text
-from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.web.scrape import scrape_key
+from nomad_exporter.web.self_metrics import SelfMetrics
 
 PUBLIC_KEYS = ("verdict", "ok", "reason")
 """The keys of a JSON response that are served at the addresses for probes. They reveal no name, number or message."""

@@ -8,13 +8,14 @@ from functools import lru_cache
 from itertools import chain
 
 from nomad_exporter.agents.judge.cluster import ClusterState
+from nomad_exporter.agents.metrics.page import render_page
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.cluster.discovery.metrics import render_discovery
+from nomad_exporter.cluster.regions.render import RenderedListing, render_regions
 from nomad_exporter.http_server.http import Request, Response
-from nomad_exporter.metrics.compression import Part, compress, join
-from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.page import render_discovery, render_page, render_regions
-from nomad_exporter.metrics.render_region import RenderedListing
-from nomad_exporter.situation.evaluations import evaluate_alike, evaluate_clusters
+from nomad_exporter.output.metrics.compression import Part, compress, join
+from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.problems.situation.evaluations import evaluate_alike, evaluate_clusters
 from nomad_exporter.web.selection import select_agents
 from nomad_exporter.web.site import Site
 
@@ -42,7 +43,7 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
             clusters = [replace(cluster, clients=None) for cluster in clusters]
         other_parts = [
             *render_regions(_listings_of(site, clusters, now), exposition_format),
-            render_discovery(site.discoveries, entries, exposition_format),
+            render_discovery(site.discoveries, [entry.snapshot for entry in entries], exposition_format),
             *site.problems_text.render(site.record(now).findings, exposition_format),
             site.self_metrics.recent_page(exposition_format, now),
         ]

@@ -9,14 +9,14 @@ from typing import TypeVar
 
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
+from nomad_exporter.agents.metrics.render import Rendered
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
-from nomad_exporter.discovery.gaps import find_gap
+from nomad_exporter.cluster.discovery.gaps import find_gap
+from nomad_exporter.cluster.nodes.judge.texts import describe_node, node_remedy
 from nomad_exporter.http_server.http import HTTPError, Request
-from nomad_exporter.metrics.render import Rendered
-from nomad_exporter.nodes.judge.texts import describe_node, node_remedy
 from nomad_exporter.web.site import Entries, Site
 
 _E = TypeVar("_E", bound=StrEnum)

@@ -6,18 +6,18 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import KW_ONLY, dataclass, field
 
+from nomad_exporter.agents.metrics.render import Rendered
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.events.event import DatedEvent
-from nomad_exporter.metrics.page import ProblemsText
-from nomad_exporter.metrics.render import Rendered
-from nomad_exporter.metrics.render_region import RenderedListing, render_listing
-from nomad_exporter.metrics.self_metrics import SelfMetrics
+from nomad_exporter.cluster.pace import Pacer
+from nomad_exporter.cluster.regions.render import RenderedListing, render_listing
+from nomad_exporter.cluster.regions.store import RegionStore
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.problems.record import Record
-from nomad_exporter.regions.store import RegionStore
-from nomad_exporter.situation.knowledge import Knowledge
-from nomad_exporter.situation.pace import Pacer
+from nomad_exporter.output.events.event import DatedEvent
+from nomad_exporter.problems.metrics import ProblemsText
+from nomad_exporter.problems.record.record import Record
+from nomad_exporter.problems.situation.knowledge import Knowledge
+from nomad_exporter.web.self_metrics import SelfMetrics
 
 Entries = tuple[Entry[Rendered], ...]
 """Agents as the store holds them: each with its snapshot and its rendered metrics."""

@@ -7,25 +7,25 @@ from dataclasses import replace
 from ipaddress import ip_network
 from types import SimpleNamespace
 
+from nomad_exporter.agents.metrics.render import render_agent
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.store import Store
 from nomad_exporter.app.subjects import subjects
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.discovery.cluster import with_seeds
-from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
-from nomad_exporter.discovery.refresh import refresh
-from nomad_exporter.discovery.round import RoundContext
-from nomad_exporter.discovery.trust import Seed
-from nomad_exporter.metrics.render import render_agent
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.cluster.discovery.cluster import with_seeds
+from nomad_exporter.cluster.discovery.fleet import whole_fleet, without_duplicates
+from nomad_exporter.cluster.discovery.refresh import refresh
+from nomad_exporter.cluster.discovery.round import RoundContext
+from nomad_exporter.cluster.discovery.trust import Seed
+from nomad_exporter.cluster.nodes.subject import NODES
 from nomad_exporter.nomad.agent import Address, Agent, RegionKey
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.problems.find import find_problems
+from nomad_exporter.problems.finders.all_problems import find_problems
+from nomad_exporter.problems.situation.situation import whole_situation
 from nomad_exporter.problems.traits import Severity
-from nomad_exporter.situation.situation import whole_situation
 from nomad_sim.api.routes import NomadApi
 from tests.simulation.machines import TIMING
 from tests.support.clusters import calm_cluster, client_setups, pass_time

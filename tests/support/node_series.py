@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 
-from nomad_exporter.nodes.read.node import NODE_STATUSES
+from nomad_exporter.cluster.nodes.read.node import NODE_STATUSES
 from tests.support.rule_tests import Segment, Series, problem
 
 Samples = Mapping[str, float]

@@ -8,28 +8,28 @@ from typing import Any
 
 from nomad_exporter.agents.judge.evaluate import evaluate
 from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.metrics.page import render_page
+from nomad_exporter.agents.metrics.render import Rendered, render_agent
 from nomad_exporter.agents.poller import Poller, poll
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.cluster.regions.store import RegionStore
 from nomad_exporter.http_server.http import Request, Respond, Response
-from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.page import render_page
-from nomad_exporter.metrics.render import Rendered, render_agent
-from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import Address, Agent, Credentials
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Health
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SOURCES, Reply, Source, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.problems.find import find_problems
-from nomad_exporter.problems.record import Record, first_record, next_step
-from nomad_exporter.regions.store import RegionStore
-from nomad_exporter.situation.knowledge import Knowledge
-from nomad_exporter.situation.situation import Situation as WholeSituation
-from nomad_exporter.situation.situation import whole_situation
+from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.problems.finders.all_problems import find_problems
+from nomad_exporter.problems.record.record import Record, first_record, next_step
+from nomad_exporter.problems.situation.knowledge import Knowledge
+from nomad_exporter.problems.situation.situation import Situation as WholeSituation
+from nomad_exporter.problems.situation.situation import whole_situation
 from nomad_exporter.web.responder import responder
+from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_exporter.web.site import Site
 from tests.support.answers import agent
 from tests.support.recordings import Situation, situation

@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from nomad_exporter.agents.judge.cluster import cluster_states
 from nomad_exporter.agents.judge.evaluate import evaluate
-from nomad_exporter.problems.find import find_problems
-from nomad_exporter.problems.findings import Finding
+from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.situation.situation import Situation
+from nomad_exporter.problems.record.findings import Finding
+from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.web.status.overview import Overview, build_overview
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead, leaderless
 from tests.support.pages import NOW, record_of

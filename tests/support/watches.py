@@ -7,11 +7,11 @@ from types import SimpleNamespace
 from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.events.limits import BURST_SECONDS
-from nomad_exporter.events.log import EventLog
-from nomad_exporter.jobs.judge.region import RegionJobs
-from nomad_exporter.nodes.differences import KnownNodes
-from nomad_exporter.situation.watch import Watch
+from nomad_exporter.cluster.jobs.judge.region import RegionJobs
+from nomad_exporter.cluster.nodes.differences import KnownNodes
+from nomad_exporter.output.events.limits import BURST_SECONDS
+from nomad_exporter.output.events.log import EventLog
+from nomad_exporter.problems.situation.watch import Watch
 from tests.support.fleets import AT, THRESHOLDS
 
 

@@ -1,4 +1,4 @@
-"""Incidents with TLS on the demo's own Prometheus. tests/contract/test_incident_alerts.py simulates all others."""
+"""Incidents with TLS on the demo's own Prometheus. tests/contract/alerts/ simulates all others."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter import __version__
-from tests.contract.test_documents import links
+from tests.contract.docs.test_documents import links
 from tests.support.agents import RecordedAgent, refusing
 from tests.support.exporter import running
 from tests.support.namespaces import require_unshare

@@ -17,15 +17,15 @@ from typing import Any
 
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.app.interpreter import GC_THRESHOLDS
+from nomad_exporter.cluster.jobs.read.check_results import Provider
 from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.config.parsers import agent_url, consul_url
 from nomad_exporter.http_server.http import Response
-from nomad_exporter.jobs.read.check_results import Provider
 from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.situation.region_checks import checks_age
+from nomad_exporter.problems.situation.region_checks import checks_age
 from nomad_exporter.web.routes import ROUTES
 from tests.simulation.loop import Loop
 from tests.simulation.runtime import runtime_on

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.models import units
 
-from nomad_exporter.nodes.judge.conditions import NodeCondition
+from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
 from tools.dashboards.board import LEADER_CHANGES, VERSION_CHANGES, Board, Row
 from tools.dashboards.links import row_link, tile_link
 from tools.dashboards.minimal import MINIMAL_CLIENTS

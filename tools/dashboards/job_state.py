@@ -6,8 +6,8 @@ from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models import units
 from grafana_foundation_sdk.models.dashboard import Panel
 
-from nomad_exporter.jobs.judge.states import Condition, JobState
-from nomad_exporter.jobs.read.model import DeploymentStatus
+from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
+from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
 from nomad_exporter.problems.kinds import Kind
 from tools.dashboards.board import Row
 from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD, Steps

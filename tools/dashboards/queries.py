@@ -9,9 +9,9 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
-from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
+from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.web.self_metrics import SelfMetrics
 from tools.catalogue import FAMILIES
 from tools.dashboards.layout import has_operator, lay_out
 

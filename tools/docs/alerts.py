@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from nomad_exporter.base import durations
-from nomad_exporter.problems.all_clear import SETTLE
+from nomad_exporter.problems.record.all_clear import SETTLE
 from tools.docs.markdown import format_table
 from tools.rules import Rule, load_alerts
 

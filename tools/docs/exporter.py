@@ -8,20 +8,20 @@ from itertools import groupby
 from typing import Any
 
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, ReasonRow
+from nomad_exporter.agents.metrics.transitions import TRANSITIONS
 from nomad_exporter.base import durations
 from nomad_exporter.cli import entry
+from nomad_exporter.cluster.jobs.judge.causes import CAUSES
+from nomad_exporter.cluster.jobs.judge.states import JOB_STATES
 from nomad_exporter.config.intervals import LONG_INTERVALS
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
-from nomad_exporter.jobs.judge.causes import CAUSES
-from nomad_exporter.jobs.judge.states import JOB_STATES
-from nomad_exporter.metrics.families.transitions import TRANSITIONS
-from nomad_exporter.metrics.family import Family
-from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.failures import FAILURE_REASONS
+from nomad_exporter.output.metrics.family import Family
+from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.traits import NEVER
 from nomad_exporter.web.routes import ROUTES
+from nomad_exporter.web.self_metrics import SelfMetrics
 from tools.catalogue import FAMILIES
 from tools.docs.limits import INTERNAL_LIMITS, LIMITS, Limit
 from tools.docs.markdown import Row, code_list, format_sections, format_table, mark_code, split_sentences

@@ -6,33 +6,33 @@ from dataclasses import dataclass
 from typing import Any
 
 from nomad_exporter.agents import snapshot
+from nomad_exporter.agents.metrics import page, render
 from nomad_exporter.app import open_files
 from nomad_exporter.base import backoff, credential_files, durations, log_queue, repeats
+from nomad_exporter.cluster import pace
+from nomad_exporter.cluster.discovery import client_search, discoverer
+from nomad_exporter.cluster.jobs.checks import consul
+from nomad_exporter.cluster.jobs.checks import nomad as nomad_checks
+from nomad_exporter.cluster.jobs.judge import cron, cron_dialect
+from nomad_exporter.cluster.jobs.metrics import JOBS_PER_HOUR
+from nomad_exporter.cluster.jobs.read.endpoints import allocations, dispatched, job_list
+from nomad_exporter.cluster.jobs.read.endpoints.fields import NAME_LIMIT
+from nomad_exporter.cluster.jobs.read.facts import MAX_UNSETTLED
+from nomad_exporter.cluster.jobs.read.session import BODY_LIMIT, MAX_SINGLE_REQUESTS
+from nomad_exporter.cluster.nodes.metrics import NODES_PER_HOUR
+from nomad_exporter.cluster.nodes.read import source as nodes
+from nomad_exporter.cluster.nodes.read.decoding import DRIVERS_LIMIT
+from nomad_exporter.cluster.nodes.read.history import HISTORIES_LIMIT
 from nomad_exporter.config import load, yaml
-from nomad_exporter.discovery import client_search, discoverer
-from nomad_exporter.events import limits as log_limits
 from nomad_exporter.http_server import connection_limit, protocol
-from nomad_exporter.jobs.checks import consul
-from nomad_exporter.jobs.checks import nomad as nomad_checks
-from nomad_exporter.jobs.judge import cron, cron_dialect
-from nomad_exporter.jobs.read.endpoints import allocations, dispatched, job_list
-from nomad_exporter.jobs.read.endpoints.fields import NAME_LIMIT
-from nomad_exporter.jobs.read.facts import MAX_UNSETTLED
-from nomad_exporter.jobs.read.session import BODY_LIMIT, MAX_SINGLE_REQUESTS
-from nomad_exporter.metrics import page, render
-from nomad_exporter.metrics.families.jobs import JOBS_PER_HOUR
-from nomad_exporter.metrics.families.nodes import NODES_PER_HOUR
-from nomad_exporter.nodes.read import source as nodes
-from nomad_exporter.nodes.read.decoding import DRIVERS_LIMIT
-from nomad_exporter.nodes.read.history import HISTORIES_LIMIT
 from nomad_exporter.nomad import raft_configuration, stats
 from nomad_exporter.nomad.client import ages, credentials, exchange, resolver, sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.session import Request
 from nomad_exporter.nomad.sources import agent_self, autopilot, format_size, health, members
-from nomad_exporter.problems import record, recurrence
+from nomad_exporter.output.events import limits as log_limits
+from nomad_exporter.problems.record import record, recurrence
 from nomad_exporter.schedule import timetable
-from nomad_exporter.situation import pace
 from nomad_exporter.web import management, responder
 from tools.catalogue import ALL_SOURCES, MAIN_REQUESTS
 

@@ -7,12 +7,14 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from nomad_exporter.base import durations
-from nomad_exporter.jobs.checks.summary import LASTING_SECONDS
-from nomad_exporter.jobs.judge import clients, patience
-from nomad_exporter.jobs.judge.periodic import LAUNCH_GRACE
-from nomad_exporter.jobs.judge.troubles import START_PATIENCE
-from nomad_exporter.jobs.read.troubles import Cause
-from nomad_exporter.problems import of_jobs, of_nodes, of_scheduler
+from nomad_exporter.cluster.jobs.checks.summary import LASTING_SECONDS
+from nomad_exporter.cluster.jobs.judge import clients, patience
+from nomad_exporter.cluster.jobs.judge.periodic import LAUNCH_GRACE
+from nomad_exporter.cluster.jobs.judge.troubles import START_PATIENCE
+from nomad_exporter.cluster.jobs.read.troubles import Cause
+from nomad_exporter.problems.finders import jobs as of_jobs
+from nomad_exporter.problems.finders import nodes as of_nodes
+from nomad_exporter.problems.finders import scheduler as of_scheduler
 from nomad_exporter.problems.kinds import DEPENDENCIES, Kind
 from nomad_exporter.problems.traits import BY_EVIDENCE, NEVER
 from tools.docs.markdown import code_list, format_table

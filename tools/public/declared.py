@@ -13,6 +13,7 @@ from nomad_exporter.agents.judge.evaluate import AgentState
 from nomad_exporter.agents.judge.quorum.count import EvidenceSource
 from nomad_exporter.agents.judge.quorum.state import VoterHealth
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.metrics.transitions import CHANGES
 from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base import logs
@@ -20,33 +21,32 @@ from nomad_exporter.cli import entry
 from nomad_exporter.cli.check.jobs.drain import ClientReason
 from nomad_exporter.cli.init import alerts_file
 from nomad_exporter.cli.options import EnvOnlyOption
+from nomad_exporter.cluster.discovery.metrics import DISCOVERED_STATES
+from nomad_exporter.cluster.discovery.targets import target_group
+from nomad_exporter.cluster.discovery.trust import Refusal
+from nomad_exporter.cluster.drain.judge.forecast import Outcome as DrainOutcome
+from nomad_exporter.cluster.jobs.events import JobChange
+from nomad_exporter.cluster.jobs.judge.region import GapReason
+from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
+from nomad_exporter.cluster.jobs.read.model import Capability, DeploymentStatus, JobKind, Outcome, PlacementReason
+from nomad_exporter.cluster.jobs.read.troubles import Cause
+from nomad_exporter.cluster.jobs.report.deployment import DeploymentReason
+from nomad_exporter.cluster.jobs.report.entries import SelectionReason
+from nomad_exporter.cluster.jobs.report.survey import Aspect
+from nomad_exporter.cluster.nodes.events import NodeChange
+from nomad_exporter.cluster.nodes.read.node import NODE_STATUSES
 from nomad_exporter.config import file, web_file, web_tls
 from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, FORMER, SETTINGS
-from nomad_exporter.discovery.targets import target_group
-from nomad_exporter.discovery.trust import Refusal
-from nomad_exporter.drain.judge.forecast import Outcome as DrainOutcome
-from nomad_exporter.events.event import EventKind
-from nomad_exporter.events.limits import TRUNCATED
 from nomad_exporter.http_server.tls import CURVES
-from nomad_exporter.jobs.events import JobChange
-from nomad_exporter.jobs.judge.region import GapReason
-from nomad_exporter.jobs.judge.states import Condition, JobState
-from nomad_exporter.jobs.read.model import Capability, DeploymentStatus, JobKind, Outcome, PlacementReason
-from nomad_exporter.jobs.read.troubles import Cause
-from nomad_exporter.jobs.report.deployment import DeploymentReason
-from nomad_exporter.jobs.report.entries import SelectionReason
-from nomad_exporter.jobs.report.survey import Aspect
-from nomad_exporter.metrics.families.discovery import DISCOVERED_STATES
-from nomad_exporter.metrics.families.transitions import CHANGES
-from nomad_exporter.nodes.events import NodeChange
-from nomad_exporter.nodes.read.node import NODE_STATUSES
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES, Role
-from nomad_exporter.problems.events import ProblemChange
+from nomad_exporter.output.events.event import EventKind
+from nomad_exporter.output.events.limits import TRUNCATED
+from nomad_exporter.output.reports.report import CheckState
+from nomad_exporter.problems.record.events import ProblemChange
 from nomad_exporter.problems.report import LEAST_SEVERITIES, ProblemsReason
+from nomad_exporter.problems.situation.events import CLUSTER_EVENT, VERDICT_KINDS
 from nomad_exporter.problems.traits import Fault
-from nomad_exporter.reports.report import CheckState
-from nomad_exporter.situation.events import CLUSTER_EVENT, VERDICT_KINDS
 from nomad_exporter.web.routes import ROUTES
 from tests.support.answers import AGENT as AN_AGENT
 from tools.catalogue import ALL_SOURCES, FAMILIES, all_labels

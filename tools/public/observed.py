@@ -17,25 +17,25 @@ from msgspec import structs
 
 from nomad_exporter.agents.judge.reasons import DEPLOYMENT_QUESTION, DRAIN_QUESTION
 from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.metrics.render import Rendered, render_agent
 from nomad_exporter.agents.store import Store
 from nomad_exporter.cli.check.command import AGENT_QUESTIONS
 from nomad_exporter.cli.check.reports import check
 from nomad_exporter.cli.check.result import Result, format_json, format_text
-from nomad_exporter.drain.output import format_drain_json
+from nomad_exporter.cluster.drain.output import format_drain_json
+from nomad_exporter.cluster.jobs.read.endpoints.versions import Version
+from nomad_exporter.cluster.jobs.read.rollout import Rollout
+from nomad_exporter.cluster.jobs.report.answer import JobsReport, report_jobs
+from nomad_exporter.cluster.jobs.report.deployment import report_deployment
+from nomad_exporter.cluster.jobs.report.output import format_jobs_json, format_jobs_lines
+from nomad_exporter.cluster.jobs.report.progress import Progress
+from nomad_exporter.cluster.jobs.report.selection import find_job, select_jobs
 from nomad_exporter.http_server.http import JSON, Response
-from nomad_exporter.jobs.read.endpoints.versions import Version
-from nomad_exporter.jobs.read.rollout import Rollout
-from nomad_exporter.jobs.report.answer import JobsReport, report_jobs
-from nomad_exporter.jobs.report.deployment import report_deployment
-from nomad_exporter.jobs.report.output import format_jobs_json, format_jobs_lines
-from nomad_exporter.jobs.report.progress import Progress
-from nomad_exporter.jobs.report.selection import find_job, select_jobs
-from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
-from nomad_exporter.reports.lines import report_lines
-from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.reports.report import OK_REASON, CheckState, Report
+from nomad_exporter.output.reports.lines import report_lines
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.output.reports.report import OK_REASON, CheckState, Report
 from nomad_exporter.web.middleware import PUBLIC_KEYS
 from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES
 from tests.support.answers import agent

@@ -22,7 +22,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import AgentSelf, Health, Role, find_own_server, is_nonvoter
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.output.reports.remedy import Remedy
 
 HEALTH_MESSAGES = {
     Role.SERVER: (("leader", VerdictReason.NO_LEADER),),

@@ -11,8 +11,8 @@ from dataclasses import KW_ONLY, dataclass
 from enum import StrEnum
 
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
-from nomad_exporter.reports.remedy import NO_REMEDY
-from nomad_exporter.reports.report import OK_REASON
+from nomad_exporter.output.reports.remedy import NO_REMEDY
+from nomad_exporter.output.reports.report import OK_REASON
 
 OUTAGE_RECOVERY_GUIDE = "https://developer.hashicorp.com/nomad/docs/manage/outage-recovery"
 

@@ -12,7 +12,7 @@ from nomad_exporter.agents.judge.verdict import Verdict, describe_failure
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.reports.report import CheckState, Report
+from nomad_exporter.output.reports.report import CheckState, Report
 
 _FAILED_POLL_REASONS = (VerdictReason.UNRESPONSIVE, VerdictReason.POLL_ERROR)
 """The reasons that a failed poll causes."""

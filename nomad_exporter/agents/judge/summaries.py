@@ -10,7 +10,7 @@ from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.report import build_gap_report
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.base.text import format_list
-from nomad_exporter.reports.report import CheckState, Report, to_dict
+from nomad_exporter.output.reports.report import CheckState, Report, to_dict
 
 NO_AGENT = build_gap_report(Verdict(Question.READY, VerdictReason.NOT_DISCOVERED, "No agent is known."))
 """The answer to any question if there is no agent to report on."""

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from nomad_exporter.agents.judge.reasons import NOT_POLLED_REASONS, VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.base import durations
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.output.reports.remedy import Remedy
 
 _GENERAL_REMEDIES = {reason: Remedy(row.remedy) for reason, row in VERDICT_REASONS.items()}
 

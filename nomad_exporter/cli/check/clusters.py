@@ -28,7 +28,7 @@ from nomad_exporter.cli.check.failures import (
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Agent
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS
-from nomad_exporter.reports.report import Report
+from nomad_exporter.output.reports.report import Report
 
 
 def report_clusters(evaluations: Sequence[Evaluation], now: Instant, thresholds: Thresholds) -> list[Report]:

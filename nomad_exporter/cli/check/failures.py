@@ -14,7 +14,7 @@ from nomad_exporter.base.text import MAX_LISTED, format_list, shorten
 from nomad_exporter.cli.check.polls import NOT_POLLED
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.output.reports.remedy import Remedy
 
 NO_TIME_REMEDY = Remedy("Raise --timeout, or check fewer agents at a time, so that every poll has enough time.")
 

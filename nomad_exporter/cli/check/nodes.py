@@ -7,14 +7,14 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.base.text import format_list
-from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.nodes.judge.all_nodes import judge_nodes
-from nomad_exporter.nodes.judge.conditions import GONE, NodeCondition
-from nomad_exporter.nodes.judge.texts import describe_driver, describe_node, driver_remedy, node_remedy
-from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
-from nomad_exporter.nodes.read.model import Nodes
+from nomad_exporter.cluster.discovery.cluster import Discovery
+from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.cluster.nodes.judge.conditions import GONE, NodeCondition
+from nomad_exporter.cluster.nodes.judge.texts import describe_driver, describe_node, driver_remedy, node_remedy
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.output.reports.remedy import Remedy
 
 _NOTED = (NodeCondition.LOST, NodeCondition.DISCONNECTED, NodeCondition.INELIGIBLE, NodeCondition.DRAINING)
 """The conditions that get a note, the worst first."""

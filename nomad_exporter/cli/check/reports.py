@@ -32,8 +32,8 @@ from nomad_exporter.cli.check.nodes import ListedNodes
 from nomad_exporter.cli.check.result import Result
 from nomad_exporter.nomad.agent import Agent, shared_names
 from nomad_exporter.nomad.sources import HEALTH, AgentSource, enabled_sources
-from nomad_exporter.reports.report import Report
-from nomad_exporter.situation.silent_clients import with_advice
+from nomad_exporter.output.reports.report import Report
+from nomad_exporter.problems.situation.silent_clients import with_advice
 
 _BEFORE_ANY_POLL = Instant(float("-inf"), float("-inf"))
 

@@ -14,19 +14,19 @@ from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.base.clock import now
 from nomad_exporter.base.text import format_list, list_known
 from nomad_exporter.cli.check.nodes import ListedNodes, explain_unpolled, list_nodes
-from nomad_exporter.discovery.cluster import Discovery, by_cluster, with_seeds
-from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
-from nomad_exporter.discovery.gaps import find_failures, find_gap, find_refusals
-from nomad_exporter.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_credentials
-from nomad_exporter.discovery.refresh import refresh
-from nomad_exporter.discovery.round import RoundContext
-from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.cluster.discovery.cluster import Discovery, by_cluster, with_seeds
+from nomad_exporter.cluster.discovery.fleet import whole_fleet, without_duplicates
+from nomad_exporter.cluster.discovery.gaps import find_failures, find_gap, find_refusals
+from nomad_exporter.cluster.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_credentials
+from nomad_exporter.cluster.discovery.refresh import refresh
+from nomad_exporter.cluster.discovery.round import RoundContext
+from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
-from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.reports.report import Report
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.output.reports.report import Report
 
 DISCOVERY_SHARE = 0.5
 """The share of an attempt's time that discovery may take. The polls get the rest."""

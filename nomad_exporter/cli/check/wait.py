@@ -8,7 +8,7 @@ from typing import Protocol, TypeVar
 
 from nomad_exporter.base import clock as system_clock
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.reports.report import CheckState
+from nomad_exporter.output.reports.report import CheckState
 
 ATTEMPT_INTERVAL = 1.0
 """The minimum time from the start of one attempt to the start of the next attempt."""

@@ -15,8 +15,8 @@ from urllib.parse import quote_plus
 from nomad_exporter.cli.init import files
 from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.survey import Cluster
+from nomad_exporter.cluster.discovery.trust import needs_allow
 from nomad_exporter.config.settings import SETTINGS
-from nomad_exporter.discovery.trust import needs_allow
 from nomad_exporter.nomad.agent import Credentials
 
 SUGGESTED_TOKEN_FILE = Path("nomad-token")

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.problems.record import EndedProblem
-from nomad_exporter.problems.recurrence import tell_returns
+from nomad_exporter.problems.record.record import EndedProblem
+from nomad_exporter.problems.record.recurrence import tell_returns
 from nomad_exporter.web.status.headline import cause_within_job, title
 from nomad_exporter.web.status.times import Moment, duration_text, moment
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.http_server.http import HTTPError, Request, Response
-from nomad_exporter.situation.region_jobs import all_regions
+from nomad_exporter.problems.situation.region_jobs import all_regions
 from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import is_number_in
 from nomad_exporter.web.site import Site

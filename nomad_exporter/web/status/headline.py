@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count, format_list, truncate
-from nomad_exporter.jobs.judge.causes import describe_trouble
+from nomad_exporter.cluster.jobs.judge.causes import describe_trouble
 from nomad_exporter.problems.kinds import NOT_MONITORED
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.recurrence import AGAIN
+from nomad_exporter.problems.record.recurrence import AGAIN
 from nomad_exporter.problems.traits import Severity
 from nomad_exporter.web.status.names import region_name
 

@@ -9,7 +9,7 @@ from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.selection import with_causes_and_effects
-from nomad_exporter.situation.situation import Situation
+from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.facts import machine_facts

@@ -9,15 +9,15 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.agents.judge.tone import Tone
-from nomad_exporter.nodes.judge.verdict import JudgedNode
-from nomad_exporter.nodes.read.source import NODES_LIMIT
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
+from nomad_exporter.cluster.nodes.read.source import NODES_LIMIT
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.situation.failing_clients import failing_node_ids
-from nomad_exporter.situation.region_nodes import last_known_nodes
-from nomad_exporter.situation.silent_clients import node_id_of
-from nomad_exporter.situation.situation import Situation
-from nomad_exporter.situation.statuses import MachineStatus, agent_status, node_status
+from nomad_exporter.problems.situation.failing_clients import failing_node_ids
+from nomad_exporter.problems.situation.region_nodes import last_known_nodes
+from nomad_exporter.problems.situation.silent_clients import node_id_of
+from nomad_exporter.problems.situation.situation import Situation
+from nomad_exporter.problems.situation.statuses import MachineStatus, agent_status, node_status
 
 _ONLY_CLIENT = frozenset({Role.CLIENT})
 _ONLY_SERVER = frozenset({Role.SERVER})

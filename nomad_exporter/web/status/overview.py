@@ -10,14 +10,14 @@ from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
 from nomad_exporter.agents.judge.tone import Tone, worst_tone
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.problems.finders.agents import are_all_agents_dead
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.of_agents import are_all_agents_dead
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record import Record
+from nomad_exporter.problems.record.record import Record
 from nomad_exporter.problems.selection import IsSelected, only
-from nomad_exporter.situation.region_timelines import job_statuses
-from nomad_exporter.situation.situation import Situation, with_roles
-from nomad_exporter.situation.statuses import JobStatus
+from nomad_exporter.problems.situation.region_timelines import job_statuses
+from nomad_exporter.problems.situation.situation import Situation, with_roles
+from nomad_exporter.problems.situation.statuses import JobStatus
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.headline import Headline, headline
 from nomad_exporter.web.status.job_counts import describe_jobs

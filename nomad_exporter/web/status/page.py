@@ -6,11 +6,11 @@ from collections.abc import Collection, Sequence
 
 from nomad_exporter.agents.judge.evaluate import AgentState
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.cluster.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.http_server.http import Request, Response
-from nomad_exporter.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.situation.region_jobs import of_clusters
-from nomad_exporter.situation.situation import (
+from nomad_exporter.problems.situation.region_jobs import of_clusters
+from nomad_exporter.problems.situation.situation import (
     Situation,
     in_clusters,
     situation_of_agents,

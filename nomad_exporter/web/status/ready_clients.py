@@ -10,12 +10,12 @@ from typing import Any
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.situation.evaluations import evaluate_agents
-from nomad_exporter.situation.failing_clients import failing_node_ids
-from nomad_exporter.situation.knowledge import Knowledge
-from nomad_exporter.situation.region_timelines import node_statuses
-from nomad_exporter.situation.situation import Situation, situation_of_fleet
-from nomad_exporter.situation.statuses import MachineStatus
+from nomad_exporter.problems.situation.evaluations import evaluate_agents
+from nomad_exporter.problems.situation.failing_clients import failing_node_ids
+from nomad_exporter.problems.situation.knowledge import Knowledge
+from nomad_exporter.problems.situation.region_timelines import node_statuses
+from nomad_exporter.problems.situation.situation import Situation, situation_of_fleet
+from nomad_exporter.problems.situation.statuses import MachineStatus
 from nomad_exporter.web.status.machines import sortable_name
 
 

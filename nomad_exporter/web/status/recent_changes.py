@@ -9,8 +9,8 @@ from typing import NamedTuple
 from nomad_exporter.agents.events import ChangedMember, NewLeader
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_count, format_list, shorten
-from nomad_exporter.events.event import DatedEvent, Event
 from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.output.events.event import DatedEvent, Event
 from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.times import Moment, moment
 

@@ -13,16 +13,16 @@ from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
-from nomad_exporter.nodes.judge.verdict import JudgedNodes
-from nomad_exporter.nodes.read.node import Node
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.cluster.nodes.read.node import Node
+from nomad_exporter.cluster.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.situation.region_nodes import NodesGap
-from nomad_exporter.situation.situation import Situation
-from nomad_exporter.situation.statuses import MachineStatus
-from nomad_exporter.situation.timeline import UNSEEN, Timeline
+from nomad_exporter.problems.situation.region_nodes import NodesGap
+from nomad_exporter.problems.situation.situation import Situation
+from nomad_exporter.problems.situation.statuses import MachineStatus
+from nomad_exporter.problems.situation.timeline import UNSEEN, Timeline
 from nomad_exporter.web.status.machines import Machine
 from nomad_exporter.web.status.names import region_name
 from nomad_exporter.web.status.strips import CLUSTER_LABELS, MACHINE_LABELS, Strip, build_strip

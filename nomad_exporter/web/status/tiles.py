@@ -8,13 +8,13 @@ from dataclasses import dataclass
 from typing import NamedTuple, TypeVar
 
 from nomad_exporter.agents.judge.tone import Tone
-from nomad_exporter.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.kinds import NOT_MONITORED
 from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.situation.situation import Situation
+from nomad_exporter.problems.situation.statuses import JobStatus, MachineStatus, Status
 from nomad_exporter.problems.traits import Area, Severity
-from nomad_exporter.situation.situation import Situation
-from nomad_exporter.situation.statuses import JobStatus, MachineStatus, Status
 from nomad_exporter.web.status.headline import title
 from nomad_exporter.web.status.machines import Machine
 from nomad_exporter.web.status.problem_groups import tone_of_worst

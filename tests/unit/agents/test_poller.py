@@ -14,7 +14,6 @@ from nomad_exporter.agents.events import AgentChange
 from nomad_exporter.agents.poller import Poller, PollGroup, log_poll, sources_to_poll
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
-from nomad_exporter.events.event import Event
 from nomad_exporter.nomad.agent import Agent, Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Role
@@ -23,6 +22,7 @@ from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.nomad.token_excess import JOBS_PATH, Excess
 from nomad_exporter.nomad.token_validity import PATH as TOKEN_PATH
 from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.output.events.event import Event
 from nomad_exporter.schedule.timetable import PollOutcome
 from tests.support.answers import AGENT, HEALTHY, REFUSED, START, FakeClock, FakeWire, health, recorded, self_answer
 from tests.support.pages import failed, poll_wanted

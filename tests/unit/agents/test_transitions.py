@@ -23,12 +23,12 @@ from nomad_exporter.agents.events import (
 from nomad_exporter.agents.history import Transition, TransitionKey
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
-from nomad_exporter.events.event import Event
-from nomad_exporter.events.limits import TRUNCATED
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, AgentSelf, Check, Member, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
+from nomad_exporter.output.events.event import Event
+from nomad_exporter.output.events.limits import TRUNCATED
 from tests.support.answers import AGENT, GATEWAY, HEALTHY, REFUSED, START, health, self_answer
 from tools.public.declared import kinds_in
 

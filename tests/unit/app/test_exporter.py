@@ -12,7 +12,7 @@ from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.http_server.systemd import READY
-from nomad_exporter.metrics.formats import Format
+from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.site import ReloadError
 from tests.support.answers import AGENT
 from tests.support.schedules import recorded_log

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.metrics.polls import AGENT_INFO
 from nomad_exporter.config import file as config_file
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.file import RESERVED_LABELS
@@ -18,7 +19,6 @@ from nomad_exporter.config.load import load_config
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.http_server.listen import Listen
-from nomad_exporter.metrics.families.polls import AGENT_INFO
 from nomad_exporter.nomad.agent import Address, Agent, Secret, Tls
 from nomad_exporter.nomad.models import Role
 from tests.support.sentences import (

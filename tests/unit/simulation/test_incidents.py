@@ -37,7 +37,7 @@ PLAYED_FOR_ALERTS = (
     "token-revoked",
     "version-skew",
 )
-"""Incidents that tests/contract/test_incident_alerts.py plays for every change, and that resemble another one here."""
+"""Incidents that tests/contract/alerts/ plays for every change, and that resemble another one here."""
 
 VARIANTS = (
     "client-cut-off-acl",

@@ -15,11 +15,11 @@ import pytest
 
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.app.exporter import Exporter
+from nomad_exporter.cluster import pace
 from nomad_exporter.config import intervals
 from nomad_exporter.config.intervals import LONG_INTERVALS, LongIntervals
 from nomad_exporter.http_server.http import Response
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.situation import pace
 from nomad_exporter.web import resting_clients
 from nomad_exporter.web.responder import responder
 from nomad_sim.model.cluster import Cluster

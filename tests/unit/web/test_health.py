@@ -14,10 +14,10 @@ from nomad_exporter.agents.judge.evaluate import evaluate
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.verdict import Verdict
+from nomad_exporter.agents.metrics.render import Rendered, render_agent
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.http_server.http import Response
-from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.web.health import MAX_FAILING
 from tests.support.answers import agent
 from tests.support.fleets import AT, THRESHOLDS, client, cluster, dead, leaderless

@@ -5,17 +5,17 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.jobs.judge.region import GapReason
+from nomad_exporter.cluster.jobs.judge.region import GapReason
 from nomad_exporter.nomad.sources import HEALTH
-from nomad_exporter.problems.find import find_problems
-from nomad_exporter.problems.record import Record, next_step
+from nomad_exporter.problems.finders.all_problems import find_problems
+from nomad_exporter.problems.record.record import Record, next_step
 from nomad_exporter.problems.report import MAX_EFFECTS, MAX_LISTED
-from nomad_exporter.situation.situation import whole_situation
+from nomad_exporter.problems.situation.situation import whole_situation
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, site_of
 from tests.support.region_jobs import deploying, gap, given_up, read, service, site_with
 from tests.support.situations import problems_of
-from tests.unit.problems.test_findings import lasting, lost, stranded
+from tests.unit.problems.record.test_findings import lasting, lost, stranded
 
 FINE = service("shop/fine")
 BROKEN = lasting(FINE, given_up("shop/pay"), given_up("lab/test"), muted=("lab/*",))

@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.metrics.render import Rendered
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.http_server.http import Response, text
-from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source
 from nomad_exporter.web import management
 from tests.support.answers import agent

@@ -9,9 +9,9 @@ from collections.abc import Sequence
 import pytest
 
 from nomad_exporter.http_server.http import JSON, Request, Respond, Response, text
-from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.self_metrics import SelfMetrics
+from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.middleware import with_limit, with_metrics, with_prefix, without_details
+from nomad_exporter.web.self_metrics import SelfMetrics
 
 
 async def respond(request: Request) -> Response:

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
+from nomad_exporter.agents.metrics.render import render_agent
 from nomad_exporter.agents.store import Store
-from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
 from nomad_exporter.web.scrape import scrape_key

@@ -16,11 +16,11 @@ from urllib.parse import urljoin
 import pytest
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.metrics.render import Rendered
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.http_server.asgi import Message, request_response
 from nomad_exporter.http_server.http import Request, text
-from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.sources import SOURCES
 from nomad_exporter.schedule.chores import Chore
 from nomad_exporter.web import management

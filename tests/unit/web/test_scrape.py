@@ -10,11 +10,11 @@ import pytest
 from prometheus_client import parser
 from prometheus_client.openmetrics import parser as openmetrics
 
+from nomad_exporter.agents.metrics.render import Rendered, render_agent
 from nomad_exporter.agents.store import Store
 from nomad_exporter.http_server.http import HTTPError, Response
-from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.sources import SELF, SOURCES
+from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.scrape import accepts_gzip, preferred_format, scrape
 from tests.support.answers import agent
 from tests.support.pages import NOW, get, recorded, site_of, store_of

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.agents.metrics.render import render_agent
 from nomad_exporter.agents.store import Store
-from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply

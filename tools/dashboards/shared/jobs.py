@@ -11,9 +11,9 @@ from collections.abc import Mapping, Sequence
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models.dashboard import Panel
 
-from nomad_exporter.jobs.judge.states import Condition
+from nomad_exporter.cluster.jobs.judge.states import Condition
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.situation.statuses import BY_JOB_STATE, JobStatus
+from nomad_exporter.problems.situation.statuses import BY_JOB_STATE, JobStatus
 from tools.dashboards.links import row_link, tile_link
 from tools.dashboards.panels.frame import ANY_IS_BAD
 from tools.dashboards.panels.tables import Label

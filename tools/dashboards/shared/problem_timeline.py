@@ -11,8 +11,8 @@ from collections.abc import Mapping
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models.dashboard import Panel
 
-from nomad_exporter.metrics.families.problems import PROBLEMS
 from nomad_exporter.problems.kinds import DEPENDENCIES, OUTAGES, Kind
+from nomad_exporter.problems.metrics import PROBLEMS
 from nomad_exporter.problems.traits import NEVER, Fault
 from tools.dashboards.panels.graphs import all_but_highest, highest, timeline
 from tools.dashboards.queries import (

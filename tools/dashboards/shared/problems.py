@@ -9,10 +9,10 @@ from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models import units
 from grafana_foundation_sdk.models.dashboard import Panel
 
-from nomad_exporter.metrics.families.problems import PROBLEMS
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
-from nomad_exporter.problems.findings import ENDED, RECURRING
 from nomad_exporter.problems.kinds import OUTAGES, Kind
+from nomad_exporter.problems.metrics import PROBLEMS
+from nomad_exporter.problems.record.findings import ENDED, RECURRING
 from nomad_exporter.problems.traits import Severity
 from tools.dashboards.links import cell, row_link
 from tools.dashboards.panels.tables import AllClear, Hidden, Label, Sentences, Value, table

@@ -23,7 +23,7 @@ from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.output.reports.remedy import Remedy
 
 CORRECT_ROLE = Remedy(
     "If the agent is a server, correct its role or server_name in --config.file. Otherwise check the agent: a client "

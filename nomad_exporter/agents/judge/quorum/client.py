@@ -20,7 +20,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import name_in_region
 from nomad_exporter.nomad.models import Member, Role, ServerKey, member_keys, server_key
 from nomad_exporter.nomad.sources import MEMBERS
-from nomad_exporter.reports.remedy import Remedy, nomad_command
+from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,7 @@ from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.reasons import LAST_RESORT
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.models import RaftServer
-from nomad_exporter.reports.remedy import Remedy, nomad_command
+from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 
 MONITOR_WHOLE_CLUSTER = (
     "To monitor the whole cluster, add --nomad.discover, or an entry under discover if --config.file lists your agents."

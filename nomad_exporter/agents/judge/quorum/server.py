@@ -26,7 +26,7 @@ from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.output.reports.remedy import Remedy
 
 NO_CONFIGURATION = "No server of this cluster has recently reported its Raft configuration."
 

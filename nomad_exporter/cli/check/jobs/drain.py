@@ -15,21 +15,21 @@ from nomad_exporter.cli.check.jobs.finder import RegionFinder
 from nomad_exporter.cli.check.jobs.reads import job_options
 from nomad_exporter.cli.check.jobs.regions import Access
 from nomad_exporter.cli.check.jobs.run import JUDGING_SHARE, explain_obstacle
-from nomad_exporter.drain.read.layout import CONNECTIONS, read_layout
-from nomad_exporter.drain.report import DrainReport, report_drain
-from nomad_exporter.jobs.judge.region import GapReason, JobsGap, failure_gap
-from nomad_exporter.jobs.read.model import Obstacle
-from nomad_exporter.jobs.read.session import JobSession
-from nomad_exporter.jobs.read.source import is_too_old
-from nomad_exporter.jobs.report.entries import SelectionReason
-from nomad_exporter.nodes.read.model import Nodes, possible_names
-from nomad_exporter.nodes.read.node import DOWN, Node
-from nomad_exporter.nodes.read.source import NODE_LIST
+from nomad_exporter.cluster.drain.read.layout import CONNECTIONS, read_layout
+from nomad_exporter.cluster.drain.report import DrainReport, report_drain
+from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap, failure_gap
+from nomad_exporter.cluster.jobs.read.model import Obstacle
+from nomad_exporter.cluster.jobs.read.session import JobSession
+from nomad_exporter.cluster.jobs.read.source import is_too_old
+from nomad_exporter.cluster.jobs.report.entries import SelectionReason
+from nomad_exporter.cluster.nodes.read.model import Nodes, possible_names
+from nomad_exporter.cluster.nodes.read.node import DOWN, Node
+from nomad_exporter.cluster.nodes.read.source import NODE_LIST
 from nomad_exporter.nomad.agent import Agent, name_in_region
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
-from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.reports.report import CheckState, Report
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.output.reports.report import CheckState, Report
 
 _TIMEOUT_REMEDY = Remedy("Raise --timeout, or check the load of the servers.")
 _INVALID_NODES = Failure(FailureReason.DECODE, "the list of nodes has invalid fields")

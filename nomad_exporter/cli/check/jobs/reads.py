@@ -9,12 +9,12 @@ from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.regions import Access, is_server
-from nomad_exporter.jobs.checks.source import Checks
-from nomad_exporter.jobs.read.model import Job, JobKind, Jobs
-from nomad_exporter.jobs.read.options import JobOptions
-from nomad_exporter.jobs.read.source import read_jobs
-from nomad_exporter.jobs.report.selection import JobSelection
-from nomad_exporter.nodes.read.source import read_node_list
+from nomad_exporter.cluster.jobs.checks.source import Checks
+from nomad_exporter.cluster.jobs.read.model import Job, JobKind, Jobs
+from nomad_exporter.cluster.jobs.read.options import JobOptions
+from nomad_exporter.cluster.jobs.read.source import read_jobs
+from nomad_exporter.cluster.jobs.report.selection import JobSelection
+from nomad_exporter.cluster.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session

@@ -12,8 +12,8 @@ from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.reports.report import to_dict
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.output.reports.report import to_dict
 from tests.support.answers import agent
 from tests.support.fleets import AT, after_poll, client, cluster, dead, evaluate_fleet, leaderless
 

@@ -6,8 +6,8 @@ import pytest
 
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.agents.judge.summaries import clusters_to_dict, summarize
-from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.reports.report import CheckState, Report
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.output.reports.report import CheckState, Report
 
 
 def failing(agent: str, reason: VerdictReason = VerdictReason.NO_LEADER, failure: str = "") -> Report:

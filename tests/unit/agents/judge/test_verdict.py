@@ -11,7 +11,7 @@ from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question, Verdi
 from nomad_exporter.agents.judge.verdict import Verdict, describe_failure, humanize, in_brackets
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.output.reports.remedy import Remedy
 
 
 @pytest.mark.parametrize(("question", "reason"), list(product(Question, VerdictReason)))

@@ -16,7 +16,7 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.reports.report import Report
+from nomad_exporter.output.reports.report import Report
 from tests.support.answers import HEALTHY, agent, health
 from tests.support.fleets import AT, Fleet, after_poll, gossip, raft, self_answer
 

@@ -17,7 +17,7 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from nomad_exporter.reports.report import CheckState
+from nomad_exporter.output.reports.report import CheckState
 from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire, agent
 from tests.support.fleets import AT
 from tests.unit.cli.check.once import ONCE, TIMED_OUT, collect, failed, report_of, server

@@ -15,7 +15,7 @@ from nomad_exporter.cli.check.reports import check
 from nomad_exporter.cli.check.result import Result, format_json, format_text
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import Members, Role
-from nomad_exporter.reports.report import CheckState
+from nomad_exporter.output.reports.report import CheckState
 from tests.support.answers import REFUSED, health
 from tests.support.fleets import AT, NO_LEADER, client, member, self_answer
 from tests.support.sentences import CAN_LOSE_A_VOTER

@@ -19,7 +19,7 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
-from nomad_exporter.reports.report import CheckState, Report
+from nomad_exporter.output.reports.report import CheckState, Report
 from tests.support.answers import AGENT, FakeClock, FakeWire, agent, self_body
 from tests.support.fleets import gossip, self_answer
 from tests.unit.cli.check.once import ALL, HEALTHY_SERVER, ONCE, TIMED_OUT

@@ -18,7 +18,7 @@ from nomad_exporter.config import parsers
 from nomad_exporter.config.settings import SETTINGS, Setting
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SELF, Source
-from nomad_exporter.reports.report import CheckState
+from nomad_exporter.output.reports.report import CheckState
 from nomad_sim.api.routes import NomadApi
 from tests.support.answers import REFUSED, FakeClock
 from tests.support.drain_layouts import Cluster

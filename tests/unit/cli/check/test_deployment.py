@@ -6,10 +6,10 @@ import pytest
 
 from nomad_exporter.cli.check.jobs.deployment import DeploymentCheck
 from nomad_exporter.cli.check.wait import wait
+from nomad_exporter.cluster.jobs.report.selection import select_jobs
 from nomad_exporter.config.checks import ChecksConfig
-from nomad_exporter.jobs.report.selection import select_jobs
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.reports.report import CheckState
+from nomad_exporter.output.reports.report import CheckState
 from nomad_sim.api.routes import NomadApi
 from tests.support.clusters import pass_time
 from tests.support.job_server import CORE, START, allocation, json_reply

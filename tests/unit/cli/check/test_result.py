@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, VerdictReason
 from nomad_exporter.cli.check.result import Result, format_json, format_text
-from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.reports.report import CheckState, Report
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.output.reports.report import CheckState, Report
 
 MESSAGES = {
     CheckState.OK: "The server can do its work.",

@@ -9,7 +9,7 @@ from nomad_exporter.cli.check.reports import check
 from nomad_exporter.cli.check.result import Result
 from nomad_exporter.cli.check.wait import wait
 from nomad_exporter.nomad.models import Check, Role
-from nomad_exporter.reports.report import CheckState
+from nomad_exporter.output.reports.report import CheckState
 from tests.support.answers import REFUSED, FakeClock, health
 from tests.support.fleets import AT
 from tests.unit.cli.check.once import DENIED, EXPIRED, ONCE, TIMED_OUT, UNRESOLVED, UNTRUSTED, failed, server

@@ -14,8 +14,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nomad_exporter.agents.poller import take_reading
-from nomad_exporter.nodes.read.source import NODE_LIST, read_node_list
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.cluster.nodes.read.source import NODE_LIST, read_node_list
+from nomad_exporter.cluster.nodes.subject import NODES
 from nomad_exporter.nomad.client.compression import GzipDecoder
 from nomad_exporter.nomad.client.errors import TooManyBytes
 from nomad_exporter.nomad.failures import Failure, FailureReason

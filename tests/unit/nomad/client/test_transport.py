@@ -610,16 +610,6 @@ SEND = "nomad_exporter.nomad.client.connections.Connections.send"
 """What responses replaces."""
 
 
-def test_transport_can_be_mocked_by_responses() -> None:
-    with responses.RequestsMock(target=SEND) as mocked:
-        mocked.get("http://127.0.0.1:4646/v1/agent/self", status=403, body=b"Permission denied")
-        reply = send_request(Address("http", LOOPBACK, 4646))
-        ((request, _),) = mocked.calls
-
-    assert reply == Reply(403, b"Permission denied")
-    assert request.headers["X-Nomad-Token"] == TOKEN
-
-
 @pytest.mark.parametrize(
     ("error", "failure"),
     [

@@ -1,6 +1,6 @@
 """The deadline of a request, on simulated sockets: it ends exactly on time, wherever the agent stalls.
 
-Time passes only while a socket waits. tests/contract/test_deadline.py has stalling agents on real sockets.
+Time passes only while a socket waits. tests/contract/agents/test_deadline.py has stalling agents on real sockets.
 """
 
 from __future__ import annotations

@@ -2,10 +2,10 @@
 
 from dataclasses import replace
 
-from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem
-from nomad_exporter.problems.record import EndedProblem, Record
+from nomad_exporter.problems.record.record import EndedProblem, Record
 from nomad_exporter.web.status.ended_problems import MAX_CONFIRMED, MAX_UNCONFIRMED
 from tests.support.html_pages import html_of, rows_of, text_of
 from tests.support.pages import NOW, get, handle

@@ -7,7 +7,7 @@ from urllib.parse import quote
 import pytest
 from msgspec.structs import replace
 
-from nomad_exporter.jobs.judge.region import GapReason
+from nomad_exporter.cluster.jobs.judge.region import GapReason
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.web.routes import build_routes
 from nomad_exporter.web.status.lists import ROWS_PER_PAGE

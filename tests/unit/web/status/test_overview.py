@@ -14,8 +14,8 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
-from nomad_exporter.situation.situation import in_clusters, whole_situation
-from nomad_exporter.situation.statuses import MachineStatus
+from nomad_exporter.problems.situation.situation import in_clusters, whole_situation
+from nomad_exporter.problems.situation.statuses import MachineStatus
 from nomad_exporter.web.status.overview import MAX_ROWS, Overview, build_overview
 from nomad_exporter.web.status.rows import ClusterRow, FailedPoll, MachineRow
 from nomad_exporter.web.status.times import Moment

@@ -15,15 +15,15 @@ from nomad_exporter.agents.events import AgentChange, poll_event
 from nomad_exporter.agents.judge.live import live
 from nomad_exporter.agents.judge.reasons import OUTAGE_RECOVERY_GUIDE
 from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.metrics.render import Rendered, render_agent
 from nomad_exporter.agents.store import Store
-from nomad_exporter.events.event import DatedEvent
 from nomad_exporter.http_server.http import Response
-from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
-from nomad_exporter.situation.fleet_state import FleetState, next_state
+from nomad_exporter.output.events.event import DatedEvent
+from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from nomad_exporter.web.status.recent_changes import MAX_CHANGES
 from tests.support.answers import agent
 from tests.support.html_pages import BROWSER, links_in, names_in, rows_of, text_of

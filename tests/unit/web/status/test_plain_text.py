@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from nomad_exporter.agents.metrics.render import Rendered
 from nomad_exporter.agents.store import Store
-from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.web.status.plain_text import MAX_WIDTH, render_text

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.situation.region_nodes import NodesGap
+from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.web.status.problem_groups import MAX_ALL_PROBLEMS, MAX_PROBLEMS, arrange
 from tests.support.node_lists import REGION, down, judged
 from tests.support.pages import NOW

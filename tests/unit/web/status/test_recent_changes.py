@@ -11,16 +11,16 @@ from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.events.event import DatedEvent, Event, EventKind
-from nomad_exporter.events.limits import BURST_SECONDS, MAX_EQUAL_LINES, TRUNCATED, BurstCombiner
-from nomad_exporter.events.log import EventLog
-from nomad_exporter.jobs.differences import compare_jobs
-from nomad_exporter.jobs.events import JobChange, about_job
-from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.cluster.jobs.differences import compare_jobs
+from nomad_exporter.cluster.jobs.events import JobChange, about_job
+from nomad_exporter.cluster.jobs.judge.region import RegionJobs
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.models import Member, Members
 from nomad_exporter.nomad.sources import MEMBERS, SELF
-from nomad_exporter.situation.events import about_cluster, cluster_kind, verdict_event
+from nomad_exporter.output.events.event import DatedEvent, Event, EventKind
+from nomad_exporter.output.events.limits import BURST_SECONDS, MAX_EQUAL_LINES, TRUNCATED, BurstCombiner
+from nomad_exporter.output.events.log import EventLog
+from nomad_exporter.problems.situation.events import about_cluster, cluster_kind, verdict_event
 from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.recent_changes import MAX_CHANGES, ChangeRow, recent_changes
 from tests.support import fleets

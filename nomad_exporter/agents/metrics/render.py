@@ -1,0 +1,206 @@
+"""Renders an agent as exposition text, once for each reading. ``page.py`` joins the lines at a scrape."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Mapping
+from typing import Any
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from nomad_exporter.agents.budget import Budget
+from nomad_exporter.agents.metrics import ANSWERS
+from nomad_exporter.agents.metrics.agent_self import INFO, registered_info, unknown
+from nomad_exporter.agents.metrics.catalogue import NAMES
+from nomad_exporter.agents.metrics.expiry import EXPIRY
+from nomad_exporter.agents.metrics.polls import AGENT_INFO, OMITTED, POLLS, Omitted
+from nomad_exporter.agents.metrics.transitions import TRANSITIONS
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.models import AgentSelf, Role
+from nomad_exporter.nomad.sources import SELF, Source
+from nomad_exporter.nomad.stats import Number
+from nomad_exporter.output.metrics.family import Family, Header
+from nomad_exporter.output.metrics.formats import (
+    Chunks,
+    format_label,
+    format_samples,
+    name_labels,
+    render_family,
+    render_table,
+    unique_samples,
+)
+
+SERIES_PER_HOUR = 5000
+"""How many different series the answers of one agent may have in an hour.
+
+Only series with labels and series of unknown stats count. The largest real answers have 3,200 at a time. Every new
+series costs Prometheus memory for hours.
+"""
+
+SeriesKey = tuple[str, tuple[str, ...]]
+"""What an agent can choose about a series: the name of the family and the values of its labels."""
+
+_NEW_BUDGET: Budget[SeriesKey] = Budget(SERIES_PER_HOUR, 3600.0)
+_NEVER = Instant(-math.inf, -math.inf)
+
+
+class RenderedAnswer(Struct, frozen=True):
+    """The rendered sample lines of one answer: the chunks of its families, and the chunk of what was ``omitted``."""
+
+    chunks: Chunks
+    omitted: bytes
+    unknown: Mapping[str, tuple[Header, bytes]] = {}
+    """The header and the chunk of each unknown stat, by the name of its family."""
+
+
+class Rendered(Struct, frozen=True):
+    """The rendered sample lines of the ``snapshot`` of one agent."""
+
+    snapshot: Snapshot
+    labels: str
+    """The formatted labels that every line has."""
+    agent_info: bytes
+    expiry: Chunks
+    polls: Mapping[Source[Any], Chunks]
+    transitions: Chunks
+    answers: Mapping[Source[Any], RenderedAnswer] = {}
+    series: Budget[SeriesKey] = _NEW_BUDGET
+    """The series that ``answers`` have had in this hour."""
+    is_minimal: bool = False
+    """Whether the agent has only the essential families."""
+
+
+def render_agent(snapshot: Snapshot, source: Source[Any] | None, previous: Rendered | None) -> Rendered:
+    """Render a snapshot, and reuse everything in ``previous`` that the reading of ``source`` did not change.
+
+    Without ``source`` or without ``previous``, render everything.
+    """
+    return _render(snapshot, source, previous, is_minimal=False)
+
+
+def render_agent_minimally(snapshot: Snapshot, source: Source[Any] | None, previous: Rendered | None) -> Rendered:
+    """Render a snapshot like ``render_agent``, but give an agent that is only a client only the essential families."""
+    return _render(snapshot, source, previous, is_minimal=snapshot.known_roles == {Role.CLIENT})
+
+
+def _render(snapshot: Snapshot, source: Source[Any] | None, previous: Rendered | None, *, is_minimal: bool) -> Rendered:
+    if source is None or previous is None or previous.is_minimal != is_minimal:
+        rendered = _render_everything(snapshot, is_minimal=is_minimal)
+    else:
+        rendered = _render_changes(snapshot, source, previous)
+    if snapshot[SELF].answer is None:
+        return _with_registration(rendered)
+    return rendered
+
+
+def _render_everything(snapshot: Snapshot, *, is_minimal: bool) -> Rendered:
+    agent = snapshot.agent
+    labels = name_labels(agent.name, agent.cluster)
+    configured_labels = [format_label(name, value) for name, value in agent.labels]
+    rendered = Rendered(
+        snapshot,
+        labels,
+        agent_info=render_family(AGENT_INFO, agent, ",".join((labels, *configured_labels))),
+        expiry=render_table(EXPIRY, snapshot, labels),
+        polls={
+            state.source: render_table(POLLS, state, labels, is_minimal=is_minimal) for state in snapshot.source_states
+        },
+        transitions=render_table(TRANSITIONS, snapshot.history, labels, is_minimal=is_minimal),
+        is_minimal=is_minimal,
+    )
+    for source, state in snapshot.states.items():
+        if state.answer is not None:
+            rendered = _render_answer(rendered, source)
+    return rendered
+
+
+def _render_changes(snapshot: Snapshot, source: Source[Any], previous: Rendered) -> Rendered:
+    polls = {}
+    for state in snapshot.source_states:
+        if state is previous.snapshot[state.source]:
+            polls[state.source] = previous.polls[state.source]
+        else:
+            polls[state.source] = render_table(POLLS, state, previous.labels, is_minimal=previous.is_minimal)
+    transitions = previous.transitions
+    if snapshot.history.counts is not previous.snapshot.history.counts:
+        transitions = render_table(TRANSITIONS, snapshot.history, previous.labels, is_minimal=previous.is_minimal)
+    expiry = previous.expiry
+    if (snapshot.certificates, snapshot.token) != (previous.snapshot.certificates, previous.snapshot.token):
+        expiry = render_table(EXPIRY, snapshot, previous.labels)
+    answers = {kept: answer for kept, answer in previous.answers.items() if snapshot[kept].answer}
+    rendered = replace(
+        previous, snapshot=snapshot, expiry=expiry, polls=polls, transitions=transitions, answers=answers
+    )
+    if _needs_rendering(snapshot, source, previous):
+        return _render_answer(rendered, source)
+    return rendered
+
+
+def _with_registration(rendered: Rendered) -> Rendered:
+    """Return the rendering of an agent that has not answered ``self``, with its identity as discovery knows it."""
+    agent = rendered.snapshot.agent
+    if not agent.is_discovered or agent.registration is None:
+        return rendered
+    identity = registered_info(agent.registration, agent.region)
+    line = format_samples(INFO.name, INFO.labels, identity, rendered.labels)
+    chunks = tuple(line if family is INFO else b"" for family in ANSWERS[SELF])
+    return replace(rendered, answers={**rendered.answers, SELF: RenderedAnswer(chunks, b"")})
+
+
+def _needs_rendering(snapshot: Snapshot, source: Source[Any], previous: Rendered) -> bool:
+    """Return whether the newest poll of ``source`` was answered, and the answer must be rendered now."""
+    state = snapshot[source]
+    if state.answer is None or state.failure:
+        return False
+    if previous.series.is_over(state.answered or _NEVER):
+        return True  # The budget begins a new hour, and must admit the series of an unchanged answer again.
+    return source not in previous.answers or state.answer != previous.snapshot[source].answer
+
+
+def _render_answer(rendered: Rendered, source: Source[Any]) -> Rendered:
+    """Return ``rendered`` with the newest answer of ``source``, as far as the budget of the agent's series allows."""
+    state = rendered.snapshot[source]
+    answer: Any = state.answer
+    families = ANSWERS.get(source, ())  # The families of an answer about the region are in the store of regions.
+    samples_by_family = [
+        (family, unique_samples(family.samples(answer)) if family.is_essential or not rendered.is_minimal else {})
+        for family in families
+    ]
+    stats = {} if rendered.is_minimal else _unknown_stats(answer, rendered.snapshot)
+
+    keys: list[SeriesKey] = [
+        (family.name, values) for family, samples in samples_by_family if family.labels for values in samples
+    ]
+    keys += [(name, ()) for name in stats]
+    budget = rendered.series.admit(keys, state.answered or _NEVER)
+    over_budget = frozenset(keys) - budget.admitted
+
+    labels = rendered.labels
+    chunks = [_render_within_budget(family, samples, labels, over_budget) for family, samples in samples_by_family]
+    unknown_chunks = {}
+    for name, (header, value) in stats.items():
+        if (name, ()) not in over_budget:
+            unknown_chunks[name] = (header, format_samples(name, (), [((), value)], labels))
+    omitted = Omitted(source.name, {**answer.omitted, "series": len(over_budget)})
+    newest = RenderedAnswer(tuple(chunks), render_family(OMITTED, omitted, labels), unknown_chunks)
+    return replace(rendered, series=budget, answers={**rendered.answers, source: newest})
+
+
+def _unknown_stats(answer: object, snapshot: Snapshot) -> dict[str, tuple[Header, Number]]:
+    """Return the header and the value of each stat that the catalogue lacks, by the name of its family."""
+    if not isinstance(answer, AgentSelf):
+        return {}
+    stats = unknown(answer, snapshot.kinds)
+    return {header.name: (header, value) for header, value in stats if header.name not in NAMES}
+
+
+def _render_within_budget(
+    family: Family[Any], samples: Mapping[tuple[str, ...], Number], labels: str, over_budget: Collection[SeriesKey]
+) -> bytes:
+    if not samples:  # Half of the families are about the role that the agent does not have.
+        return b""
+    if over_budget:  # This is rare, because most agents stay far below the limit.
+        samples = {values: value for values, value in samples.items() if (family.name, values) not in over_budget}
+    return format_samples(family.name, family.labels, samples.items(), labels)

@@ -1,0 +1,124 @@
+"""Families about an agent that depend on the instant of the scrape: its verdicts."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.reasons import Question
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.sources import SELF, Source
+from nomad_exporter.output.metrics.family import Family, Samples, one
+
+
+class AgentAtScrape(NamedTuple):
+    """An agent and its verdicts at the instant of a scrape. ``max_age`` limits the age of an answer, in seconds."""
+
+    evaluation: Evaluation
+    now: Instant
+    max_age: float
+
+    @property
+    def snapshot(self) -> Snapshot:
+        return self.evaluation.snapshot
+
+    @property
+    def is_polled(self) -> bool:
+        """Whether the first poll has ended. Before that, no verdict is exported."""
+        return self.snapshot.last_poll_ended is not None
+
+    def is_fresh(self, source: Source[Any]) -> bool:
+        """Return whether the newest answer of ``source`` is not too old to be exported."""
+        return self.evaluation.snapshot[source].age_without_rest(self.now) <= self.max_age
+
+    def is_current(self, source: Source[Any]) -> bool:
+        """Return whether the newest answer of ``source`` still holds at this moment: no later poll has failed."""
+        snapshot = self.evaluation.snapshot
+        # Without its leader, a server is not polled for what needs the leader.
+        is_unpolled = source.needs_leader and not snapshot.reaches_leader
+        return not (is_unpolled or snapshot[source].failure is not None or snapshot.is_silent_since(source))
+
+    @property
+    def has_false_claim_to_lead(self) -> bool:
+        """Whether the agent claims to lead although it is only a client, or although a newer term has a leader."""
+        agent_self = self.snapshot[SELF].answer
+        if agent_self is None or not agent_self.is_leader:
+            return False
+        if self.snapshot.agent.is_client:
+            return True
+        state = self.evaluation.quorum_state
+        if state is None or state.elected is None:
+            return False
+        return agent_self.numbers.get("raft.term", 0) < state.elected.term
+
+
+def _up(agent: AgentAtScrape) -> Samples:
+    snapshot = agent.snapshot
+    state = snapshot[SELF]
+    if state.last is None:
+        return ()
+    # If a client stops responding during its rest, the next poll of self may be minutes away.
+    rest = 0.0 if snapshot.consecutive_failures else state.last.rest
+    # An old answer is not "up": the poller may be stuck, for example in name resolution.
+    is_fresh = agent.now.since(state.last.ended) <= agent.max_age + rest
+    return one(int(state.failure is None and is_fresh))
+
+
+def _verdict(question: Question) -> Callable[[AgentAtScrape], Samples]:
+    def samples(agent: AgentAtScrape) -> Samples:
+        if not agent.is_polled:
+            return ()
+        return one(int(agent.evaluation.verdicts[question].ok))
+
+    return samples
+
+
+def _reasons(agent: AgentAtScrape) -> Samples:
+    if not agent.is_polled:
+        return ()
+    return [((question, verdict.reason), 1) for question, verdict in agent.evaluation.verdicts.items()]
+
+
+VERDICTS: tuple[Family[AgentAtScrape], ...] = (
+    Family(
+        "nomad_agent_up",
+        "Whether the last poll of /v1/agent/self succeeded; absent before the first poll.",
+        "polls",
+        _up,
+    ),
+    Family(
+        "nomad_agent_live",
+        "Whether the agent is live, as reported by /health/live.",
+        "verdict",
+        _verdict(Question.LIVE),
+        is_essential=True,
+    ),
+    Family(
+        "nomad_agent_ready",
+        "Whether the agent is ready, as reported by /health/ready.",
+        "verdict",
+        _verdict(Question.READY),
+        is_essential=True,
+    ),
+    Family(
+        "nomad_agent_safe_to_stop",
+        "Whether the cluster keeps its quorum without the agent, as reported by /health/quorum.",
+        "verdict",
+        _verdict(Question.QUORUM),
+    ),
+    Family(
+        "nomad_agent_verdict_reason",
+        "Reason of each verdict: 1 for the current reason.",
+        "verdict",
+        _reasons,
+        ("verdict", "reason"),
+        is_essential=True,
+    ),
+)
+"""The families of the verdicts.
+
+A scrape computes their samples for one healthy client, and copies them to all clients that are alike. So a value that
+differs between healthy clients, such as an age, does not belong here.
+"""

@@ -1,0 +1,145 @@
+"""Retention: which agents stay on the roster, and for how long after they have died.
+
+A dead agent must be polled until its alert has fired. An agent that was removed on purpose must go at once.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent, Roster, roster_key
+from nomad_exporter.cluster.discovery.inventory import (
+    Clients,
+    Inventory,
+    Servers,
+    client_registration,
+    server_registration,
+)
+from nomad_exporter.cluster.discovery.presence import Presence
+from nomad_exporter.cluster.discovery.seeds import SeedInfo
+from nomad_exporter.cluster.nodes.read.node import DOWN, Node
+from nomad_exporter.nomad.models import Role
+
+LOST_SECONDS = 900.0
+"""How long a dead machine is polled after the servers have given it up. An alert may need ten minutes to fire."""
+
+
+def kept_servers(
+    before: Roster, servers: Servers, region: str, presence: Presence, now: float
+) -> Iterator[DiscoveredAgent]:
+    """Yield the servers in gossip, except the servers that have left on purpose or were removed long ago."""
+    for member, address in servers.by_name.values():
+        registration = server_registration(member)
+        server = DiscoveredAgent(registration, member.name.removesuffix(f".{region}"), address)
+        previous = before.get(server.key)
+        if presence.is_answering(member.id, address):
+            yield server
+        elif member.status == "leaving":
+            # A server that leaves on purpose may stop responding now. But force-leave gives a dead server this status,
+            # too. So the time before decides whether the server is dropped as soon as it has left.
+            yield server._replace(is_alive=previous is None or previous.is_alive)
+        elif member.status != "left":
+            is_alive = member.status != "failed" and address not in presence.unresponsive
+            yield server._replace(is_alive=is_alive)
+        elif servers.has_voter(registration):
+            # The server has left gossip, but the quorum still counts on its vote.
+            was_alive = previous is not None and previous.is_alive
+            yield server._replace(is_alive=was_alive)
+        elif previous and _is_recently_lost_server(previous, before, servers, now):
+            drop_at = min(previous.drop_at, now + LOST_SECONDS)
+            yield previous._replace(registration=registration, drop_at=drop_at)
+
+
+def _is_recently_lost_server(server: DiscoveredAgent, before: Roster, servers: Servers, now: float) -> bool:
+    """Return whether a server with the status "left" has in fact died, not long ago, and was not replaced."""
+    # Autopilot marks a dead server as "left", too. But a server that leaves on purpose responds until it has left.
+    if server.is_alive:
+        return False
+    return now < server.drop_at and not _is_replaced(server, before, servers, now)
+
+
+def _is_replaced(server: DiscoveredAgent, before: Roster, servers: Servers, now: float) -> bool:
+    """Return whether a newer server has recently joined, and the living servers reach ``bootstrap_expect``."""
+    alive_members = [member for member in servers.members if member.status == "alive"]
+    for member in alive_members:
+        if member.expect.isdecimal() and int(member.expect) > len(alive_members):
+            return False
+    for member in alive_members:
+        previous = before.get((Role.SERVER, member.name))
+        joined_at = previous.found_at if previous else now
+        if joined_at > server.found_at and joined_at > now - LOST_SECONDS:
+            return True
+    return False
+
+
+def kept_clients(
+    before: Roster, clients: Clients, seed: SeedInfo, presence: Presence, now: float
+) -> Iterator[DiscoveredAgent]:
+    """Yield the clients, the oldest first, except the clients that were drained, replaced, or lost long ago."""
+    nodes = sorted(clients.nodes, key=lambda node: (node.create_index, node.id))
+    separate_machines = {agent.registration.id for agent in before.values() if agent.is_separate_machine(now)}
+    successors = _successors_by_name(nodes, separate_machines)
+
+    for node in nodes:
+        registration = client_registration(node)
+        previous = before.get(roster_key(registration))
+        is_selected = node.id in clients.selected
+        address = clients.address(node, seed)
+        is_lookup_pending = node.id in clients.needs_address_lookup and node not in clients.details
+        if previous and is_selected and is_lookup_pending:
+            # The node has changed, and its details could not be read again. Keep polling it at its known address.
+            address = previous.address
+
+        # A client that is cut off from its servers still runs, and a liveness probe must still find it.
+        is_answering = presence.is_answering(node.id, address)
+        if node.status == DOWN and not is_answering:
+            is_replaced = node.id not in separate_machines and successors[node.name] is not node
+            if is_replaced or not _is_recently_lost_node(node, clients, now):
+                continue
+        is_alive = is_answering or not registration.is_given_up
+        yield DiscoveredAgent(registration, node.name, address, is_alive, is_selected)
+
+
+def _successors_by_name(oldest_first: Sequence[Node], separate_machines: Container[str]) -> Mapping[str, Node]:
+    """Return for each name the node that replaces the other nodes with that name.
+
+    The successor is the newest node that is not down. If all nodes with the name are down, it is the newest node.
+    ``separate_machines`` are the IDs of nodes that share a name without replacing each other.
+    """
+    successors: dict[str, Node] = {}
+    for node in oldest_first:
+        if node.id in separate_machines:
+            continue
+        older = successors.get(node.name)
+        if older is None or older.status == DOWN or node.status != DOWN:
+            successors[node.name] = node
+    return successors
+
+
+def _is_recently_lost_node(node: Node, clients: Clients, now: float) -> bool:
+    """Return whether a node went down without being drained, less than ``LOST_SECONDS`` ago."""
+    details = clients.details.get(node)
+    return node.is_down_without_drain and details is not None and now - details.status_updated < LOST_SECONDS
+
+
+def kept_without_report(before: Roster, inventory: Inventory, presence: Presence) -> Iterator[DiscoveredAgent]:
+    """Yield the agents that stay on the roster although the inventory does not report them.
+
+    An inventory that is not current cannot show that any agent is gone. In that case, yield all agents.
+    """
+    if not inventory.is_current:
+        yield from before.values()
+        return
+    reported = {(Role.SERVER, name) for name in inventory.servers.by_name}
+    reported |= {(Role.CLIENT, node.id) for node in inventory.clients.nodes}
+    for agent in before.values():
+        if agent.key in reported:
+            continue
+        is_answering = presence.is_answering(agent.registration.id, agent.address)
+        is_voter = agent.role is Role.SERVER and inventory.servers.has_voter(agent.registration)
+        # One inventory without the agent is not enough to drop it. That inventory may come from a server that lags.
+        is_missing_for_first_time = not agent.is_missing
+        if is_answering or is_voter or is_missing_for_first_time:
+            registration = replace(agent.registration, status="")
+            yield agent._replace(registration=registration, is_missing=True, is_alive=is_answering)

@@ -1,0 +1,63 @@
+"""The roster of a region: which agents of its inventory are monitored, at which addresses, and under which names."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from nomad_exporter.cluster.discovery.agent_names import with_likely_successors, with_names
+from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent, Roster
+from nomad_exporter.cluster.discovery.inventory import Inventory
+from nomad_exporter.cluster.discovery.presence import Presence
+from nomad_exporter.cluster.discovery.retention import kept_clients, kept_servers, kept_without_report
+from nomad_exporter.cluster.discovery.seeds import SeedInfo
+from nomad_exporter.nomad.agent import Address
+from nomad_exporter.nomad.models import Role
+
+
+def next_roster(before: Roster, inventory: Inventory, seed: SeedInfo, presence: Presence, now: float) -> Roster:
+    """Return the roster that follows from the previous roster and a new inventory. ``now`` is Nomad's time."""
+    before = with_likely_successors(before, presence, now)
+    agents = {}
+    for server in kept_servers(before, inventory.servers, seed.region, presence, now):
+        agents[server.key] = server
+    for client in kept_clients(before, inventory.clients, seed, presence, now):
+        agents[client.key] = client
+    for agent in kept_without_report(before, inventory, presence):
+        agents.setdefault(agent.key, agent)
+
+    distinct = _resolve_shared_addresses(agents.values(), presence)
+    named = with_names(distinct, before, now)
+    servers_first = sorted(named, key=lambda agent: (agent.role is Role.CLIENT, agent.name))
+    return {agent.key: agent for agent in servers_first}
+
+
+def _resolve_shared_addresses(agents: Iterable[DiscoveredAgent], presence: Presence) -> Iterator[DiscoveredAgent]:
+    """Yield the agents, but drop each agent that only repeats another agent with the same address.
+
+    Agents share an address if a server is also a client, if a new agent has the address of an old agent, or if clients
+    advertise a wrong address. The address belongs to a server before a client, then to a living agent, and then to the
+    agent that answers there.
+    """
+
+    def claim_to_address(agent: DiscoveredAgent) -> tuple[bool, bool, bool]:
+        is_answering = presence.is_answering(agent.registration.id, agent.address)
+        return agent.role is Role.SERVER, agent.is_alive, is_answering
+
+    owners: dict[Address, DiscoveredAgent] = {}
+    for agent in sorted(agents, key=claim_to_address, reverse=True):
+        if agent.address is None:
+            yield agent
+            continue
+        owner = owners.setdefault(agent.address, agent)
+        # The address of a server is a guess. So a server stays despite a shared address, unless gossip has given it up.
+        is_present_server = agent.role is Role.SERVER and (agent.is_alive or not agent.registration.is_given_up)
+        if owner is agent or is_present_server:
+            yield agent
+            continue
+        if not agent.is_alive or agent.own_name == owner.own_name:
+            continue  # The owner has replaced this agent, or is the same machine.
+        if owner.is_alive:
+            # Thousands of clients may advertise one wrong address. Their polls must not flood the owner.
+            yield agent._replace(address=None)
+        else:
+            yield agent

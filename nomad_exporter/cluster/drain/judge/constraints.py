@@ -1,0 +1,101 @@
+"""Whether a client meets a constraint: True, False, or None if the check does not know."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+
+from nomad_exporter.cluster.drain.read.nodes import Client
+from nomad_exporter.cluster.drain.read.services import Constraint
+
+DISTINCT_HOSTS = "distinct_hosts"
+
+_NUMBERS = r"([0-9]{1,9})\.([0-9]{1,9})\.([0-9]{1,9})"
+_RELEASE = re.compile(rf"v?{_NUMBERS}(?:\+.*)?")
+_AT_LEAST = re.compile(rf">= ?{_NUMBERS}(?:-\w+)?")
+
+_CHARACTER = r"[\w/:, .-]|\\[.d]|\[\^?(?:\w(?:-\w)?)+\]"
+_PLAIN_PATTERN = re.compile(rf"(?:(?:{_CHARACTER})[*+?]?|[()|^$])*", re.ASCII)
+"""The regular expressions that mean the same in Go and in Python: characters, classes, anchors and alternatives."""
+
+# Python's regular expressions backtrack, so a pattern with many repetitions could take hours on a long text.
+_MAX_CHOICES = 2
+_MAX_SEARCH_LENGTH = 100
+
+_NODE_FIELDS: Mapping[str, Callable[[Client], str | None]] = {
+    "${node.unique.id}": lambda client: client.id,
+    "${node.unique.name}": lambda client: client.name,
+    "${node.datacenter}": lambda client: client.datacenter,
+    "${node.class}": lambda client: client.node_class,
+    "${node.pool}": lambda client: client.node_pool,
+}
+
+
+def meets(constraint: Constraint, client: Client) -> bool | None:
+    """Return whether a client meets a constraint other than ``distinct_hosts``."""
+    left = _resolve(constraint.left, client)
+    right = _resolve(constraint.right, client)
+    operator = constraint.operator
+    if operator in ("is_set", "is_not_set"):
+        return (left is not None) == (operator == "is_set")
+    if operator in ("!=", "not"):
+        return _differs(left, right)
+    if operator == "distinct_property":
+        return False if left is None else None  # Its right side is a count, which may be left out.
+    if left is None or right is None:
+        return False
+    compare = _COMPARISONS.get(operator)
+    return compare(left, right) if compare else None
+
+
+def _resolve(target: str, client: Client) -> str | None:
+    """Return the value of one side of a constraint, or None if the client has no such value."""
+    if not target.startswith("${"):
+        return target
+    if target in _NODE_FIELDS:
+        return _NODE_FIELDS[target](client)
+    for prefix, values in (("${attr.", client.attributes), ("${meta.", client.meta)):
+        if target.startswith(prefix):
+            return (values or {}).get(target.removeprefix(prefix).removesuffix("}"))
+    return None
+
+
+def _differs(left: str | None, right: str | None) -> bool | None:
+    # Versions of Nomad disagree on whether a missing value equals an empty one.
+    if {left, right} == {None, ""}:
+        return None
+    return left != right
+
+
+def _words(text: str) -> set[str]:
+    return {word.strip() for word in text.split(",")}
+
+
+def _is_at_least(version: str, condition: str) -> bool | None:
+    """Compare a release with a condition such as ``>= 1.8.0``, the only form that Nomad adds by itself."""
+    release = _RELEASE.fullmatch(version)
+    minimum = _AT_LEAST.fullmatch(condition)
+    if release is None or minimum is None:
+        return None
+    return list(map(int, release.groups())) >= list(map(int, minimum.groups()))
+
+
+def _matches(text: str, pattern: str) -> bool | None:
+    """Return whether a plain regular expression is found in a text. Return None for any other expression."""
+    is_short = max(len(text), len(pattern)) <= _MAX_SEARCH_LENGTH and sum(map(pattern.count, "*+?(")) <= _MAX_CHOICES
+    if not is_short or not text.isprintable() or not _PLAIN_PATTERN.fullmatch(pattern):
+        return None
+    try:
+        return re.search(pattern, text, re.ASCII) is not None
+    except re.error:
+        return None
+
+
+_COMPARISONS: Mapping[str, Callable[[str, str], bool | None]] = {
+    **dict.fromkeys(("=", "==", "is"), lambda left, right: left == right),
+    **dict.fromkeys(("set_contains", "set_contains_all"), lambda left, right: _words(right) <= _words(left)),
+    "set_contains_any": lambda left, right: not _words(right).isdisjoint(_words(left)),
+    **dict.fromkeys(("semver", "version"), _is_at_least),
+    "regexp": _matches,
+}
+"""The operators that the check understands. How ``<`` and ``>`` compare depends on the version of Nomad."""

@@ -1,0 +1,117 @@
+"""What a task group requires of a client, apart from free room."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from fnmatch import fnmatchcase
+from functools import partial
+from typing import NamedTuple
+
+from nomad_exporter.base.text import truncate
+from nomad_exporter.cluster.drain.judge.constraints import DISTINCT_HOSTS, meets
+from nomad_exporter.cluster.drain.read.nodes import Client
+from nomad_exporter.cluster.drain.read.services import Constraint, Group, Service, Task, Volume
+
+_SHOWN_LENGTH = 60
+"""How many characters of a constraint's attribute a message shows."""
+
+
+class Requirement(NamedTuple):
+    """One condition that a client must meet."""
+
+    subject: str
+    """What the condition is about, such as ``the host volume data``."""
+    is_met: Callable[[Client], bool | None]
+    """Returns None if the check does not know."""
+
+
+def requirements_of(service: Service, group: Group) -> list[Requirement]:
+    """Return the requirements of a task group, in about the order in which Nomad tests them."""
+    owners: list[Service | Group | Task] = [service, group, *group.tasks]
+    constraints = [constraint for owner in owners for constraint in owner.constraints or ()]
+    return [
+        Requirement("the job's datacenters", partial(_is_in_datacenters, service.datacenters)),
+        Requirement("the job's node pool", partial(_is_in_pool, service.node_pool)),
+        *(_of_constraint(constraint) for constraint in constraints if not is_distinct_hosts(constraint)),
+        *(requirement for task in group.tasks for requirement in _of_task(task)),
+        *map(_of_volume, (group.volumes or {}).values()),
+        *_of_networks(group),
+        Requirement("node_max_allocs", lambda client: None if client.node_max_allocs else True),
+    ]
+
+
+def is_distinct_hosts(constraint: Constraint) -> bool:
+    """Return whether a constraint allows only one allocation on each client. It is then counted like a resource."""
+    return constraint.operator == DISTINCT_HOSTS and constraint.right.lower() not in ("false", "f", "0")
+
+
+def _is_in_datacenters(patterns: list[str], client: Client) -> bool:
+    # Nomad's only wildcard is the asterisk.
+    return any(fnmatchcase(client.datacenter, each.replace("[", "[[]").replace("?", "[?]")) for each in patterns)
+
+
+def _is_in_pool(pool: str | None, client: Client) -> bool:
+    return (pool or "default") in ("all", client.node_pool or "default")
+
+
+def _of_constraint(constraint: Constraint) -> Requirement:
+    if constraint.operator == DISTINCT_HOSTS:
+        return _not_understood("distinct_hosts = false")  # Old versions of Nomad ignore that value.
+    # The right side may be private, and the left side is enough to find the block.
+    kind = f"{constraint.operator} constraint" if constraint.operator.isidentifier() else "constraint"
+    subject = f"the {kind} on {truncate(constraint.left, _SHOWN_LENGTH)}"
+    return Requirement(subject, partial(meets, constraint))
+
+
+def _of_task(task: Task) -> Iterator[Requirement]:
+    yield Requirement(f"the driver {task.driver}", lambda client: client.has_healthy_driver(task.driver))
+    if task.resources.devices:
+        yield _not_understood("a device")
+    for secret in task.secrets or ():
+        yield Requirement(f"the secrets provider {secret.provider}", partial(_has_secrets_plugin, secret.provider))
+
+
+def _has_secrets_plugin(provider: str, client: Client) -> bool | None:
+    return True if f"plugins.secrets.{provider}.version" in (client.attributes or {}) else None
+
+
+def _of_volume(volume: Volume) -> Requirement:
+    if volume.type not in ("", "host"):
+        return _not_understood(f"the CSI volume {volume.source}")
+    if volume.per_alloc or volume.sticky:
+        return _not_understood(f"the host volume {volume.source} with per_alloc or sticky")
+    return Requirement(f"the host volume {volume.source}", partial(_has_host_volume, volume))
+
+
+def _has_host_volume(volume: Volume, client: Client) -> bool | None:
+    offered = (client.host_volumes or {}).get(volume.source)
+    if offered is None:
+        return False
+    if offered.id:
+        return None  # Whether a dynamic volume can be claimed depends on its state, and on its other users.
+    return volume.read_only or not offered.read_only
+
+
+def _of_networks(group: Group) -> Iterator[Requirement]:
+    # Nomad compares the mode only for the network of the group itself.
+    for network in group.own_networks or ():
+        mode = network.mode or "host"
+        if mode != "none":
+            yield Requirement(f"the network mode {mode}", partial(_has_network_mode, mode))
+    names = {port.host_network or "default" for network in group.networks for port in network.ports}
+    for name in sorted(names):
+        yield Requirement(f"the host network {name}", partial(_has_host_network, name))
+
+
+def _has_network_mode(mode: str, client: Client) -> bool:
+    return mode in client.network_modes
+
+
+def _has_host_network(name: str, client: Client) -> bool | None:
+    if any(address.alias == name for address in client.addresses):
+        return True
+    return None if name == "default" or name.startswith("${") else False
+
+
+def _not_understood(subject: str) -> Requirement:
+    return Requirement(subject, lambda _client: None)

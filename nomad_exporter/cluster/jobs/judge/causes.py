@@ -1,0 +1,292 @@
+"""The causes of broken jobs, a closed list: what each cause means, and what to do about it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import NamedTuple
+
+from nomad_exporter.base.text import printable
+from nomad_exporter.cluster.jobs.read.model import Group, PlacementReason
+from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, TaskError, Trouble
+
+
+class Look(Enum):
+    """Where Nomad shows more about a cause."""
+
+    LOGS = auto()
+    ALLOCATION = auto()
+    CHECKS = auto()
+    NODE = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class CauseRow:
+    """How a cause is told, and what to do about it."""
+
+    text: str
+    """A fragment, in which ``{task}``, ``{detail}`` and ``{node}`` stand for the values of a ``Trouble``.
+
+    A cause that concerns the start of a task names the client, because the fault may lie there.
+    """
+    advice: str = ""
+    """Replaces the advice of the job's state. It names no task, so that equal faults can share it."""
+    look: Look = Look.ALLOCATION
+    """It applies if an allocation shows the cause. Otherwise the first look is at the job."""
+
+
+_READ_LOGS = "Read the task's stderr and stdout."
+_KILLED_FOR_MEMORY = "often comes from the kernel, when the task or the client has run out of memory."
+
+SIGKILL_CODE = "137"
+"""The exit code with which Docker reports signal 9."""
+
+SIGKILL_ADVICE = f"{_READ_LOGS} Code {SIGKILL_CODE} stands for signal 9, which {_KILLED_FOR_MEMORY}"
+
+CAUSES: Mapping[Cause, CauseRow] = {
+    Cause.EXITED: CauseRow("{task} exited with code {detail}", _READ_LOGS, Look.LOGS),
+    Cause.KILLED: CauseRow(
+        "{task} was ended by signal {detail}", f"{_READ_LOGS} Signal 9 {_KILLED_FOR_MEMORY}", Look.LOGS
+    ),
+    Cause.OUT_OF_MEMORY: CauseRow(
+        "{task} ran out of memory",
+        "Raise memory or memory_max in the resources of the task, or find out why the task needs more.",
+    ),
+    Cause.CHECK_RESTART: CauseRow(
+        "{task} was restarted because a check failed",
+        f"{_READ_LOGS} If the task only starts slowly, raise the grace in its check_restart.",
+        Look.LOGS,
+    ),
+    Cause.UNHEALTHY: CauseRow(
+        "an allocation on {node} was not healthy in time",
+        "Read the checks and the events of the allocation. If no task has started, check whether Docker responds on "
+        "the client. If the allocation only starts slowly, raise its healthy_deadline.",
+    ),
+    Cause.NOMAD_CHECK: CauseRow(
+        "a service check that Nomad runs keeps failing",
+        "Read the output of the check, and then the log of the task. Also check what the service depends on.",
+        Look.CHECKS,
+    ),
+    Cause.CONSUL_CHECK: CauseRow(
+        "a service check that Consul runs keeps failing",
+        "Read the output of the check in Consul (consul watch -type=checks), and then the log of the task. Also check "
+        "what the service depends on.",
+    ),
+    Cause.DRIVER: CauseRow(
+        "the driver could not start {task} on {node}",
+        "Check the command and the rest of the task's config. The events of the allocation have the driver's error.",
+    ),
+    Cause.IMAGE: CauseRow(
+        "the image of {task} could not be pulled on {node}",
+        "Check the name and the tag of the image, and the client's access to the registry.",
+    ),
+    Cause.ARTIFACT: CauseRow(
+        "{task} could not download an artifact on {node}",
+        "Check the source and the checksum of the artifact, and whether the client can reach the source.",
+    ),
+    Cause.INVALID_CONFIG: CauseRow(
+        "the driver rejected the config of {task} on {node}",
+        "Correct the config of the task. The events of the allocation name the mistake.",
+    ),
+    Cause.SETUP: CauseRow(
+        "{task} could not be set up on {node}",
+        "Read the events of the allocation. They name the step that failed, such as a volume or the network.",
+    ),
+    Cause.VAULT: CauseRow(
+        "{task} on {node} got no token from Vault",
+        "Check that the client can reach Vault, and that the role or the policies of the task exist there.",
+    ),
+    Cause.TEMPLATE_ERROR: CauseRow(
+        "a template of {task} failed on {node}",
+        "Correct the template, or let the task read what the template needs. The events of the allocation have the "
+        "error.",
+    ),
+    Cause.TEMPLATE_WAITING: CauseRow(
+        "{task}'s template on {node} waits for {detail}",
+        "Create what the template waits for, or let the task read it. The events of the allocation name it.",
+    ),
+    Cause.PRESTART_WAITING: CauseRow(
+        "the prestart {task} on {node} has not ended",
+        "The main tasks start when the prestart task has ended. Read its log to see what it waits for.",
+        Look.LOGS,
+    ),
+    Cause.PREVIOUS_ALLOCATION: CauseRow(
+        "{task} of the previous allocation on {node} has not ended",
+        "The new allocation starts when the previous one has ended. Look there for a poststop task or a Docker that "
+        "hangs, or for a long shutdown_delay or kill_timeout.",
+    ),
+    Cause.TIMED_OUT: CauseRow(
+        "an allocation was killed at its max_run_duration",
+        "Find out why the work took so long, or raise the max_run_duration.",
+    ),
+    Cause.PREEMPTED: CauseRow(
+        "an allocation on {node} was preempted by a job of higher priority",
+        "Add capacity, or raise the priority of the job. The allocation shows what has preempted it.",
+    ),
+    Cause.STOPPED: CauseRow(
+        "an allocation on {node} was stopped by a drain or by a user",
+        "Check whether the client is still drained. Make it eligible again when it is ready, or add another client.",
+        Look.NODE,
+    ),
+    Cause.NODE_LOST: CauseRow(
+        "an allocation was lost with the client {node}", "Bring the client back, or add another client.", Look.NODE
+    ),
+    Cause.NODE_DISCONNECTED: CauseRow(
+        "the client {node} is disconnected",
+        "The allocations may still run. Check the network of the client first.",
+        Look.NODE,
+    ),
+    Cause.NO_CPU: CauseRow(
+        "no suitable client has enough free CPU", "Add or free a suitable client, or lower cpu or cores in the job."
+    ),
+    Cause.NO_MEMORY: CauseRow(
+        "no suitable client has enough free memory", "Add or free a suitable client, or lower the memory of the job."
+    ),
+    Cause.NO_DISK: CauseRow(
+        "no suitable client has enough free disk space",
+        "Add or free a suitable client, or lower the ephemeral_disk of the job.",
+    ),
+    Cause.NO_NETWORK: CauseRow(
+        "no suitable client has the network or the free ports",
+        "Check that a client has the job's network, which in the mode bridge needs the CNI plugins. If static ports of "
+        "the job are taken, free them or use dynamic ports.",
+    ),
+    Cause.NO_DEVICE: CauseRow(
+        "no suitable client has the devices available", "Add a client with the devices, or free them."
+    ),
+    Cause.NO_QUOTA: CauseRow(
+        "the quota of the namespace is used up", "Raise the quota, or stop other jobs of the namespace."
+    ),
+    Cause.NO_DRIVER: CauseRow(
+        "no client has a healthy task driver for the job", "Install, enable or repair the driver on a suitable client."
+    ),
+    Cause.NO_VOLUME: CauseRow(
+        "no client can provide the volumes", "Create the volumes, or free them if another allocation has claimed them."
+    ),
+    Cause.NO_FEATURE: CauseRow(
+        "no suitable client has the Vault, Consul or Nomad feature that the job uses",
+        "Connect a client to the Vault or the Consul that the job uses, or upgrade the client. The job's placement "
+        "failure names the attribute that the clients lack.",
+    ),
+    Cause.CONSTRAINT: CauseRow(
+        "no available client meets the constraints",
+        "Correct the constraints, or make a client that meets them ready and eligible.",
+    ),
+    Cause.NO_NODES: CauseRow(
+        "no client is available in the job's datacenters and node pool",
+        "Correct the datacenters or the node pool of the job, or make a client there ready and eligible.",
+    ),
+    Cause.NO_MATCH: CauseRow(
+        "no available client matches the job",
+        "Compare the clients that are ready and eligible with the job's datacenters, node pool, task drivers and "
+        "network, and with any constraints that it has.",
+    ),
+    Cause.BLOCKING_RUN: CauseRow("an earlier run has not ended"),
+    Cause.UNKNOWN: CauseRow("the reason is not known"),
+}
+"""The row of every cause. The documentation's table of causes is generated from it."""
+
+
+class ErrorRow(NamedTuple):
+    """How an error is told, and what to do about it."""
+
+    text: str
+    """A clause in the past tense. The error may be repaired already, while the job still waits for its next attempt."""
+    advice: str
+    """Replaces the advice of the cause."""
+
+
+_RETRY = "After the repair, you can retry each job at once (nomad job eval -force-reschedule JOB)."
+
+_OTHER_JOBS = "Tasks that still run can fail within minutes, when their templates give up."
+
+ERRORS: Mapping[TaskError, ErrorRow] = {
+    TaskError.IMAGE_MISSING: ErrorRow(
+        "the registry did not have it", "Correct the name or the tag of the image, or push the image."
+    ),
+    TaskError.LOGIN_REFUSED: ErrorRow(
+        "the registry refused the login",
+        "Correct or renew the credentials for the registry, in the task's auth block or in the client's Docker "
+        f"configuration. {_RETRY}",
+    ),
+    TaskError.PULLS_LIMITED: ErrorRow(
+        "the registry's rate limit was reached",
+        f"Log in to the registry or use a mirror, or wait until the limit is reset. {_RETRY}",
+    ),
+    TaskError.REGISTRY_UNREACHABLE: ErrorRow(
+        "the registry could not be reached",
+        "Check that the registry runs, and that the client can resolve its address, reach it and trust its "
+        f"certificate. {_RETRY}",
+    ),
+    TaskError.SECRET_MISSING: ErrorRow(
+        "the secret did not exist in Vault", "Create the secret in Vault, or correct its path in the template."
+    ),
+    TaskError.ROLE_MISSING: ErrorRow(
+        "its role did not exist in Vault", "Create the role in Vault, or correct the role in the task's vault block."
+    ),
+    TaskError.VAULT_DENIED: ErrorRow(
+        "Vault denied the request",
+        "Let the task's role in Vault accept the job and read its secrets, or correct the role or the path in the job.",
+    ),
+    TaskError.VAULT_SEALED: ErrorRow(
+        "Vault was sealed",
+        f"Unseal Vault if it is still sealed (vault status, vault operator unseal). {_OTHER_JOBS} {_RETRY}",
+    ),
+    TaskError.VAULT_UNREACHABLE: ErrorRow(
+        "Vault could not be reached",
+        f"Check that Vault runs (vault status), and that the client can reach it. {_OTHER_JOBS} {_RETRY}",
+    ),
+    TaskError.DISK_FULL: ErrorRow(
+        "the client's disk was full",
+        "Free space on the client's disks for Nomad's data_dir and for Docker (df -h, df -i).",
+    ),
+    TaskError.CNI_PLUGIN_MISSING: ErrorRow(
+        "a CNI plugin was missing", "Install the CNI plugins again in the client's cni_path, by default /opt/cni/bin."
+    ),
+    TaskError.STATE_NOT_SAVED: ErrorRow(
+        "the client could not save its state",
+        "Check whether the disk with the client's data_dir is full or read-only (df -h), and read the client's log.",
+    ),
+}
+"""The row of every error. The documentation's table of errors is generated from it."""
+
+PLACEMENT_CAUSES: Mapping[PlacementReason, Cause] = {
+    PlacementReason.CPU: Cause.NO_CPU,
+    PlacementReason.MEMORY: Cause.NO_MEMORY,
+    PlacementReason.DISK: Cause.NO_DISK,
+    PlacementReason.NETWORK: Cause.NO_NETWORK,
+    PlacementReason.DEVICE: Cause.NO_DEVICE,
+    PlacementReason.QUOTA: Cause.NO_QUOTA,
+    PlacementReason.DRIVER: Cause.NO_DRIVER,
+    PlacementReason.VOLUME: Cause.NO_VOLUME,
+    PlacementReason.FEATURE: Cause.NO_FEATURE,
+    PlacementReason.CONSTRAINT: Cause.CONSTRAINT,
+    PlacementReason.NO_NODES: Cause.NO_NODES,
+    PlacementReason.UNKNOWN: Cause.UNKNOWN,
+}
+
+
+def placement_cause(group: Group) -> Cause:
+    """Return why Nomad finds no client for the queued allocations of a group."""
+    return PLACEMENT_CAUSES[group.placement_reason or PlacementReason.UNKNOWN]
+
+
+def describe_trouble(trouble: Trouble | None) -> str:
+    """Return a fragment such as ``task app exited with code 1``, or an empty text if no allocation shows a cause."""
+    if trouble is None or trouble.cause is Cause.UNKNOWN or trouble.origin == Origin():
+        return ""
+    task = f"task {trouble.task}" if trouble.task else "an allocation"
+    text = CAUSES[trouble.cause].text.format(task=task, detail=trouble.detail, node=trouble.origin.node_name)
+    if trouble.error:
+        text += f", because {ERRORS[trouble.error].text}"
+    return printable(text)
+
+
+def advice_about(trouble: Trouble) -> str:
+    """Return what to do about a trouble, or an empty text if its cause has no advice."""
+    if trouble.error:
+        return ERRORS[trouble.error].advice
+    if (trouble.cause, trouble.detail) == (Cause.EXITED, SIGKILL_CODE):
+        return SIGKILL_ADVICE
+    return CAUSES[trouble.cause].advice

@@ -1,0 +1,56 @@
+"""A state with its cause, and the step from there to a verdict with a remedy."""
+
+from __future__ import annotations
+
+import math
+from typing import NamedTuple
+
+from nomad_exporter.cluster.jobs.judge.remedy import JobRemedy, advice_for
+from nomad_exporter.cluster.jobs.judge.states import BROKEN, JOB_STATES, Condition, JobState
+from nomad_exporter.cluster.jobs.judge.texts import join_fragments
+from nomad_exporter.cluster.jobs.judge.verdict import JobVerdict
+from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.cluster.jobs.read.troubles import Cause, Trouble
+
+_UNKNOWN_TROUBLE = Trouble(cause=Cause.UNKNOWN, group="")
+
+
+class Diagnosis(NamedTuple):
+    """The state of a job, and why it has this state."""
+
+    state: JobState
+    explanation: str = ""
+    trouble: Trouble | None = None
+    advice: str = ""
+    """Replaces the advice of the state and of the cause."""
+
+    def adding(self, *fragments: str) -> Diagnosis:
+        """Return the diagnosis with these fragments at the end of its explanation."""
+        return self._replace(explanation=join_fragments(self.explanation, *fragments))
+
+
+def build_verdict(
+    key: JobKey,
+    diagnosis: Diagnosis,
+    finding: str,
+    *,
+    condition: Condition | None = None,
+    deployment_id: str = "",
+    valid_until: float = math.inf,
+) -> JobVerdict:
+    """Return a verdict with the remedy of its state and its cause, whose command is about the job or the run ``key``.
+
+    Without a ``condition``, the verdict has the mildest condition of its state.
+    """
+    state = diagnosis.state
+    condition = condition or JOB_STATES[state].conditions[-1]
+    advice = diagnosis.advice or advice_for(state, diagnosis.trouble)
+    return JobVerdict(
+        state=state,
+        condition=condition,
+        finding=finding,
+        explanation=diagnosis.explanation,
+        trouble=(diagnosis.trouble or _UNKNOWN_TROUBLE) if condition in BROKEN else None,
+        next_step=JobRemedy(state, key, advice, deployment_id, diagnosis.trouble) if advice else None,
+        valid_until=valid_until,
+    )

@@ -1,0 +1,98 @@
+"""The remedy for a job: advice, and commands that are ready to paste."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from typing import NamedTuple
+
+from nomad_exporter.cluster.jobs.judge.causes import CAUSES, Look, advice_about
+from nomad_exporter.cluster.jobs.judge.states import JOB_STATES, JobState
+from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, VAULT_ERRORS, TaskError, Trouble
+from nomad_exporter.output.reports.remedy import Remedy, nomad_command
+
+_ACTIONS: Mapping[JobState, str] = {
+    JobState.AWAITING_PROMOTION: "job promote",
+    JobState.OVERDUE: "job periodic force",
+}
+"""The command that carries out the advice of a state. For any other state, the command shows more about the cause."""
+
+_COLLECTED = (
+    "Nomad's garbage collection has removed the allocation. To get new events and logs, launch another run, and look "
+    "at its allocation."
+)
+
+_LOGS_REMOVED = (
+    "If Nomad has removed the allocation or its logs, take a newer one (nomad job status), or run the job again."
+)
+
+_OUTSIDE_THE_JOB = frozenset({*CLIENT_ERRORS, *VAULT_ERRORS, TaskError.REGISTRY_UNREACHABLE, TaskError.PULLS_LIMITED})
+
+SHORT_ID = 8
+"""How many characters of an allocation's or a node's ID Nomad's own output shows."""
+
+
+class JobRemedy(NamedTuple):
+    """What to do about the job or the run ``key``."""
+
+    state: JobState
+    """The state whose advice applies."""
+    key: JobKey
+    advice: str
+    """Sentences, in which ``{resume}`` and ``{fail}`` stand for the commands about the job's deployment."""
+    deployment_id: str = ""
+    trouble: Trouble | None = None
+
+    def in_region(self, region: str) -> Remedy:
+        """Return the remedy with its commands, for the job in this ``region``."""
+        command = partial(nomad_command, region=region, options={"namespace": self.key.namespace})
+        advice = self.advice
+        if "{" in advice:  # Most advice has no placeholder, and thousands of jobs can break at once.
+            advice = advice.format(
+                resume=command("deployment resume", self.deployment_id),
+                fail=command("deployment fail", self.deployment_id),
+            )
+        if self.state in _ACTIONS:
+            return Remedy(advice, command(_ACTIONS[self.state], self.key.id), is_action=True)
+        return Remedy(advice, self._first_look(region))
+
+    def _first_look(self, region: str) -> str:
+        trouble = self.trouble
+        options = {"namespace": self.key.namespace}
+        if trouble is None or not trouble.origin.allocation_id:
+            return nomad_command("job status", self.key.id, region=region, options=options)
+        allocation = trouble.origin.allocation_id[:SHORT_ID]
+        match CAUSES[trouble.cause].look:
+            case Look.LOGS:
+                options["task"] = trouble.task
+                # Nomad prints only one of the two logs at a time, and many containers log to stdout.
+                logs = ("alloc logs -stderr", "alloc logs")
+                return "; ".join(nomad_command(each, allocation, region=region, options=options) for each in logs)
+            case Look.CHECKS:
+                return nomad_command("alloc checks", allocation, region=region, options=options)
+            case Look.NODE:
+                return nomad_command("node status", trouble.origin.node_id[:SHORT_ID], region=region)
+            case Look.ALLOCATION:
+                return nomad_command("alloc status", allocation, region=region, options=options)
+
+
+def advice_for(state: JobState, trouble: Trouble | None) -> str:
+    """Return the advice about a cause and what the state adds to it, or else the general advice of the state."""
+    row = JOB_STATES[state]
+    about_cause = _about_cause(trouble) if trouble else ""
+    if not about_cause:
+        return row.advice
+    # A new version that meets a dead registry or a full disk is not to blame.
+    is_outside_job = trouble is not None and trouble.error in _OUTSIDE_THE_JOB
+    sequel = "" if is_outside_job and state is JobState.CRASH_LOOPING else row.sequel
+    return f"{about_cause} {sequel}".rstrip()
+
+
+def _about_cause(trouble: Trouble) -> str:
+    advice = advice_about(trouble)
+    if trouble.origin.created and not trouble.origin.allocation_id:
+        return f"{_COLLECTED} {advice}".rstrip()
+    if CAUSES[trouble.cause].look is Look.LOGS and trouble.last_failure:
+        return f"{advice} {_LOGS_REMOVED}"
+    return advice

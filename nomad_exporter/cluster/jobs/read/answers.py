@@ -1,0 +1,77 @@
+"""The answers of all endpoints in one read."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from nomad_exporter.cluster.jobs.read.details import RegionDetails
+from nomad_exporter.cluster.jobs.read.endpoints.allocations import Allocation
+from nomad_exporter.cluster.jobs.read.endpoints.job_list import JobList, ListedJob
+from nomad_exporter.cluster.jobs.read.evidence import needs_specification
+from nomad_exporter.cluster.jobs.read.model import JobKind
+from nomad_exporter.cluster.jobs.read.run_lists import RunLists
+from nomad_exporter.cluster.jobs.read.topics import JobFacts, to_examine
+
+_NODES_LAG = 5.0
+"""By how many seconds the list of nodes may be older than it seems, because servers and their clocks differ."""
+
+
+@dataclass(frozen=True, slots=True)
+class Answers:
+    """What one read knows about the jobs of a region."""
+
+    job_list: JobList
+    run_lists: RunLists
+    details: RegionDetails
+    facts: JobFacts
+    eligible_nodes: frozenset[str] | None
+    """The IDs of the nodes that can get allocations. None if the nodes are not known."""
+    nodes_read: float
+    """The Unix time at which the nodes were requested. Infinity if they were read after the allocations."""
+
+    def differs_from(self, old: Answers) -> bool:
+        """Return whether any job may have changed since the previous read."""
+        return (
+            self.job_list is not old.job_list
+            or self.run_lists.has_changed
+            or self.facts.has_changed
+            or self.eligible_nodes != old.eligible_nodes
+            or self.details.deployments is not old.details.deployments
+            or self.details.restless.marks != old.details.restless.marks
+            or self.details.restless.is_current != old.details.restless.is_current
+            or self.details.placement_reasons != old.details.placement_reasons
+            or self.details.access.keys() != old.details.access.keys()
+            or old.awaits_nodes
+        )
+
+    def may_hide_drain(self, allocation: Allocation) -> bool:
+        """Return whether the list of nodes may be older than a drain that has stopped an allocation."""
+        return allocation.is_migrated and self.nodes_read < allocation.changed + _NODES_LAG
+
+    @property
+    def awaits_nodes(self) -> bool:
+        """Whether the next list of nodes can change the verdict about a system job, even if no node changes."""
+        return any(map(self._awaits_nodes, self.facts.examined))
+
+    @property
+    def needs_nodes_now(self) -> bool:
+        """Whether only a newer list of nodes can show if a system job is drained or down."""
+        scales = (self.facts.scales.of(job) for job in self.facts.examined if self._awaits_nodes(job))
+        return any(scale and scale.has_outage for scale in scales)
+
+    def _awaits_nodes(self, job: ListedJob) -> bool:
+        return job.kind is JobKind.SYSTEM and any(
+            map(self.may_hide_drain, self.facts.allocations.last_known(job) or ())
+        )
+
+    def has_evidence(self, job: ListedJob) -> bool:
+        """Return whether the allocations that the verdict about a job needs were read since the job last changed."""
+        if not self.details.restless.is_current:
+            return False
+        return all(map(self._is_examined, to_examine(job, self.run_lists, self.details, self.facts.scales.of(job))))
+
+    def _is_examined(self, job: ListedJob) -> bool:
+        allocations = self.facts.allocations.of(job)
+        if allocations is None:
+            return False
+        return not needs_specification(allocations) or self.facts.specifications.of(job) is not None

@@ -1,0 +1,138 @@
+"""What ``read-job`` shows about a whole region: deployments, restless allocations, and evaluations."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from nomad_exporter.cluster.jobs.read.access import Access, check_access
+from nomad_exporter.cluster.jobs.read.backlog import Queue, read_queue
+from nomad_exporter.cluster.jobs.read.endpoints.deployments import DEPLOYMENTS_INDEX, Deployments, deployments_request
+from nomad_exporter.cluster.jobs.read.endpoints.evaluations import PlacementReasons, placement_reasons_request
+from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.cluster.jobs.read.endpoints.restless import Restless, read_restless
+from nomad_exporter.cluster.jobs.read.model import JobKind
+from nomad_exporter.cluster.jobs.read.run_lists import KINDS_WITH_RUNS, RunLists
+from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_token_at_fault
+from nomad_exporter.nomad.failures import Failure
+
+_DENIAL_REMEDY = (
+    "Check that the file of --nomad.jobs-token-file has a token that exists, has not expired, and has the capability "
+    "read-job. Until then, allocations, deployments, schedules and causes are not monitored."
+)
+
+MANY_RUNS = 200
+"""If more dispatched runs are active, the reason for a failed placement is read for only one run of each job."""
+
+MAX_SAMPLES = 20
+"""The maximum number of such runs, whose IDs are part of a URL."""
+
+_NO_DEPLOYMENTS = Deployments()
+_NO_RESTLESS = Restless()
+_NO_QUEUE = Queue()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RegionDetails:
+    """What ``read-job`` shows about all jobs of a region."""
+
+    access: Mapping[str, Access] = field(default_factory=dict)
+    """The access by namespace. A namespace is missing until it has been checked."""
+    deployments: Deployments = _NO_DEPLOYMENTS
+    restless: Restless = _NO_RESTLESS
+    placement_reasons: PlacementReasons = field(default_factory=dict)
+    placement_path: str = ""
+    """The path of the request that has returned the ``placement_reasons``. Empty if there was none."""
+    queue: Queue = _NO_QUEUE
+    is_token_accepted: bool = False
+    """Whether the token has ``read-job`` in any namespace."""
+
+    def covers(self, namespace: str) -> bool:
+        """Return whether the details of the jobs in a namespace can be read."""
+        return namespace in self.deployments.namespaces
+
+
+def read_details(
+    session: JobSession, jobs: Sequence[ListedJob], run_lists: RunLists, previous: RegionDetails
+) -> RegionDetails | Failure:
+    """Read the details about these jobs, as far as the token allows.
+
+    If the token is at fault, return no details. If the deployments cannot be read for any other reason, return the
+    failure, because a job with a failed deployment would otherwise look healthy.
+    """
+    namespaces = sorted({job.key.namespace for job in jobs})
+    index = session.get(DEPLOYMENTS_INDEX)
+    if isinstance(index, Failure):
+        if not is_token_at_fault(index):
+            return index
+        if session.has_jobs_token:
+            session.report(replace(index, detail=f"jobs token: {index.detail}", remedy=_DENIAL_REMEDY))
+        return RegionDetails(access=dict.fromkeys(namespaces, Access(is_granted=False, checked=session.began)))
+
+    access = check_access(session, namespaces, previous.access if previous.is_token_accepted else {})
+    granted = frozenset(namespace for namespace, known in access.items() if known.is_granted)
+    deployments = _read_deployments(session, index, granted, previous.deployments)
+    if isinstance(deployments, Failure):
+        return deployments
+    details = RegionDetails(
+        access=access,
+        deployments=deployments,
+        restless=_read_restless(session, granted, previous.restless),
+        queue=read_queue(session, granted, run_lists.job_list.jobs, previous.queue),
+        is_token_accepted=True,
+    )
+    request = _placement_request(jobs, run_lists)
+    return _with_placement_reasons(session, details, request, previous) if request else details
+
+
+def _read_deployments(
+    session: JobSession, index: int | None, namespaces: frozenset[str], previous: Deployments
+) -> Deployments | Failure:
+    now = session.began.wall
+    is_unchanged = index is not None and index == previous.index and namespaces == previous.namespaces
+    if is_unchanged and now < previous.valid_until:
+        return previous
+    return session.get(deployments_request(namespaces, previous, now))
+
+
+def _read_restless(session: JobSession, namespaces: frozenset[str], previous: Restless) -> Restless:
+    """Return the restless allocations. After a failure, the earlier list still shows where faults were."""
+    restless = read_restless(session, namespaces, previous)
+    if isinstance(restless, Failure):
+        session.report(restless)
+        return replace(previous, is_current=False)
+    return restless
+
+
+def _with_placement_reasons(
+    session: JobSession, details: RegionDetails, request: JobRequest[PlacementReasons], previous: RegionDetails
+) -> RegionDetails:
+    """Add the reasons, or none after a failure. The counts alone still show that allocations are queued."""
+    has_read_queue = details.queue is not previous.queue
+    has_same_evaluations = has_read_queue and details.queue.pending is previous.queue.pending
+    if has_same_evaluations and request.path == previous.placement_path:
+        return replace(details, placement_reasons=previous.placement_reasons, placement_path=request.path)
+    reasons = session.get(request)
+    if isinstance(reasons, Failure):
+        session.report(reasons)
+        return details
+    return replace(details, placement_reasons=reasons, placement_path=request.path)
+
+
+def _placement_request(jobs: Sequence[ListedJob], run_lists: RunLists) -> JobRequest[PlacementReasons] | None:
+    """Return the request for the reasons why allocations are queued, or None if no allocation is queued."""
+    is_anything_queued = any(job.is_queued for job in jobs)
+    samples = []
+    for job in jobs:
+        if job.kind not in KINDS_WITH_RUNS:
+            continue
+        queued_runs = [run.id for run in run_lists.of(job) if run.is_queued]
+        is_anything_queued = is_anything_queued or bool(queued_runs)
+        if job.kind is JobKind.PARAMETERIZED:
+            samples += queued_runs[:1]
+    if not is_anything_queued:
+        return None
+    dispatched = sum(
+        job.active_launches for job in run_lists.job_list.jobs.values() if job.kind is JobKind.PARAMETERIZED
+    )
+    return placement_reasons_request(samples[:MAX_SAMPLES] if dispatched > MANY_RUNS else None)

@@ -1,0 +1,127 @@
+"""``/v1/job/ID``: the specification of a job, of which only a few facts without secrets are decoded."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from typing import Annotated
+
+import msgspec
+from msgspec import Struct
+from msgspec.json import Decoder
+
+from nomad_exporter.base.text import printable
+from nomad_exporter.cluster.jobs.read.check_results import Provider
+from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, job_path, shown, to_seconds
+from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.cluster.jobs.read.endpoints.task_groups import GroupBlock, Lifecycle
+from nomad_exporter.cluster.jobs.read.model import Capability, Schedule
+from nomad_exporter.cluster.jobs.read.session import JobRequest
+from nomad_exporter.nomad.reply import Reply
+
+CRONS_LIMIT = 100
+"""The maximum number of cron expressions of a job."""
+
+
+class Specification(Struct, frozen=True, gc=False):
+    """What is kept of a specification."""
+
+    schedule: Schedule
+    lifecycles: Mapping[str, Mapping[str, Lifecycle]]
+    """The lifecycle by the name of the task group and the name of the task."""
+    drivers: Mapping[str, tuple[str, ...]]
+    """The sorted drivers of the tasks, by the name of the task group."""
+    check_providers: Mapping[str, frozenset[Provider]]
+    """Who runs the checks whose failure counts, by the name of the task group."""
+    judged_by_tasks: frozenset[str] = frozenset()
+    """The task groups whose health depends on nothing but their tasks: on no check, and on no operator."""
+    self_contained: frozenset[str] = frozenset()
+    """The task groups that need neither Vault, nor a CSI volume, nor migrated data in order to start."""
+    longest_shutdown_delay: float = 0.0
+    """The longest ``shutdown_delay`` of its tasks, in seconds. A task runs for so long after the event ``Killing``."""
+    is_scaled_to_zero: bool = False
+
+
+_UNKNOWN_SCHEDULE = Schedule(crons=())
+_UNKNOWN = Specification(_UNKNOWN_SCHEDULE, {}, {}, {})
+
+
+class _Periodic(Struct, rename="pascal"):
+    enabled: bool = True
+    prohibit_overlap: bool = False
+    spec_type: Name = "cron"
+    spec: Name = ""
+    specs: Annotated[list[Name], msgspec.Meta(max_length=CRONS_LIMIT)] | None = None
+    time_zone: Name = ""
+
+
+class _SpecificationBody(Struct, rename="pascal"):
+    id: Name = msgspec.field(name="ID", default="")
+    periodic: _Periodic | None = None
+    task_groups: list[GroupBlock] | None = None
+
+
+_BODY = Decoder(_SpecificationBody)
+
+
+def specification_request(job: ListedJob) -> JobRequest[Specification]:
+    """Return the request for the specification of a job or a run."""
+    return JobRequest(
+        job_path(job.namespace, job.id), partial(_decode, job.id), Capability.READ_JOB, statuses=(200, 404)
+    )
+
+
+def _decode(job_id: str, reply: Reply) -> Specification:
+    # Nomad takes the end of an ID such as "db/scale" for an endpoint, and then answers about something else.
+    is_other_endpoint = "/" in job_id and not reply.body.startswith(b"{")
+    if is_other_endpoint or reply.body.startswith(b"job not found"):
+        return _UNKNOWN
+    body = _BODY.decode(reply.body)
+    if body.id != job_id:
+        return _UNKNOWN
+    groups = {shown(group.name): group for group in body.task_groups or ()}
+    shutdown_delays = (task.shutdown_delay for group in groups.values() for task in group.tasks or ())
+    return Specification(
+        schedule=_schedule(body.periodic),
+        lifecycles={name: _lifecycles(group) for name, group in groups.items()},
+        drivers={name: _drivers(group) for name, group in groups.items()},
+        check_providers={name: group.check_providers for name, group in groups.items()},
+        judged_by_tasks=frozenset(name for name, group in groups.items() if _is_judged_by_tasks(group)),
+        self_contained=frozenset(name for name, group in groups.items() if not group.needs_other_machines),
+        longest_shutdown_delay=to_seconds(max(shutdown_delays, default=0)),
+        is_scaled_to_zero={group.count for group in groups.values()} == {0},
+    )
+
+
+def _is_judged_by_tasks(group: GroupBlock) -> bool:
+    is_manual = group.update is not None and group.update.health_check == "manual"
+    return not is_manual and not group.check_providers
+
+
+def _lifecycles(group: GroupBlock) -> Mapping[str, Lifecycle]:
+    return {shown(task.name): task.role for task in group.tasks or ()}
+
+
+def _drivers(group: GroupBlock) -> tuple[str, ...]:
+    return tuple(sorted({shown(task.driver) for task in group.tasks or () if task.driver}))
+
+
+def _schedule(periodic: _Periodic | None) -> Schedule:
+    if periodic is None:
+        return _UNKNOWN_SCHEDULE
+    return Schedule(
+        crons=_crons(periodic),
+        time_zone=printable(periodic.time_zone) or "UTC",
+        is_enabled=periodic.enabled,
+        prohibits_overlap=periodic.prohibit_overlap,
+    )
+
+
+def _crons(periodic: _Periodic) -> tuple[str, ...]:
+    if periodic.spec_type != "cron":
+        return ()
+    # Nomad 1.6.2 has added the list Specs. The single Spec still takes precedence.
+    expressions = periodic.specs or []
+    if periodic.spec:
+        expressions = [periodic.spec]
+    return tuple(printable(expression) for expression in expressions)

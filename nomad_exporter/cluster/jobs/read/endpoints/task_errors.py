@@ -1,0 +1,100 @@
+"""The errors of Docker, registries, Vault and the client's own machine, classified. No result contains Nomad's text."""
+
+from __future__ import annotations
+
+import re
+import zlib
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from nomad_exporter.cluster.jobs.read.troubles import TaskError
+
+TEXT_LIMIT = 2000
+"""How many characters of an error are examined."""
+
+
+class Classified(NamedTuple):
+    """What an error says."""
+
+    error: TaskError | None = None
+    registry: int = 0
+    """For a failed pull, a checksum that only tells one registry from another."""
+
+
+_Phrases = Sequence[tuple[TaskError | None, Sequence[str]]]
+"""Errors, each with the phrases in lower case that show it. The first row that matches decides."""
+
+_NO_CONNECTION = ("dial tcp", "read tcp", "tls handshake timeout", "client.timeout exceeded", "x509: ")
+
+_NO_GREETING = ('/v2/": eof', '/v2/": context deadline exceeded', '/v2/": net/http: ')
+"""Failures of the first request to a registry. Without its path, they could be about Docker's own socket."""
+
+_OF_CLIENTS: _Phrases = (
+    # The folder for secrets is a small file system of its own, which the job's templates can fill.
+    (None, ("/secrets/",)),
+    (TaskError.DISK_FULL, ("no space left on device", "there is not enough space on the disk")),
+    (TaskError.CNI_PLUGIN_MISSING, ("failed to find plugin",)),
+    (TaskError.STATE_NOT_SAVED, ("unable to add allocation due to error: write ",)),
+)
+
+_OF_PULLS: _Phrases = (
+    (TaskError.PULLS_LIMITED, ("toomanyrequests: ", "too many requests")),
+    (TaskError.LOGIN_REFUSED, ("authorization token has expired", '/v2/": unauthorized', '/v2/": denied')),
+    # Some registries give these answers both to a wrong name and to a missing login.
+    (None, ("repository does not exist or may require", "requested access to the resource is ")),
+    (
+        TaskError.LOGIN_REFUSED,
+        (
+            "authentication required",
+            "no basic auth credentials",
+            "incorrect username or password",
+            "invalid username/password",
+            "http basic: access denied",
+            "401 unauthorized",
+        ),
+    ),
+    (TaskError.IMAGE_MISSING, ("manifest unknown", "manifest for ", "name unknown", ": not found")),
+    (TaskError.REGISTRY_UNREACHABLE, (*_NO_CONNECTION, "unexpected http status: 5", *_NO_GREETING)),
+)
+
+_OF_VAULT: _Phrases = (
+    (TaskError.VAULT_SEALED, ("vault is sealed",)),
+    (TaskError.SECRET_MISSING, ("no secret exists",)),
+    (TaskError.ROLE_MISSING, ('" could not be found',)),
+    (TaskError.VAULT_DENIED, ("code: 403", "error validating ")),
+    # Vault has answered. Its answer can quote a connection that Vault itself could not make.
+    (None, ("code: 4", "code: 500")),
+    (TaskError.VAULT_UNREACHABLE, (*_NO_CONNECTION, "code: 5", "context deadline exceeded", ": eof")),
+)
+
+_PULL = re.compile(r"(?:failed to pull `|failed to create image: )(?P<image>[^`\s]*)")
+"""How the drivers of Docker and Podman name the image that they could not pull."""
+
+_VAULT = ("vault:", "template failed: vault.")
+"""The beginnings of the errors of a login and of a template that reads a secret."""
+
+
+def classify_error(text: str) -> Classified:
+    """Return what the text of an event, or the description of an allocation, says about a failure."""
+    text = text[:TEXT_LIMIT].lower()
+    # An answer of Vault can mention the full disk of Vault's own machine.
+    if text.startswith(_VAULT):
+        return Classified(_first_match(_OF_VAULT, text))
+    of_client = _first_match(_OF_CLIENTS, text)
+    if of_client:
+        return Classified(of_client)
+    pull = _PULL.search(text)
+    if pull:
+        return Classified(_first_match(_OF_PULLS, text), _registry_of(pull["image"]))
+    return Classified()
+
+
+def _first_match(rows: _Phrases, text: str) -> TaskError | None:
+    return next((error for error, phrases in rows if any(phrase in text for phrase in phrases)), None)
+
+
+def _registry_of(image: str) -> int:
+    host, slash, _ = image.removeprefix("docker://").partition("/")
+    is_host = bool(slash) and ("." in host or ":" in host or host == "localhost")
+    is_default = not is_host or host == "docker.io"
+    return 0 if is_default else zlib.crc32(host.encode(errors="replace"))

@@ -1,0 +1,296 @@
+"""Jobs as values: the facts that the servers report. A fact that was not read is None, and never 0.
+
+All times are Unix timestamps in seconds. The values are msgspec structs, because a region can have tens of thousands of
+jobs, and structs are small and quick to compare.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Any, NamedTuple
+
+from msgspec import Struct
+
+from nomad_exporter.cluster.jobs.read.check_results import Provider, RegionChecks
+from nomad_exporter.cluster.jobs.read.setbacks import Setback, StartsByNode
+from nomad_exporter.cluster.jobs.read.troubles import Trouble
+from nomad_exporter.nomad.failures import Failure
+
+
+class Capability(StrEnum):
+    """The ACL capabilities with which jobs are read."""
+
+    LIST_JOBS = "list-jobs"
+    READ_JOB_SCALING = "read-job-scaling"
+    """Adds the wanted and the running allocations of services and system jobs."""
+    READ_JOB = "read-job"
+    """Adds allocations and their tasks, deployments, schedules, and reasons for failed placements."""
+
+
+class JobKey(NamedTuple):
+    """What identifies a job in its region."""
+
+    namespace: str
+    id: str
+
+    def __str__(self) -> str:
+        return f"{self.namespace}/{self.id}"
+
+
+class JobKind(StrEnum):
+    """What a job is expected to do, which decides how it is judged."""
+
+    SERVICE = "service"
+    SYSTEM = "system"
+    BATCH = "batch"
+    """A job of the type ``batch`` or ``sysbatch`` that runs once."""
+    PERIODIC = "periodic"
+    PARAMETERIZED = "parameterized"
+
+
+class PlacementReason(StrEnum):
+    """Why Nomad finds no client for an allocation. Nomad's own texts quote the job's constraints, and are not kept."""
+
+    CPU = "cpu"
+    MEMORY = "memory"
+    DISK = "disk"
+    NETWORK = "network"
+    DEVICE = "device"
+    QUOTA = "quota"
+    DRIVER = "driver"
+    VOLUME = "volume"
+    FEATURE = "feature"
+    CONSTRAINT = "constraint"
+    NO_NODES = "no_nodes"
+    UNKNOWN = "unknown"
+
+
+class Group(Struct, frozen=True, kw_only=True, gc=False):
+    """The allocations of a task group. The group of a job with runs has the sums of its active runs."""
+
+    name: str
+    wanted: int | None = None
+    """The group's count, even if the job is stopped. A system job has one only if it is scaled to 0."""
+    running: int | None = None
+    """The allocations whose main tasks and sidecars run, without ``canaries``. None if the counts were not read."""
+    canaries: int = 0
+    """The canaries whose main tasks and sidecars run. Those of a system job count as ordinary allocations instead."""
+    starting: int = 0
+    """The allocations that have a client and do not run yet, or that wait for the restart of a task."""
+    queued: int = 0
+    """The allocations for which Nomad has found no client."""
+    disconnected: int = 0
+    """The allocations on disconnected clients. They may still run."""
+    unhealthy: int = 0
+    """The live allocations that did not become healthy when they started. Later failures of checks do not count."""
+    recovered: int = 0
+    """The ``unhealthy`` allocations whose tasks run by now, if nothing but the tasks decides the group's health."""
+    check_providers: frozenset[Provider] = frozenset()
+    """Who runs the checks of the job's newest version. This is read while the group runs nowhere, or begins to run."""
+    placement_reason: PlacementReason | None = None
+    """Why allocations are queued. None if none are queued, or if the reason was not read."""
+    drivers: tuple[str, ...] = ()
+    """The drivers of the group's tasks. They are read only while allocations are queued for lack of a driver."""
+    former_nodes: tuple[str, ...] = ()
+    """The IDs of the nodes on which the queued allocations ran before. They are kept while no node is available."""
+    troubles: tuple[Trouble, ...] = ()
+    """Why allocations do not work. An allocation that has ended stays here until something takes its place."""
+    is_drained: bool = False
+    """Whether the group of a system job runs nowhere only because its clients were drained."""
+
+
+class DeploymentStatus(StrEnum):
+    """The status of a deployment that has not succeeded."""
+
+    RUNNING = "running"
+    AWAITING_PROMOTION = "awaiting_promotion"
+    """All canaries are healthy, and somebody must promote them."""
+    PAUSED = "paused"
+    WAITING_FOR_REGION = "waiting_for_region"
+    """The deployment of a multiregion job waits for another region."""
+    FAILED = "failed"
+    ROLLED_BACK = "rolled_back"
+    """The deployment has failed, and the job's current version is the result of the automatic revert."""
+
+
+class Deployment(Struct, frozen=True, kw_only=True, gc=False):
+    """The deployment of a job's current version, or the deployment from which the job was rolled back."""
+
+    id: str = ""
+    status: DeploymentStatus
+    version: int
+    """The version of the job that is deployed."""
+    wanted: int
+    """The allocations that the deployment must make healthy, in all groups."""
+    healthy: int
+    last_change: float
+    """When the deployment last changed. Before Nomad 1.9.2, this is when the exporter first saw the change."""
+    progress_deadline: float
+    """The longest ``progress_deadline`` of its groups, in seconds. 0 if the job has switched the deadline off."""
+    trouble: Trouble | None = None
+    """Why a version that was rolled back has failed, if its allocations show that."""
+    is_rolled_out: bool = False
+    """Whether the deployment has failed, but all allocations now have its version, and Nomad has judged them."""
+    has_caught_up: bool = False
+    """Whether it ``is_rolled_out``, and all these allocations have become healthy."""
+
+
+class Outcome(StrEnum):
+    """How a batch job, or a run, has ended."""
+
+    SUCCESS = "success"
+    FAILURE = "failure"
+    INTERRUPTED = "interrupted"
+    """Nomad has stopped an allocation before its work was done, and has not replaced it."""
+    UNPLACED = "unplaced"
+    """No client has matched a sysbatch job."""
+    UNCLEAR = "unclear"
+    """The job was stopped, or it has both failed and completed allocations, which were not read."""
+
+
+UNSUCCESSFUL = frozenset({Outcome.FAILURE, Outcome.INTERRUPTED, Outcome.UNPLACED})
+"""The outcomes that are a fault, because work was left undone."""
+
+
+class Ending(Struct, frozen=True, gc=False):
+    """How a batch job or a run has ended."""
+
+    outcome: Outcome
+    trouble: Trouble | None = None
+    """Why it went wrong, if its allocations show that."""
+
+
+class Schedule(Struct, frozen=True, kw_only=True, gc=False):
+    """The block ``periodic`` of a job."""
+
+    crons: tuple[str, ...]
+    """The cron expressions, in Nomad's dialect. Empty if the schedule is of another type."""
+    time_zone: str = "UTC"
+    is_enabled: bool = True
+    prohibits_overlap: bool = False
+
+
+class Runs(Struct, frozen=True, kw_only=True, gc=False):
+    """The runs of a periodic or parameterized job. A run is identified by the time of its launch.
+
+    The newest launches stay known after Nomad has collected the runs as garbage.
+    """
+
+    active: int = 0
+    """The number of runs that have not ended."""
+    oldest_active: float | None = None
+    last_launch: float | None = None
+    last_success: float | None = None
+    last_failure: float | None = None
+    """The newest run with one of the ``UNSUCCESSFUL`` outcomes."""
+    failure: Ending = Ending(Outcome.FAILURE)
+    """How the run of ``last_failure`` has ended."""
+    overlap_until: float = 0.0
+    """A run that was launched before this time has run beside the failed run, and does not make up for it."""
+    last_unclear: float | None = None
+    idle_since: float
+    """A time after which certainly no run was launched. The next launch is the first that is due after this time.
+
+    This is the newest launch, or a later time if launches may have been skipped or not seen until then.
+    """
+
+    @property
+    def is_failing(self) -> bool:
+        """Whether a run was unsuccessful, and no later run has succeeded."""
+        if self.last_failure is None:
+            return False
+        return max(self.last_failure, self.overlap_until) > (self.last_success or -math.inf)
+
+
+class Job(Struct, frozen=True, kw_only=True, gc=False):
+    """A job that a user has registered. The runs of periodic and parameterized jobs are no jobs of their own."""
+
+    key: JobKey
+    name: str = ""
+    """The job's ``name``, if that differs from its ID. Several jobs can have the same name."""
+    kind: JobKind
+    type: str
+    """Nomad's scheduler: ``service``, ``system``, ``batch`` or ``sysbatch``."""
+    status: str
+    """Nomad's status: ``pending``, ``running`` or ``dead``."""
+    is_stopped: bool = False
+    is_scaled_to_zero: bool = False
+    """Whether a batch job, or a job with runs, has the count 0 in every task group. Other jobs have ``wanted``."""
+    submitted: float = 0.0
+    """When the newest version was submitted, if that is not the job's first version. Otherwise 0."""
+    has_failures: bool = False
+    """Whether an allocation of the job has ever failed or was lost."""
+    node_pool: str = ""
+    meta: tuple[tuple[str, str], ...] = ()
+    """The chosen keys of the job's ``meta`` that have a value, with these values."""
+    groups: tuple[Group, ...] = ()
+    is_read: bool = True
+    """False if a request that the job needs was denied, has failed or had to wait, so that facts are missing.
+
+    Facts that are missing only because the token lacks ``read-job`` do not count.
+    """
+    has_details: bool = False
+    """Whether the facts that need ``read-job`` were read. If not, a ``deployment`` of None means nothing."""
+    deployment: Deployment | None = None
+    missing_nodes: tuple[str, ...] | None = None
+    """The names of the nodes on which the allocation of a system job has ended and was not replaced."""
+    ending: Ending | None = None
+    """How a batch job has ended. None while it has not ended."""
+    runs: Runs | None = None
+    """The runs of a periodic or parameterized job."""
+    schedule: Schedule | None = None
+    setbacks: tuple[Setback, ...] = ()
+    """What the allocations of the job or of its runs have met on their clients, even if they were replaced since."""
+
+
+class Obstacle(StrEnum):
+    """Why no job of a region can be read, although nothing has failed."""
+
+    PERMISSION = "permission"
+    """No valid token has ``list-jobs``."""
+    VERSION = "version"
+    """Nomad is older than 1.4."""
+
+
+EVALUATIONS_LIMIT = 1000
+"""How many pending evaluations are read, beginning with the oldest."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Backlog:
+    """Work that waits for Nomad's scheduler in a queue that does not move."""
+
+    since: float
+    """When the oldest waiting evaluation became due, or when the queue last moved if that was later."""
+    evaluations: int
+    """The number of pending evaluations that are due, among the oldest ``EVALUATIONS_LIMIT``."""
+    jobs: frozenset[JobKey]
+    """The jobs for which, or for whose runs, these evaluations are. A job may have been purged since."""
+    is_paused: bool | None = None
+    """Whether the evaluation broker is paused. None if that was not read."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Jobs:
+    """The jobs of a region. It equals only itself, because comparing thousands of jobs is slow."""
+
+    by_key: Mapping[JobKey, Job] = field(default_factory=dict)
+    """The jobs, sorted by their keys. An unchanged job stays the same object, and so does an unchanged mapping."""
+    namespaces: Mapping[str, frozenset[Capability]] = field(default_factory=dict)
+    """The namespaces in which jobs were seen, each with the capabilities that were denied there."""
+    backlog: Backlog | None = None
+    """None if no work has waited for long, or if the token lacks ``read-job``."""
+    starts: StartsByNode = field(default_factory=dict)
+    """The last starts on the clients on which several jobs have failed, by the ID of the node."""
+    checks: RegionChecks = field(default_factory=RegionChecks)
+    """The results of service checks. They are a subject of their own, and are added after the read of jobs."""
+    obstacle: Obstacle | None = None
+    failure: Failure | None = None
+    """The first failure of a request after the list of jobs. The facts of that request are missing."""
+    invalid_fields: tuple[str, ...] = ()
+    omitted: Mapping[str, int] = field(default_factory=dict)
+    memory: Any = None
+    """What the next read needs to ask only for changes. Only the package ``jobs.read`` reads this field."""

@@ -1,0 +1,38 @@
+"""The options of a read of jobs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from nomad_exporter.cluster.jobs.read.model import JobKey
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class JobOptions:
+    """What to read, and what is known about the server that is asked."""
+
+    meta_keys: tuple[str, ...] = ()
+    """The keys of ``meta`` to keep."""
+    is_required: bool = False
+    """Whether the user has asked for jobs, so that it is a failure if they cannot be read."""
+    only_id: str = ""
+    """If set, jobs with another ID are only listed, and count as not read."""
+    only_namespace: str = ""
+    """If set, jobs in other namespaces are only listed, and count as not read."""
+    eligible_nodes: frozenset[str] | None = None
+    """The IDs of the nodes on which Nomad places allocations, if they are known. No job is missing on another node."""
+    nodes_age: float = 0.0
+    """How many seconds ago the ``eligible_nodes`` were requested. Infinity if their first list is still expected."""
+    read_eligible_nodes: Callable[[], frozenset[str] | None] | None = None
+    """Reads the ``eligible_nodes`` anew, if a verdict cannot wait for their next list. Returns None after a failure."""
+    allows_stale: bool = True
+    """Whether the server may answer from its own copy of the state. Otherwise it asks its leader."""
+    has_jobs_token: bool = False
+    """Whether the jobs token may be sent to the server."""
+    version: str = ""
+    """The server's version of Nomad. Empty if it is not known."""
+
+    def selects(self, key: JobKey) -> bool:
+        """Return whether the job is to be read."""
+        return self.only_id in ("", key.id) and self.only_namespace in ("", key.namespace)

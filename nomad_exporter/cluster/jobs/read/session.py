@@ -1,0 +1,131 @@
+"""The requests of one read of jobs: which token they have, and how many of them a read may send."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import KW_ONLY, dataclass, replace
+from functools import partial
+from typing import TypeVar
+
+from nomad_exporter.cluster.jobs.read.model import Capability
+from nomad_exporter.cluster.jobs.read.options import JobOptions
+from nomad_exporter.cluster.regions.headers import has_leader
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import NoLeader, Request, Session
+from nomad_exporter.nomad.sizes import MIB
+
+T = TypeVar("T")
+
+BODY_LIMIT = 32 * MIB
+"""The maximum size of a response. The list of jobs has about 620 bytes for each job or run, plus its ``meta``."""
+
+MAX_SINGLE_REQUESTS = 2000
+"""How many requests about single jobs or namespaces one read may send. The next read sends the remaining requests."""
+
+_RESERVED_SHARE = 0.25
+"""The share of the timeout in which no single request begins, so that a slow server leaves no request unfinished."""
+
+_OUT_OF_TIME = Failure(
+    FailureReason.TIMEOUT,
+    "no time left to read all jobs",
+    remedy="Check the load of the server and of the exporter. If --poll.jobs-interval is below 30s, raise it, because "
+    "a read may take only a third of that interval.",
+)
+
+_AFFECTS_ONE_REQUEST = (FailureReason.STATUS, FailureReason.DECODE, FailureReason.TOO_LARGE, FailureReason.REDIRECT)
+"""The failures after which a request about another job can still succeed."""
+
+
+@dataclass(frozen=True, eq=False)
+class JobRequest(Request[T]):
+    """A request about jobs, and the capability that it needs. Its path must have a query."""
+
+    capability: Capability
+    _: KW_ONLY
+    body_limit: int = BODY_LIMIT
+    out_of_time: Failure = _OUT_OF_TIME
+
+
+class JobSession:
+    """Sends the requests of one read of jobs through a ``Session``.
+
+    If there is a jobs token, every request about jobs has the jobs token. If that token fails, a request for the list
+    or for counts is repeated with the usual token, whose policy may still be that of an earlier release.
+    """
+
+    def __init__(self, session: Session, options: JobOptions) -> None:
+        self._session = session
+        self._single_requests = 0
+        self._is_interrupted = False
+        self._stale = "&stale" if options.allows_stale else ""
+        self.has_jobs_token = options.has_jobs_token
+        self.began = session.began
+        self.failure: Failure | None = None
+        """The first failure that has left a gap in the answer."""
+        self._needs_usual_token: set[Capability] = set()
+
+    def get(self, request: JobRequest[T]) -> T | Failure:
+        """Send a request, and return its decoded reply. The reply of a server without a leader is a failure."""
+        if not self.has_jobs_token or request.capability in self._needs_usual_token:
+            return self._get(request, with_jobs_token=False)
+        outcome = self._get(request, with_jobs_token=True)
+        if request.capability is Capability.READ_JOB or not is_token_at_fault(outcome):
+            return outcome
+        fallback = self._get(request, with_jobs_token=False)
+        if is_token_at_fault(fallback):
+            return outcome  # The usual token is meant to be denied, so the jobs token is the one to repair.
+        if not isinstance(fallback, Failure):
+            self._needs_usual_token.add(request.capability)
+        return fallback
+
+    def get_with_usual_token(self, request: Request[T]) -> T | Failure:
+        """Send a request that is not about jobs, and so must not have the jobs token."""
+        return self._session.get(request)
+
+    @property
+    def can_get_single(self) -> bool:
+        """Whether this read may send another request about a single job or namespace."""
+        if self._is_interrupted or self._single_requests >= MAX_SINGLE_REQUESTS:
+            return False
+        return has_time_for_single(self._session)
+
+    def get_single(self, request: JobRequest[T]) -> T | Failure:
+        """Send a request about a single job or namespace. Report any failure except a denial."""
+        self._single_requests += 1
+        outcome = self.get(request)
+        if isinstance(outcome, Failure) and not is_denied(outcome):
+            self.report(outcome)
+            if outcome.is_leaderless or outcome.reason not in _AFFECTS_ONE_REQUEST:
+                self._is_interrupted = True
+        return outcome
+
+    def report(self, failure: Failure) -> None:
+        """Record a failure that leaves a gap in the answer, but does not end the read."""
+        if self.failure is None:
+            self.failure = replace(failure, has_partial_response=True)
+
+    def _get(self, request: JobRequest[T], *, with_jobs_token: bool) -> T | Failure:
+        complete = replace(request, path=request.path + self._stale, decode=partial(_decode_current, request.decode))
+        return self._session.get(complete, with_jobs_token=with_jobs_token)
+
+
+def has_time_for_single(session: Session) -> bool:
+    """Return whether a session has enough time left to begin one of many requests about single things."""
+    return session.seconds_left > session.timeout * _RESERVED_SHARE
+
+
+def is_denied(outcome: object) -> bool:
+    """Return whether a request has failed because the token is rejected or lacks a capability."""
+    return isinstance(outcome, Failure) and outcome.reason is FailureReason.UNAUTHORIZED
+
+
+def is_token_at_fault(outcome: object) -> bool:
+    """Return whether a request was denied, or was not sent because a file with a credential cannot be used."""
+    return is_denied(outcome) or (isinstance(outcome, Failure) and outcome.reason is FailureReason.CREDENTIALS)
+
+
+def _decode_current(decode: Callable[[Reply], T], reply: Reply) -> T:
+    if not has_leader(reply):
+        raise NoLeader  # Without a leader, an allocation that has failed would still be listed as running.
+    return decode(reply)

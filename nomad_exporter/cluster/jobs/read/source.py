@@ -1,0 +1,179 @@
+"""One read of a region's jobs, which asks only for what has changed since the previous read.
+
+No single endpoint of Nomad says whether a job runs as it should, so a read joins these requests:
+
+- ``/v1/jobs`` gives all jobs and periodic runs, with their summaries. It is read if its index has moved, and every ten
+  minutes.
+- ``/v1/jobs`` with a prefix gives a few dispatched runs. It is read for each parameterized job whose runs have changed.
+- ``/v1/job/ID/scale`` gives the wanted and the running allocations. It is read for each service or system job that has
+  changed, or has canaries, restarting allocations or new allocations of undecided health. Each read also refreshes a
+  few of the oldest answers.
+- ``/v1/deployments`` gives the deployments that have neither succeeded nor been cancelled. It is read if its index has
+  moved. Every five minutes, a request for each namespace shows where the token has ``read-job``.
+- ``/v1/evaluations`` says why placements fail. It is read while an allocation is queued.
+- ``/v1/evaluations`` also gives the work that waits for the scheduler. That list is read if its index has moved. While
+  work is overdue, the newest completed evaluations show whether the queue moves. While the queue does not move,
+  ``/v1/operator/scheduler/configuration`` says whether the scheduler is paused.
+- ``/v1/allocations`` gives the allocations whose tasks wait or have failed. It is read if its index has moved.
+- ``/v1/job/ID/allocations`` gives the evidence for states and causes. It is read once for a batch job or a run that has
+  ended, and after each change of a job in which any of the answers above shows a sign of trouble.
+- ``/v1/allocations`` also gives the last starts on the clients on which several jobs have failed. It is read while
+  there is such a client, if its index has moved.
+- ``/v1/job/ID`` gives the schedule of a periodic job, the lifecycles of tasks if a running allocation has a pending
+  task, and the drivers of tasks if no client has them. It also says whether a task group has checks, if that group runs
+  nowhere or has just begun to run, and what a silent allocation can wait for. It is read once for each version.
+
+Nomad's ``/v1/jobs/statuses`` is not used, because it needs ``read-job`` and has no index that shows every change.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import replace
+
+from nomad_exporter.cluster.jobs.read.answers import Answers
+from nomad_exporter.cluster.jobs.read.assembly import Memory, assemble
+from nomad_exporter.cluster.jobs.read.details import RegionDetails, read_details
+from nomad_exporter.cluster.jobs.read.endpoints.dispatched import REVERSE_VERSION
+from nomad_exporter.cluster.jobs.read.endpoints.job_list import JobList, read_job_list
+from nomad_exporter.cluster.jobs.read.endpoints.starts import read_starts
+from nomad_exporter.cluster.jobs.read.model import Capability, Jobs, Obstacle
+from nomad_exporter.cluster.jobs.read.options import JobOptions
+from nomad_exporter.cluster.jobs.read.run_lists import RunLists, read_run_lists
+from nomad_exporter.cluster.jobs.read.session import JobSession, is_denied
+from nomad_exporter.cluster.jobs.read.setbacks import suspected_clients
+from nomad_exporter.cluster.jobs.read.topics import JobFacts, read_job_facts
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.mistakes import RUN_INIT
+from nomad_exporter.nomad.session import Session
+from nomad_exporter.nomad.versions import major_and_minor
+
+__all__ = ["OBSTACLES", "JobOptions", "is_too_old", "read_jobs"]
+
+OLDEST_VERSION = (1, 4)
+"""The oldest Nomad whose jobs are read."""
+
+_POLICY_REMEDY = (
+    "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job. "
+    f"Do not give these capabilities to the token that clients receive. {RUN_INIT} "
+    "To monitor no jobs, set --no-poll.jobs."
+)
+
+OBSTACLES: Mapping[Obstacle, Failure] = {
+    Obstacle.PERMISSION: Failure(
+        FailureReason.UNAUTHORIZED, "no valid token has the capability list-jobs", remedy=_POLICY_REMEDY
+    ),
+    Obstacle.VERSION: Failure(
+        FailureReason.STATUS,
+        "Nomad is older than 1.4",
+        remedy="Upgrade the servers to Nomad 1.4 or later. To monitor no jobs, set --no-poll.jobs.",
+    ),
+}
+"""The cause and the remedy of each obstacle. If the user has asked for jobs, a read fails with this failure."""
+
+_SCALING_DENIED = Failure(
+    FailureReason.UNAUTHORIZED, "no token has the capability read-job or read-job-scaling", remedy=_POLICY_REMEDY
+)
+
+
+def read_jobs(session: Session, options: JobOptions, previous: Jobs | None) -> Jobs | Failure:
+    """Read the jobs of a region.
+
+    If the time or the number of requests runs out, the remaining jobs count as not read. The next read goes on with
+    these jobs.
+    """
+    before: Memory = previous.memory if previous and previous.memory else Memory()
+    if is_too_old(options.version):
+        return _blocked_by(Obstacle.VERSION, options, before)
+    job_session = JobSession(session, options)
+    job_list = read_job_list(job_session, options.meta_keys, before.answers.job_list if before.answers else None)
+    if isinstance(job_list, Failure):
+        if is_denied(job_list) and not job_list.has_foreign_body:
+            return _blocked_by(Obstacle.PERMISSION, options, before)
+        return job_list
+    answers = _read_rest(job_session, options, job_list, before.answers)
+    if isinstance(answers, Failure):
+        return replace(answers, has_partial_response=True)
+
+    if job_list.invalid_entries:
+        job_session.report(Failure(FailureReason.DECODE, f"jobs that cannot be decoded: {job_list.invalid_entries}"))
+    if options.is_required and answers.facts.scales.denied:
+        job_session.report(_SCALING_DENIED)
+    jobs = assemble(answers, before, job_session.began.wall)
+    suspects = suspected_clients((job.setbacks for job in jobs.values() if job.setbacks), job_session.began.wall)
+    suspects = [node_id for node_id in suspects if node_id in (answers.eligible_nodes or ())]
+    starts = read_starts(job_session, suspects, answers.details.restless.index, before.starts)
+    return Jobs(
+        by_key=jobs,
+        namespaces=_denied_capabilities(answers),
+        backlog=answers.details.queue.backlog,
+        starts=starts.by_node,
+        failure=job_session.failure,
+        omitted={"jobs": job_list.invalid_entries},
+        memory=Memory(answers, jobs, starts),
+    )
+
+
+def is_too_old(version: str) -> bool:
+    """Return whether Nomad is known to be too old. An unknown version is not."""
+    numbers = major_and_minor(version)
+    return len(numbers) == 2 and numbers < OLDEST_VERSION
+
+
+def _blocked_by(obstacle: Obstacle, options: JobOptions, before: Memory) -> Jobs | Failure:
+    if options.is_required:
+        return OBSTACLES[obstacle]
+    # The memory stays, so that a failed periodic run is still known when the obstacle is gone.
+    return Jobs(obstacle=obstacle, memory=before)
+
+
+def _read_rest(
+    session: JobSession, options: JobOptions, job_list: JobList, before: Answers | None
+) -> Answers | Failure:
+    """Read what the list does not say about the selected jobs."""
+    selected = [job for job in job_list.jobs.values() if options.selects(job.key)]
+    can_reverse = major_and_minor(options.version) >= REVERSE_VERSION
+    run_lists = read_run_lists(
+        session, selected, job_list, before.run_lists if before else None, can_reverse=can_reverse
+    )
+    details = read_details(session, selected, run_lists, before.details if before else RegionDetails())
+    if isinstance(details, Failure):
+        return details
+    is_at_rest = before is not None and _is_at_rest(run_lists, details, before)
+    earlier_facts = before.facts if before else JobFacts()
+    previous_list = before.job_list if before else None
+    facts = read_job_facts(
+        session, selected, run_lists, details, earlier_facts, previous_list=previous_list, is_at_rest=is_at_rest
+    )
+    nodes_read = session.began.wall - options.nodes_age
+    answers = Answers(job_list, run_lists, details, facts, options.eligible_nodes, nodes_read)
+    if options.read_eligible_nodes and answers.needs_nodes_now:
+        eligible = options.read_eligible_nodes()
+        if eligible is not None:
+            return Answers(job_list, run_lists, details, facts, eligible, nodes_read=math.inf)
+    return answers
+
+
+def _is_at_rest(run_lists: RunLists, details: RegionDetails, before: Answers) -> bool:
+    """Return whether the lists that show which jobs need their allocations read are those of the previous read."""
+    return (
+        run_lists.job_list is before.job_list
+        and not run_lists.has_changed
+        and details.deployments is before.details.deployments
+        and details.restless.marks == before.details.restless.marks
+    )
+
+
+def _denied_capabilities(answers: Answers) -> dict[str, frozenset[Capability]]:
+    """Return the namespaces that have jobs, each with the capabilities that the token lacks there."""
+    denied_by_namespace = {}
+    for namespace in dict.fromkeys(key.namespace for key in answers.job_list.jobs):
+        denied = set()
+        if namespace in answers.facts.scales.denied:
+            denied.add(Capability.READ_JOB_SCALING)
+        access = answers.details.access.get(namespace)
+        if access and not access.is_granted:
+            denied.add(Capability.READ_JOB)
+        denied_by_namespace[namespace] = frozenset(denied)
+    return denied_by_namespace

@@ -1,0 +1,13 @@
+"""The sources under which the stores keep the jobs of a region and their service checks."""
+
+from __future__ import annotations
+
+from nomad_exporter.cluster.jobs.checks.source import Checks
+from nomad_exporter.cluster.jobs.checks.summary import SummedChecks
+from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
+from nomad_exporter.cluster.jobs.read.model import Capability, Jobs
+from nomad_exporter.cluster.regions.subject import RegionSource
+
+JOBS: RegionSource[Jobs, JudgedJobs] = RegionSource(name="jobs", permission=Capability.LIST_JOBS)
+
+CHECKS: RegionSource[Checks, SummedChecks] = RegionSource(name="checks", permission=Capability.READ_JOB)

@@ -1,0 +1,112 @@
+"""The judged nodes of a region, as values. They also hold all that the next judgement needs to remember."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import KW_ONLY, dataclass, field
+from functools import cached_property
+
+from nomad_exporter.cluster.nodes.judge.conditions import GONE, NodeCondition
+from nomad_exporter.cluster.nodes.judge.drivers import LostDriver
+from nomad_exporter.cluster.nodes.read.model import Nodes
+from nomad_exporter.cluster.nodes.read.node import Drain, Driver, Node
+
+_UNDETECTED = "it was healthy before, and Nomad no longer detects it"
+
+
+@dataclass(frozen=True, slots=True)
+class JudgedNode:
+    """A node and its condition. Times are Unix times."""
+
+    node: Node
+    condition: NodeCondition
+    since: float
+    """When the node got this condition. A replaced node keeps the time of its loss."""
+    is_since_exact: bool
+    """False if the node got this condition at an unknown time before ``since``, which is the time of the first list."""
+    _: KW_ONLY
+    first_seen: float = 0.0
+    """When the node registered."""
+    is_first_seen_exact: bool = False
+    """False if the node registered at an unknown time before ``first_seen``."""
+    loss_index: int = 0
+    """The node's ``modify_index`` when it was first seen without heartbeats. It means nothing for other nodes.
+
+    The index of a disconnected node moves with every missed heartbeat, so it cannot tell when the node was lost.
+    """
+    outdated_drain: Drain | None = None
+    """The last drain that the node had while it was seen eligible."""
+    lost_drivers: tuple[LostDriver, ...] = ()
+
+    @property
+    def gone_drivers(self) -> tuple[LostDriver, ...]:
+        """The lost drivers that Nomad no longer detects. They are missed only while the node gets new allocations."""
+        if not self.lost_drivers or self.condition is not NodeCondition.READY:
+            return ()
+        detected = {driver.name for driver in self.node.drivers}
+        return tuple(driver for driver in self.lost_drivers if driver.name not in detected)
+
+    @property
+    def drivers(self) -> tuple[Driver, ...]:
+        """The detected task drivers, and the ``gone_drivers``. Their health is not known without heartbeats."""
+        if self.condition in GONE:
+            return ()
+        if not self.lost_drivers:
+            return self.node.drivers
+        gone = (Driver(driver.name, is_healthy=False, description=_UNDETECTED) for driver in self.gone_drivers)
+        return (*self.node.drivers, *gone)
+
+    @property
+    def unhealthy_drivers(self) -> tuple[Driver, ...]:
+        """Those of ``drivers`` that are unhealthy."""
+        return tuple(driver for driver in self.drivers if not driver.is_healthy)
+
+
+@dataclass(frozen=True, eq=False)
+class JudgedNodes:
+    """The nodes of a region with their conditions. It equals only itself, because comparing many nodes is slow."""
+
+    answer: Nodes
+    """The list of nodes that was judged."""
+    nodes: tuple[JudgedNode, ...]
+    """The judgement of each of ``answer.current``, sorted by name."""
+    successors: Mapping[str, str] = field(default_factory=dict)
+    """The ID of the node that has taken the place of a dead node, by the dead node's ID."""
+
+    @cached_property
+    def by_id(self) -> Mapping[str, JudgedNode]:
+        """The nodes by their IDs."""
+        return {judged.node.id: judged for judged in self.nodes}
+
+    @cached_property
+    def counts(self) -> Mapping[NodeCondition, int]:
+        """The number of nodes in each condition, zeros included."""
+        tally = Counter(judged.condition for judged in self.nodes)
+        return {condition: tally[condition] for condition in NodeCondition}
+
+    @cached_property
+    def with_unhealthy_drivers(self) -> tuple[JudgedNode, ...]:
+        """The nodes that send heartbeats and have an unhealthy task driver."""
+        return tuple(judged for judged in self.nodes if judged.unhealthy_drivers)
+
+    @cached_property
+    def valid_until(self) -> float:
+        """The Unix time at which the same list leads to another judgement."""
+        return min((driver.forgotten_at for each in self.nodes for driver in each.lost_drivers), default=math.inf)
+
+    @cached_property
+    def autoscaled_groups(self) -> frozenset[tuple[str, str, str]]:
+        """The groups in which a new node has taken the place of another node, as in a spot fleet."""
+        return frozenset(judged.node.group for judged in self.nodes if judged.node.id in self.successors)
+
+    def with_condition(self, *conditions: NodeCondition) -> list[JudgedNode]:
+        """Return the nodes that have one of these conditions."""
+        candidates = self.nodes if NodeCondition.READY in conditions else self._not_ready
+        return [judged for judged in candidates if judged.condition in conditions]
+
+    @cached_property
+    def _not_ready(self) -> tuple[JudgedNode, ...]:
+        # Problems are found more often than nodes change, and nearly all nodes are ready.
+        return tuple(judged for judged in self.nodes if judged.condition is not NodeCondition.READY)

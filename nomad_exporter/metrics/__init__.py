@@ -1,1 +1,0 @@
-"""The catalogue of metric families, and their rendering as Prometheus text."""

@@ -1,0 +1,1 @@
+"""The definition of a metric family, its text in Prometheus' formats, and the compression of that text."""

@@ -1,0 +1,169 @@
+"""The problems of single agents: why an agent is not live or not ready, and its other failed polls."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from nomad_exporter.agents.judge.cluster import cluster_verdict
+from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
+from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.agents.judge.verdict import Verdict, poll_reason
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import About, Problem, Since, since_instant, since_last_change
+from nomad_exporter.problems.situation.silent_clients import Silence, node_id_of
+from nomad_exporter.problems.situation.situation import Situation
+from nomad_exporter.problems.traits import Severity
+
+ELECTION_SECONDS = 30.0
+"""For how long an election can make an agent not ready."""
+
+_SILENT_KINDS = (Kind.AGENT_SILENT, Kind.CLIENT_SILENT, Kind.CLIENT_UNREACHABLE)
+
+_MAY_LOSE_ANOTHER = "the cluster can lose one more server at this moment. Ask /health/quorum before you stop one."
+_MAY_LOSE_NONE = "no other server may stop."
+_IS_ONLY_SERVER = "the cluster has no other server."
+
+
+def problems_of_agents(situation: Situation) -> Iterator[Problem]:
+    """Yield the problems of the agents in service. Dead agents are only a warning, unless all agents are dead."""
+    are_all_dead = are_all_agents_dead(situation)
+    for evaluation in situation.agents_in_service:
+        failures = _failures(evaluation.snapshot)
+        verdict = evaluation.first_no
+        explained: set[VerdictReason | FailureReason | None] = set()
+        if verdict:
+            problem = _verdict_problem(evaluation, verdict, failures, situation, are_all_dead=are_all_dead)
+            explained.add(problem.reason)
+            yield problem
+        for failure, sources in failures.items():
+            if explained.isdisjoint([failure.reason, poll_reason(failure)]):
+                explained.add(failure.reason)
+                yield _failed_poll(evaluation.snapshot, failure, sources, situation)
+
+
+def are_all_agents_dead(situation: Situation) -> bool:
+    """Return whether a situation has agents in service, and all of them are dead."""
+    agents = situation.agents_in_service
+    return bool(agents) and all(_is_dead(evaluation, situation) for evaluation in agents)
+
+
+def _is_dead(evaluation: Evaluation, situation: Situation) -> bool:
+    return evaluation.state is AgentState.NOT_LIVE and situation.silence_of(evaluation) is not Silence.UNREACHABLE
+
+
+def _verdict_problem(
+    evaluation: Evaluation,
+    verdict: Verdict,
+    failures: Mapping[Failure, object],
+    situation: Situation,
+    *,
+    are_all_dead: bool,
+) -> Problem:
+    snapshot = evaluation.snapshot
+    kind = _find_kind(evaluation, situation.silence_of(evaluation))
+
+    since = since_last_change(situation.timeline_of_agent(evaluation), situation.now)
+    silent = snapshot[HEALTH] if snapshot[HEALTH].failure else snapshot[SELF]
+    if kind in _SILENT_KINDS and silent.failure and silent.answered:
+        # The timeline begins again when the agent goes from not ready to not live, but the fault is the same.
+        # A client may have run until its rest ended. With an earlier start, a reboot would be confirmed as a fault.
+        since = since_instant(silent.answered + min(silent.rest, silent.age(situation.now)), situation.now)
+
+    reason: VerdictReason | FailureReason = verdict.reason
+    if reason is VerdictReason.POLL_ERROR and failures:
+        reason = next(iter(failures)).reason  # It is more specific, and has the same remedy.
+
+    region = region_of(snapshot, situation)
+    return Problem(
+        kind=kind,
+        own_severity=Severity.CRITICAL if are_all_dead else None,
+        region=region,
+        name=snapshot.agent.name,
+        about=about_agent(snapshot),
+        since=since,
+        message=verdict.message,
+        details=_tell_tolerance(region, situation) if Role.SERVER in snapshot.known_roles else "",
+        remedy=verdict.remedy,
+        reason=reason,
+        is_excused=_is_hiccup(kind, evaluation, since, situation.now),
+    )
+
+
+def _is_hiccup(kind: Kind, evaluation: Evaluation, since: Since | None, now: Instant) -> bool:
+    """Return whether an election or a few lost packets can explain the problem of an agent."""
+    if kind is Kind.AGENT_NOT_READY:
+        return since is None or now.wall - since.time < ELECTION_SECONDS
+    has_ended = evaluation.snapshot.history.unavailable_at is not None  # Nothing has listened at its address.
+    return evaluation.state is not AgentState.NOT_LIVE and not has_ended
+
+
+def about_agent(snapshot: Snapshot) -> About:
+    """Return what a problem says about its agent."""
+    answer = snapshot[SELF].answer
+    return About(
+        member=answer.name if answer else "",
+        is_only_client=snapshot.known_roles == {Role.CLIENT},
+        node_id=node_id_of(snapshot),
+    )
+
+
+def _tell_tolerance(region: RegionKey, situation: Situation) -> str:
+    """Say whether another server of a region may stop. Without evidence, none may."""
+    clusters = [cluster for cluster in situation.clusters if cluster.key == region]
+    if any(cluster.has_single_server for cluster in clusters):
+        return _IS_ONLY_SERVER
+    is_tolerant = any(cluster_verdict(cluster).ok for cluster in clusters)
+    return _MAY_LOSE_ANOTHER if is_tolerant else _MAY_LOSE_NONE
+
+
+def _find_kind(evaluation: Evaluation, silence: Silence | None) -> Kind:
+    state = evaluation.state
+    if silence is Silence.UNREACHABLE:
+        return Kind.CLIENT_UNREACHABLE
+    if state is AgentState.NOT_LIVE or evaluation.is_silent:
+        is_only_client = evaluation.snapshot.known_roles == {Role.CLIENT}
+        return Kind.CLIENT_SILENT if is_only_client else Kind.AGENT_SILENT
+    if state is AgentState.UNKNOWN:
+        return Kind.AGENT_UNKNOWN
+    return Kind.AGENT_NOT_READY
+
+
+def _failures(snapshot: Snapshot) -> Mapping[Failure, list[str]]:
+    """Return the distinct failures of the agent's newest polls, each with the names of the sources that had it."""
+    sources: dict[Failure, list[str]] = {}
+    if not any(state.failure for state in snapshot.states.values()):
+        return sources
+    for state in snapshot.source_states:
+        if state.failure:
+            sources.setdefault(state.failure, []).append(state.source.name)
+    return sources
+
+
+def _failed_poll(snapshot: Snapshot, failure: Failure, sources: list[str], situation: Situation) -> Problem:
+    return Problem(
+        kind=Kind.POLL_FAILING,
+        region=region_of(snapshot, situation),
+        name=snapshot.agent.name,
+        about=about_agent(snapshot),
+        message=f"Poll of {', '.join(sources)} failed ({failure.detail}).",
+        remedy=Remedy(failure_remedy(failure)),
+        reason=failure.reason,
+    )
+
+
+def region_of(snapshot: Snapshot, situation: Situation) -> RegionKey:
+    """Return the region that an agent has reported, or else the region among whose servers it is counted."""
+    agent = snapshot.agent
+    if snapshot.known_region:
+        return RegionKey(agent.cluster, snapshot.known_region)
+    for cluster in situation.clusters:
+        if cluster.name == agent.cluster and agent.name in cluster.agents:
+            return cluster.key
+    return RegionKey(agent.cluster, UNKNOWN_REGION)

@@ -1,0 +1,272 @@
+"""Causes: which problem is the effect of which. Two faults at the same time are not yet cause and effect."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import NamedTuple
+
+from nomad_exporter.agents.judge.cluster import ClusterState
+from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.cluster.jobs.judge.states import JobState
+from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
+from nomad_exporter.cluster.jobs.read.model import Backlog, PlacementReason
+from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, Cause
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.problems.finders.scheduler import last_backlog
+from nomad_exporter.problems.kinds import OUTAGES, Kind
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.situation.situation import Situation
+from nomad_exporter.problems.traits import Fault, Severity
+
+NOTICE_SECONDS = 120.0
+"""How long after the loss of an allocation the list of nodes may first show the loss of its node."""
+
+_MISSING_NODES = (Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
+
+
+@dataclass(frozen=True)
+class _Suspects:
+    """The situation, and its problems."""
+
+    situation: Situation
+    problems: Sequence[Problem]
+
+    @cached_property
+    def by_name(self) -> Mapping[tuple[Kind, RegionKey, str], Problem]:
+        """The problems by their kind, region and name."""
+        return {(each.kind, each.region, each.name): each for each in self.problems}
+
+    @cached_property
+    def by_node(self) -> Mapping[tuple[Kind, str], Problem]:
+        """The problems of nodes, by their kind and the node's ID."""
+        return {(each.kind, each.about.node.id): each for each in self.problems if each.about.node}
+
+    @cached_property
+    def by_driver(self) -> Mapping[tuple[RegionKey, str], Problem]:
+        """The first problem of each unhealthy driver, by the region and the driver's name."""
+        return {(each.region, each.about.driver): each for each in reversed(self.problems) if each.about.driver}
+
+    @cached_property
+    def backlogs(self) -> Mapping[RegionKey, Backlog | None]:
+        """The work that waits for the scheduler of each region."""
+        return {entry.region: last_backlog(entry) for entry in self.situation.jobs}
+
+    def find(self, kinds: Iterable[Kind], region: RegionKey, name: str = "") -> Problem | None:
+        """Return the problem of a region, an agent or a node that has the first of these kinds."""
+        candidates = (self.by_name.get((kind, region, name)) for kind in kinds)
+        return next(filter(None, candidates), None)
+
+    def cluster_of(self, problem: Problem) -> ClusterState:
+        """Return the cluster that a problem of a cluster is about."""
+        return next(cluster for cluster in self.situation.clusters if cluster.key == problem.region)
+
+
+_REASONS_WITHOUT_LEADER = (
+    VerdictReason.NO_LEADER,
+    VerdictReason.LEADER_UNREACHABLE,
+    VerdictReason.LEADER_CONTACT_LOST,
+    VerdictReason.SERVERS_UNREACHABLE,
+)
+"""The reasons for which every agent is not ready while its region has no leader."""
+
+
+def connect_causes(problems: Sequence[Problem], situation: Situation) -> list[Problem]:
+    """Return the problems in the same order, each with its cause if there is evidence for one."""
+    connected = list(problems)
+    kinds = {problem.kind for problem in problems}
+    for effects, causes, find_cause in _RULES:
+        if kinds.isdisjoint(effects) or kinds.isdisjoint(causes):
+            continue
+        suspects = _Suspects(situation, tuple(connected))
+        for position, problem in enumerate(connected):
+            cause = find_cause(problem, suspects) if problem.kind in effects and not problem.cause else None
+            if cause:
+                remedy = cause.remedy if find_cause in _WITH_REMEDY_OF_CAUSE else problem.remedy
+                connected[position] = replace(problem, cause=cause, remedy=remedy)
+    return connected
+
+
+def _broken_server(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the first server without whose fault the cluster would be better off."""
+    for name in sorted(_missed_servers(problem.kind, suspects.cluster_of(problem))):
+        fault = suspects.find([Kind.AGENT_SILENT, Kind.AGENT_NOT_READY], problem.region, name)
+        if fault and fault.reason not in _REASONS_WITHOUT_LEADER:
+            return fault
+    return None
+
+
+def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
+    quorum = cluster.quorum
+    if quorum is None:
+        return []
+    if kind in (Kind.NO_LEADER, Kind.LEADER_HANGS):
+        return [quorum.elected.agent] if quorum.elected else []
+    lost_voters = [quorum.names[voter] for voter in quorum.lost]
+    if kind is Kind.QUORUM_LOST:
+        # A stalled leader proves the loss, too, but does not show which voters fail to acknowledge its entries.
+        are_enough_left = quorum.count.total - len(lost_voters) >= quorum.count.quorum_size
+        return [] if are_enough_left else lost_voters
+    return lost_voters or list(quorum.absent)
+
+
+def _unseen_server(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the first agent that may be a server, if no server has ever reported its cluster."""
+    if any(cluster.key == problem.region and cluster.quorums for cluster in suspects.situation.clusters):
+        return None
+    for each in suspects.problems:
+        is_unseen = each.kind in (Kind.AGENT_SILENT, Kind.AGENT_UNKNOWN) and not each.about.is_only_client
+        if is_unseen and each.region == problem.region:
+            return each
+    return None
+
+
+def _failed_discovery(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of a discovery that has found no agent from which the jobs could be read."""
+    cluster = problem.region.cluster
+    if any(discovery.cluster == cluster and any(discovery.agents) for discovery in suspects.situation.discoveries):
+        return None
+    if any(state.name == cluster for state in suspects.situation.clusters):
+        return None
+    return suspects.find([Kind.NOT_DISCOVERED], RegionKey(cluster, UNKNOWN_REGION))
+
+
+def _missing_leader(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the outage of a region in which no server reaches a leader, so that no nodes or jobs can be read."""
+    if problem.kind is Kind.AGENT_NOT_READY and problem.reason not in _REASONS_WITHOUT_LEADER:
+        return None
+    outage = suspects.find(OUTAGES, problem.region)
+    if outage is None or suspects.cluster_of(outage).has_leader:
+        return None
+    return outage
+
+
+def _lost_only_server(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the outage of a cluster whose only server is lost, so that discovery has no server to ask."""
+    cluster = problem.region.cluster
+    states = [state for state in suspects.situation.clusters if state.name == cluster]
+    if len(states) != 1 or not states[0].has_single_server:
+        return None
+    failures = [each.failure for each in suspects.situation.discoveries if each.cluster == cluster]
+    if any(failure is None or failure.is_own for failure in failures):
+        return None  # A wrong token or a second seed that fails is a fault of its own.
+    return suspects.find([Kind.QUORUM_LOST], states[0].key)
+
+
+def _missing_node(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the node that has the ID of a client, even if the list of nodes is out of date."""
+    nodes = (suspects.by_node.get((kind, problem.about.node_id)) for kind in _MISSING_NODES)
+    return next((node for node in nodes if node and node.region.cluster == problem.region.cluster), None)
+
+
+def _node_of_lost_allocation(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the node with which an allocation of a job was lost or disconnected."""
+    trouble = problem.about.job.verdict.trouble if problem.about.job else None
+    if trouble is None or trouble.cause not in (Cause.NODE_LOST, Cause.NODE_DISCONNECTED):
+        return None
+    began = trouble.began - suspects.situation.node_skews.get(problem.region, 0)
+    for kind in _MISSING_NODES:
+        node = suspects.by_node.get((kind, trouble.origin.node_id))
+        # A batch job stays failed after its node is back. It says nothing about a later absence of that node.
+        if node and node.since and (not node.since.is_exact or node.since.time <= began + NOTICE_SECONDS):
+            return node
+    return None
+
+
+def _unhealthy_driver(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of a driver that cannot start the tasks of a job, or without which the job finds no client."""
+    judged = problem.about.job
+    trouble = judged.verdict.trouble if judged else None
+    if judged is None or trouble is None:
+        return None
+    if trouble.cause in (Cause.DRIVER, Cause.IMAGE):
+        return suspects.by_node.get((Kind.DRIVER_UNHEALTHY, trouble.origin.node_id))
+    queued = [group for group in judged.job.groups if group.placement_reason is PlacementReason.DRIVER]
+    candidates = (suspects.by_driver.get((problem.region, driver)) for group in queued for driver in group.drivers)
+    return next(filter(None, candidates), None)
+
+
+def _driver_of_returned_client(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the driver on the client that a job has left. Nomad may not have looked at it since."""
+    groups = problem.about.job.job.groups if problem.about.job else ()
+    node_ids = (node_id for group in groups for node_id in group.former_nodes)
+    drivers = filter(None, (suspects.by_node.get((Kind.DRIVER_UNHEALTHY, node_id)) for node_id in node_ids))
+    return next((driver for driver in drivers if driver.about.node and driver.about.node.eligible), None)
+
+
+def _failing_client(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the client on which an allocation of a job has met that client's fault."""
+    client = suspects.by_node.get((Kind.NODE_FAILING, problem.arose_on))
+    trouble = problem.about.job.trouble if problem.about.job else None
+    if client is None or trouble is None or problem.about.job_key not in client.about.affected_jobs:
+        return None
+    is_other_fault = trouble.last_failure > 0 and trouble.error not in CLIENT_ERRORS
+    return None if is_other_fault else client
+
+
+def _stalled_scheduler(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the scheduler for which a job waits, if that job has no other fault."""
+    judged = problem.about.job
+    backlog = suspects.backlogs.get(problem.region)
+    if judged is None or backlog is None or judged.job.key not in backlog.jobs or not _only_lacks_allocations(judged):
+        return None
+    # A job that was broken long before the stall stays its own fault, although its repair now waits, too.
+    trouble = judged.verdict.trouble
+    if trouble and 0 < trouble.began < backlog.since - NOTICE_SECONDS:
+        return None
+    return suspects.find([Kind.SCHEDULING_STALLED], problem.region)
+
+
+def _only_lacks_allocations(judged: JudgedJob) -> bool:
+    verdict = judged.verdict
+    if verdict.state in (JobState.UNPLACEABLE, JobState.DEPLOYMENT_STUCK):
+        return verdict.cause is Cause.UNKNOWN
+    if verdict.state is JobState.RUN_HANGS:
+        return not any(group.running or group.starting for group in judged.job.groups)
+    return verdict.state in (JobState.NOT_RUNNING, JobState.PARTLY_RUNNING)
+
+
+_BROKEN_JOBS = frozenset(
+    kind
+    for kind in Kind
+    if kind.value.fault is Fault.JOB
+    and kind.value.severity is not Severity.NOTICE
+    and kind not in (Kind.CRITICAL_JOB_STOPPED, Kind.PERIODIC_JOB_OVERDUE)
+)
+"""The kinds in which the allocations of a job can show a fault outside the job."""
+
+_WITH_REMEDY_OF_CAUSE = (
+    _unseen_server,
+    _failed_discovery,
+    _lost_only_server,
+    _failing_client,
+    _driver_of_returned_client,
+)
+"""The rules whose effects have advice that would lead away from the cause, such as to raise a deadline."""
+
+
+class _Rule(NamedTuple):
+    """Kinds of effects, the kinds that their cause can have, and what finds that cause."""
+
+    effects: Collection[Kind]
+    causes: Collection[Kind]
+    find_cause: Callable[[Problem, _Suspects], Problem | None]
+
+
+_RULES = (
+    _Rule(
+        (*OUTAGES, Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED), [Kind.AGENT_SILENT, Kind.AGENT_NOT_READY], _broken_server
+    ),
+    _Rule([Kind.AGENT_NOT_READY, Kind.NODES_UNREAD, Kind.JOBS_UNREAD], OUTAGES, _missing_leader),
+    _Rule([Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD], [Kind.AGENT_SILENT, Kind.AGENT_UNKNOWN], _unseen_server),
+    _Rule([Kind.JOBS_UNREAD], [Kind.NOT_DISCOVERED], _failed_discovery),
+    _Rule([Kind.DISCOVERY_FAILING], [Kind.QUORUM_LOST], _lost_only_server),
+    _Rule([Kind.CLIENT_SILENT], _MISSING_NODES, _missing_node),
+    _Rule(_BROKEN_JOBS, _MISSING_NODES, _node_of_lost_allocation),
+    _Rule(_BROKEN_JOBS | {Kind.JOB_ROLLED_BACK}, [Kind.NODE_FAILING], _failing_client),
+    _Rule(_BROKEN_JOBS, [Kind.DRIVER_UNHEALTHY], _unhealthy_driver),
+    _Rule(_BROKEN_JOBS, [Kind.DRIVER_UNHEALTHY], _driver_of_returned_client),
+    _Rule(_BROKEN_JOBS | {Kind.PERIODIC_JOB_OVERDUE}, [Kind.SCHEDULING_STALLED], _stalled_scheduler),
+)
+"""The order matters: the rules that find the cause of a kind come before the rules that use that kind as a cause."""

@@ -1,0 +1,71 @@
+"""The problems of the jobs that ``--verdict.critical-jobs`` names without a wildcard. Such a job is meant to run."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from nomad_exporter.cluster.jobs.judge.all_jobs import is_selected, named_jobs
+from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap
+from nomad_exporter.cluster.jobs.judge.states import JobState
+from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
+from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.output.reports.remedy import Remedy, nomad_command
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import About, Problem, Since, as_read
+from nomad_exporter.problems.situation.situation import Situation
+
+_DETAILS: Mapping[JobState, str] = {
+    JobState.STOPPED: "somebody has stopped it.",
+    JobState.SCALED_TO_ZERO: "it is scaled to 0.",
+}
+
+_MISSING = "no monitored region has this job, or the token cannot see it."
+
+_ADVICE = "Run the job again. If it is no longer meant to run, remove its name from --verdict.critical-jobs."
+
+
+def problems_of_critical_jobs(situation: Situation) -> Iterator[Problem]:
+    """Yield a problem for each named job that is stopped, scaled to 0 or missing.
+
+    A name does not say in which region its job belongs. So a job is missing only if all regions were read and none has
+    the job, and the problem is then reported for the first region.
+    """
+    read = [(entry, entry.last_known) for entry in situation.jobs if entry.last_known]
+    if not read:
+        return
+    gaps = [entry.known for entry in situation.jobs if isinstance(entry.known, JobsGap) and not entry.outdated]
+    is_all_read = all(gap.reason is GapReason.NOT_MONITORED for gap in gaps)
+    first_entry, first_jobs = read[0]
+
+    for key in named_jobs(first_jobs.critical):
+        about = About(job_key=key, is_muted=is_selected(key, first_jobs.muted))
+        found = [(entry, jobs.by_key[key]) for entry, jobs in read if key in jobs.by_key]
+        if not found and is_all_read:
+            missing = _problem(first_entry.region, about, key, _MISSING, since=None)
+            yield from as_read(missing, [entry for entry, _ in read], situation.now)
+        for entry, judged in found:
+            if judged.is_stopped_by_mistake:
+                details = _DETAILS[judged.verdict.state]
+                since = _stopped_since(judged, entry.skew)
+                stopped = _problem(entry.region, about._replace(job=judged), key, details, since)
+                yield from as_read(stopped, [entry], situation.now)
+
+
+def _stopped_since(judged: JudgedJob, skew: int) -> Since:
+    is_exact = judged.state_since > judged.since or not judged.is_since_first_read
+    return Since(judged.state_since - skew, is_exact)
+
+
+def _problem(region: RegionKey, about: About, key: JobKey, details: str, since: Since | None) -> Problem:
+    command = nomad_command("job status", key.id, region=region.name, options={"namespace": key.namespace})
+    return Problem(
+        kind=Kind.CRITICAL_JOB_STOPPED,
+        region=region,
+        name=str(key),
+        about=about,
+        since=since,
+        message=details[0].upper() + details[1:],
+        details=details,
+        remedy=Remedy(_ADVICE, command),
+    )

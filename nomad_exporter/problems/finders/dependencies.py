@@ -1,0 +1,88 @@
+"""The problems of registries and of Vault. The exporter contacts neither, and knows them by the errors of jobs."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from nomad_exporter.base.text import format_list, truncate
+from nomad_exporter.cluster.jobs.judge.causes import ERRORS
+from nomad_exporter.cluster.jobs.read.setbacks import SEVERAL_JOBS
+from nomad_exporter.cluster.jobs.read.troubles import REGISTRY_ERRORS, VAULT_ERRORS, TaskError, Trouble
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import MAX_NAME_LENGTH, Problem, ProblemKey
+
+_KINDS: Mapping[TaskError | None, Kind] = {
+    **dict.fromkeys(VAULT_ERRORS, Kind.VAULT_FAILING),
+    **dict.fromkeys(REGISTRY_ERRORS, Kind.REGISTRY_FAILING),
+}
+
+
+class _Victim(NamedTuple):
+    """The problem of a job, and the error of a dependency with which the job has failed."""
+
+    problem: Problem
+    trouble: Trouble
+    error: TaskError
+
+    @property
+    def reason(self) -> tuple[RegionKey, TaskError, int]:
+        """What the jobs have in common that fail for the same outside reason."""
+        return self.problem.region, self.error, self.trouble.registry
+
+
+def with_dependencies(problems: Sequence[Problem]) -> list[Problem]:
+    """Return the ``problems``, together with a problem for Vault or for a registry if jobs have failed because of it.
+
+    A region gets at most one problem of each kind, which becomes the cause of these jobs' problems.
+    That problem lasts as long as its effects, because only the next attempt of a job can show a repair.
+    """
+    victims = list(_find_victims(problems))
+    if not victims:
+        return list(problems)
+    jobs_by_reason = Counter(victim.reason for victim in victims)
+    by_fault: dict[tuple[RegionKey, Kind], list[_Victim]] = defaultdict(list)
+    for victim in victims:
+        if victim.error in VAULT_ERRORS or jobs_by_reason[victim.reason] >= SEVERAL_JOBS:
+            by_fault[victim.problem.region, _KINDS[victim.error]].append(victim)
+
+    faults = []
+    cause_by_effect: dict[ProblemKey, Problem] = {}
+    for (region, kind), own in by_fault.items():
+        fault = _problem(region, kind, own)
+        faults.append(fault)
+        cause_by_effect |= {victim.problem.key: fault for victim in own}
+    return [*faults, *(_with_cause(problem, cause_by_effect.get(problem.key)) for problem in problems)]
+
+
+def _with_cause(problem: Problem, cause: Problem | None) -> Problem:
+    return replace(problem, cause=cause) if cause else problem
+
+
+def _find_victims(problems: Sequence[Problem]) -> Iterator[_Victim]:
+    for problem in problems:
+        trouble = problem.about.job.trouble if problem.about.job else None
+        if trouble and trouble.error and trouble.error in _KINDS:
+            yield _Victim(problem, trouble, trouble.error)
+
+
+def _problem(region: RegionKey, kind: Kind, victims: Sequence[_Victim]) -> Problem:
+    errors = [error for error in TaskError if any(victim.error is error for victim in victims)]
+    reasons = ", or ".join(ERRORS[error].text for error in errors)
+    names = sorted(truncate(victim.problem.name, MAX_NAME_LENGTH) for victim in victims)
+    # Vault is first unreachable and then sealed when it restarts, so the newest error has the right advice.
+    newest = max(victims, key=lambda victim: victim.trouble.last_failure)
+    example = min((victim.problem for victim in victims if victim.error is newest.error), key=lambda each: each.name)
+    return Problem(
+        kind=kind,
+        region=region,
+        message=f"At the last attempt of {format_list(names)}, {reasons}.",
+        details=f"{reasons} at their last attempt.",
+        remedy=Remedy(ERRORS[newest.error].advice, example.remedy.command if example.remedy else ""),
+        is_confirmed=False,  # A confirmed effect confirms it.
+        is_excused=all(victim.problem.is_excused for victim in victims),
+    )

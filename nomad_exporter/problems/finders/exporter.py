@@ -1,0 +1,68 @@
+"""The problems of the exporter's own setup: gaps of discovery, failed reloads, and tokens that may do too much."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from nomad_exporter.agents.judge.reasons import Question
+from nomad_exporter.cluster.discovery.cluster import Discovery
+from nomad_exporter.cluster.discovery.gaps import find_failures, find_refusals, find_shared_ids, find_undiscovered
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.nomad.token_excess import EXCESS_TEXTS
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.situation.situation import Situation
+from nomad_exporter.problems.traits import Severity
+
+_CORRECT_CONFIGURATION = Remedy(
+    "Read the error in the exporter's log, and correct the file. Do not restart the exporter before that, because it "
+    "might not start."
+)
+
+
+def problems_of_exporter(situation: Situation) -> Iterator[Problem]:
+    """Yield the problems of each discovery, of each kind of excess of a cluster's tokens, and of a failed reload."""
+    for discovery in situation.discoveries:
+        yield from _problems_of_discovery(discovery)
+
+    snapshots = [evaluation.snapshot for evaluation in situation.agents]
+    excesses = dict.fromkeys((each.agent.cluster, each.token_excess) for each in snapshots if each.token_excess)
+    for cluster, excess in excesses:
+        words = EXCESS_TEXTS[excess]
+        message = f"In the cluster {cluster}, {words.finding}. {words.risk}"
+        yield _problem(Kind.TOKEN_EXCESS, cluster, message, Remedy(words.remedy))
+
+    if situation.failed_reloads:
+        message = f"The exporter still uses its previous {' and '.join(sorted(situation.failed_reloads))}."
+        clusters = {snapshot.agent.cluster for snapshot in snapshots}
+        clusters.update(discovery.cluster for discovery in situation.discoveries)
+        for cluster in sorted(clusters):
+            yield _problem(Kind.RELOAD_FAILED, cluster, message, _CORRECT_CONFIGURATION)
+
+
+def _problems_of_discovery(discovery: Discovery) -> Iterator[Problem]:
+    cluster = discovery.cluster
+    undiscovered = find_undiscovered(Question.READY, discovery)
+    if undiscovered:
+        yield _problem(Kind.NOT_DISCOVERED, cluster, undiscovered.message, undiscovered.remedy)
+    for gap in find_failures(discovery):
+        is_reported = undiscovered is not None and undiscovered.remedy == gap.remedy
+        if not is_reported:
+            yield _problem(Kind.DISCOVERY_FAILING, cluster, gap.message, gap.remedy)
+
+    is_blind = any(region.has_only_refused_servers for region in discovery.regions.values())
+    for gap in find_refusals(discovery):
+        yield _problem(Kind.AGENTS_REFUSED, cluster, gap.message, gap.remedy, Severity.UNKNOWN if is_blind else None)
+
+    # One problem for the whole region stays the same when the machines take turns at registering.
+    for name, region in discovery.regions.items():
+        shared = find_shared_ids(region)
+        if shared:
+            key = RegionKey(cluster, name)
+            yield Problem(kind=Kind.NODE_ID_SHARED, region=key, message=shared.message, remedy=shared.remedy)
+
+
+def _problem(kind: Kind, cluster: str, message: str, remedy: Remedy, severity: Severity | None = None) -> Problem:
+    region = RegionKey(cluster, UNKNOWN_REGION)
+    return Problem(kind=kind, own_severity=severity, region=region, message=message, remedy=remedy)

@@ -1,0 +1,255 @@
+"""The problems of jobs: those that need attention or are being deployed, and what is not known about them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+from nomad_exporter.agents.judge.verdict import in_brackets
+from nomad_exporter.cluster.jobs.judge.brief import tell_briefly
+from nomad_exporter.cluster.jobs.judge.patience import is_confirmed
+from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap, RegionJobs
+from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
+from nomad_exporter.cluster.jobs.judge.texts import name_namespaces
+from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs
+from nomad_exporter.cluster.jobs.read.model import Capability, Deployment, DeploymentStatus, JobKind, Jobs
+from nomad_exporter.cluster.jobs.read.troubles import Cause
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.failures import FailureReason, failure_remedy
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import About, Problem, Since, as_last_seen
+from nomad_exporter.problems.situation.region_nodes import last_known_nodes
+from nomad_exporter.problems.situation.situation import Situation
+from nomad_exporter.problems.traits import Severity
+
+PROMOTION_SECONDS = 3600.0
+"""How long healthy canaries may wait for their promotion until they count as forgotten."""
+
+ALL_POOLS = "all"
+"""The built-in node pool that has every client."""
+
+_BY_CONDITION: Mapping[Condition, Kind] = {
+    Condition.DOWN: Kind.JOB_DOWN,
+    Condition.STARTING: Kind.JOB_STARTING,
+    Condition.DEGRADED: Kind.JOB_DEGRADED,
+    Condition.FAULTY: Kind.JOB_FAULTY,
+    Condition.UNKNOWN: Kind.JOB_UNREAD,
+}
+
+_BROKEN_DEPLOYMENTS: Mapping[JobState, Kind] = {
+    JobState.DEPLOYMENT_FAILED: Kind.DEPLOYMENT_FAILING,
+    JobState.UNHEALTHY: Kind.DEPLOYMENT_FAILING,
+    JobState.DEPLOYMENT_STUCK: Kind.DEPLOYMENT_STUCK,
+}
+
+_FAULTY_STATES: Mapping[JobState, Kind] = {
+    **_BROKEN_DEPLOYMENTS,
+    JobState.UNPLACEABLE: Kind.JOB_UNPLACEABLE,
+    JobState.FAILED: Kind.BATCH_JOB_FAILED,
+    JobState.INTERRUPTED: Kind.BATCH_JOB_FAILED,
+    JobState.OVERDUE: Kind.PERIODIC_JOB_OVERDUE,
+    JobState.RUN_HANGS: Kind.PERIODIC_JOB_OVERDUE,
+}
+"""The kind of problem by the state of a job that has a fault, but lacks no allocation."""
+
+_DEPLOYMENTS: Mapping[JobState, Kind] = {
+    JobState.AWAITING_PROMOTION: Kind.DEPLOYMENT_WAITS,
+    JobState.DEPLOYMENT_PAUSED: Kind.DEPLOYMENT_WAITS,
+    JobState.ROLLED_BACK: Kind.JOB_ROLLED_BACK,
+    JobState.DEPLOYING: Kind.JOB_DEPLOYING,
+}
+"""The states that get a notice although the job is ok."""
+
+_CAUSES_IN_NORMAL_WORK = (None, Cause.UNKNOWN, Cause.STOPPED, Cause.PRESTART_WAITING, Cause.PREVIOUS_ALLOCATION)
+
+_UNDER_WAY = (DeploymentStatus.RUNNING, DeploymentStatus.AWAITING_PROMOTION)
+
+
+class _Loss(NamedTuple):
+    """What the lack of a capability hides, and how to grant the capability."""
+
+    severity: Severity
+    undetected: str
+    advice: str
+
+
+_LOSSES: Mapping[Capability, _Loss] = {
+    Capability.READ_JOB_SCALING: _Loss(
+        Severity.UNKNOWN,
+        "whether services and system jobs run",
+        "To detect that, the token in --nomad.jobs-token-file must have read-job, which includes this capability.",
+    ),
+    Capability.READ_JOB: _Loss(
+        Severity.NOTICE,
+        "the causes of faults, crash loops, failing service checks, interrupted runs, deployments, overdue and "
+        "disabled periodic jobs, and system jobs that are missing on a node",
+        "To detect them, the token in --nomad.jobs-token-file must have read-job.",
+    ),
+}
+
+
+class _Read(NamedTuple):
+    """A read of the jobs of a region."""
+
+    region: RegionKey
+    time: float
+    """When the read took place, as a Unix time by Nomad's clock."""
+
+    skew: int
+    """By how many seconds Nomad's clock is ahead of the exporter's clock."""
+
+    autoscaled_pools: frozenset[str]
+    """The node pools in which a new client has replaced another client."""
+
+
+def problems_of_jobs(situation: Situation, earlier: Iterable[Problem] = ()) -> Iterator[Problem]:
+    """Yield the problems of the jobs of all regions. The jobs of ``--verdict.critical-jobs`` come first.
+
+    A job that has not changed keeps its confirmed problem among the ``earlier`` ones.
+    """
+    jobs: list[tuple[_Read, JudgedJob]] = []
+    for entry in situation.jobs:
+        read = _describe_read(entry, situation)
+        known = entry.known
+        if isinstance(known, JudgedJobs):
+            yield from _what_is_unread(entry.region, known.jobs)
+            jobs += [(read, judged) for judged in known.not_ok]
+            yield from _deployments(read, known)
+        else:
+            yield _gap_problem(entry, known)
+        if entry.outdated:
+            read_at = entry.read_at(situation.now)
+            yield from as_last_seen((_fault(read, judged) for judged in entry.outdated.not_ok), read_at)
+            yield from as_last_seen(_deployments(read, entry.outdated), read_at)
+
+    jobs.sort(key=lambda placed: not placed[1].is_critical)
+    reusable = {problem.about.job: problem for problem in earlier if _is_reusable(problem)}
+    for read, judged in jobs:
+        known_fault = reusable.get(judged)
+        if known_fault and known_fault.since and known_fault.since.time == judged.since - read.skew:
+            yield known_fault
+        else:
+            yield _fault(read, judged)
+
+
+def _is_reusable(problem: Problem) -> bool:
+    """Return whether a problem follows from the verdict about its job alone, so that time cannot change it."""
+    return bool(problem.is_confirmed) and problem.cause is None and problem.last_seen is None
+
+
+def _describe_read(entry: RegionJobs, situation: Situation) -> _Read:
+    read_at = entry.read_at(situation.now)
+    last_nodes = last_known_nodes(situation.nodes.get(entry.region))
+    groups = last_nodes.autoscaled_groups if last_nodes else ()
+    pools = frozenset(pool for _datacenter, pool, _class in groups)
+    return _Read(entry.region, read_at + entry.skew, entry.skew, pools)
+
+
+def _fault(read: _Read, judged: JudgedJob) -> Problem:
+    kind = _find_kind(judged)
+    since = Since(judged.since - read.skew, is_exact=not judged.is_since_first_read)
+    is_certain = None if kind is Kind.JOB_UNREAD else _is_confirmed(read, judged)
+    return _job_problem(kind, read.region, judged, since, is_certain)
+
+
+def _is_confirmed(read: _Read, judged: JudgedJob) -> bool:
+    pool = judged.job.node_pool
+    is_autoscaled = bool(read.autoscaled_pools) if pool == ALL_POOLS else pool in read.autoscaled_pools
+    return is_confirmed(judged, read.time, is_autoscaled=is_autoscaled)
+
+
+def _find_kind(judged: JudgedJob) -> Kind:
+    """Return a kind that stays the same while the states of one fault follow each other."""
+    verdict = judged.verdict
+    if judged.has_stayed_down:
+        return Kind.JOB_DOWN
+    has_failing_task = verdict.trouble is not None and bool(verdict.trouble.task)
+    # A job with a failing task was already reported as degraded, and keeps that kind when its deployment fails later.
+    if verdict.condition is Condition.DEGRADED and not has_failing_task:
+        return _BROKEN_DEPLOYMENTS.get(verdict.state, Kind.JOB_DEGRADED)
+    if verdict.condition is not Condition.FAULTY:
+        return _BY_CONDITION[verdict.condition]
+    if judged.job.deployment and verdict.state in (JobState.CRASH_LOOPING, JobState.NOT_STARTING):
+        return Kind.DEPLOYMENT_FAILING
+    kind = _FAULTY_STATES.get(verdict.state, Kind.JOB_FAULTY)
+    if kind is Kind.BATCH_JOB_FAILED and judged.job.kind is JobKind.PERIODIC:
+        return Kind.PERIODIC_JOB_FAILED
+    return kind
+
+
+def _deployments(read: _Read, known: JudgedJobs) -> Iterator[Problem]:
+    for judged in known.tally.with_deployment:
+        kind = _DEPLOYMENTS.get(judged.verdict.state)
+        deployment = judged.job.deployment
+        if kind and deployment:
+            # The job may have been ok for months, so only the deployment has an age that tells something.
+            since = Since(deployment.last_change - read.skew, is_exact=False)
+            is_certain = _is_confirmed(read, judged) or _is_forgotten(read, judged, deployment)
+            yield _job_problem(kind, read.region, judged, since, is_certain)
+
+
+def _is_forgotten(read: _Read, judged: JudgedJob, deployment: Deployment) -> bool:
+    is_waiting = judged.verdict.state is JobState.AWAITING_PROMOTION
+    return is_waiting and read.time - deployment.last_change >= PROMOTION_SECONDS
+
+
+def _job_problem(kind: Kind, region: RegionKey, judged: JudgedJob, since: Since, is_certain: bool | None) -> Problem:
+    message = f"{judged.verdict.summary}."
+    return Problem(
+        kind=kind,
+        region=region,
+        name=str(judged.job.key),
+        about=About(job_key=judged.job.key, job=judged, is_muted=judged.is_muted),
+        since=since,
+        message=f"{message} This is a critical job." if judged.is_critical else message,
+        details=tell_briefly(judged),
+        remedy=judged.verdict.remedy_in(region.name),
+        is_confirmed=is_certain,
+        is_excused=_may_be_normal_work(judged),
+    )
+
+
+def _may_be_normal_work(judged: JudgedJob) -> bool:
+    """Return whether a job may only lack allocations because it is started, deployed, scaled or moved."""
+    verdict = judged.verdict
+    if verdict.state in (JobState.STARTING, JobState.REPLACING) or verdict.cause in _CAUSES_IN_NORMAL_WORK:
+        return True
+    return judged.job.deployment is not None and judged.job.deployment.status in _UNDER_WAY
+
+
+def _gap_problem(entry: RegionJobs, gap: JobsGap) -> Problem:
+    # A token that stops working after a read is a fault, and does not mean that jobs are not monitored.
+    is_monitored = gap.reason is not GapReason.NOT_MONITORED or entry.was_read
+    kind = Kind.JOBS_UNREAD if is_monitored else Kind.JOBS_NOT_MONITORED
+    message = f"The jobs have no verdicts, because {gap.cause}."
+    return Problem(kind=kind, region=entry.region, message=message, remedy=gap.remedy)
+
+
+def _what_is_unread(region: RegionKey, jobs: Jobs) -> Iterator[Problem]:
+    """Yield the failure that has left a gap in the read, and a problem for each capability that the token lacks."""
+    failure = jobs.failure
+    if failure:
+        yield Problem(
+            kind=Kind.JOBS_INCOMPLETE,
+            region=region,
+            message=f"A part of the read has failed{in_brackets(failure)}.",
+            remedy=Remedy(failure_remedy(failure)),
+            reason=failure.reason,
+        )
+    # If a token was rejected, a new capability would not help. The problem of that failure has the right remedy.
+    is_rejected = failure is not None and failure.reason is FailureReason.UNAUTHORIZED
+    for capability, loss in _LOSSES.items():
+        namespaces = sorted(name for name, denied in jobs.namespaces.items() if capability in denied)
+        if not namespaces:
+            continue
+        is_everywhere = len(namespaces) == len(jobs.namespaces)
+        where = "" if is_everywhere else f" in {name_namespaces(namespaces)}"
+        yield Problem(
+            kind=Kind.JOBS_INCOMPLETE,
+            own_severity=loss.severity,
+            region=region,
+            message=f"The capability {capability} is missing{where}. Not detected: {loss.undetected}.",
+            remedy=None if is_rejected else Remedy(loss.advice),
+            is_confirmed=False if loss.severity is Severity.NOTICE else None,
+        )

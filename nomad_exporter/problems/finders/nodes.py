@@ -1,0 +1,175 @@
+"""The problems of nodes: those that are missing, have an unhealthy driver or are in maintenance, and unread lists."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+from nomad_exporter.agents.judge.verdict import in_brackets
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.cluster.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING, NodeCondition
+from nomad_exporter.cluster.nodes.judge.texts import describe_driver, describe_node, driver_remedy, node_remedy
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.cluster.nodes.read.node import Node
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.failures import failure_remedy
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import About, Problem, Since, as_last_seen
+from nomad_exporter.problems.situation.region_nodes import NodesGap
+from nomad_exporter.problems.situation.situation import Situation
+from nomad_exporter.problems.traits import Severity
+
+MAINTENANCE_SECONDS = 2 * 3600.0
+"""How long a maintenance may take before it counts towards ``MAINTENANCE_SHARE``."""
+
+DRAIN_SECONDS = 600.0
+"""For how long the maintenance of a further node is normal work, even if that of many others is overdue."""
+
+MAINTENANCE_SHARE = 0.5
+"""The share of the running nodes from which a long maintenance is a warning, as in ``NomadClientsIneligible``."""
+
+OUTAGE_SHARE = 0.5
+"""The share of lost and disconnected nodes above which they are critical, as in ``NomadClientsNotReady``."""
+
+REBOOT_SECONDS = 180.0
+"""How long a node may be missing until that is confirmed. The servers notice a loss only after some 20 seconds."""
+
+REPLACEMENT_SECONDS = 600.0
+"""How long a node may be missing if others of its group were replaced. An autoscaler needs longer than a reboot."""
+
+GONE_DRIVER_SECONDS = 90.0
+"""How long a ready node may lack a driver. After a boot, Nomad looks for Docker again every 30 seconds."""
+
+_DETAILS: Mapping[NodeCondition, str] = {
+    NodeCondition.LOST: "it is down, and was neither drained nor replaced.",
+    NodeCondition.DISCONNECTED: "Nomad does not know whether its allocations still run.",
+}
+
+_KINDS: Mapping[NodeCondition, Kind] = {
+    NodeCondition.LOST: Kind.NODE_LOST,
+    NodeCondition.DISCONNECTED: Kind.NODE_DISCONNECTED,
+    NodeCondition.UNKNOWN: Kind.NODE_UNKNOWN,
+    NodeCondition.INELIGIBLE: Kind.NODE_INELIGIBLE,
+    NodeCondition.DRAINING: Kind.NODE_DRAINING,
+}
+
+_WAIT_FOR_LIST = "Wait a few seconds. If this lasts, check that a monitored server responds and reaches its leader."
+
+
+class _Escalation(NamedTuple):
+    """A severity above the usual severity of a kind, and the sentence that explains it."""
+
+    severity: Severity
+    finding: str
+
+
+_OUTAGE = _Escalation(Severity.CRITICAL, "Most nodes of the region are missing.")
+_LONG_MAINTENANCE = _Escalation(
+    Severity.WARNING, "At least half of the region's running nodes have been in maintenance for over two hours."
+)
+
+
+def problems_of_nodes(situation: Situation) -> Iterator[Problem]:
+    """Yield the problems of the nodes of each region. The newest fault and the oldest maintenance come first."""
+    for region, known in situation.nodes.items():
+        if isinstance(known, JudgedNodes):
+            yield from _problems_of_list(region, known, situation, situation.now.wall)
+            continue
+        if known.outdated:
+            yield from as_last_seen(_problems_of_list(region, known.outdated, situation, known.read_at), known.read_at)
+        yield _gap_problem(region, known)
+
+
+def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situation, read_at: float) -> Iterator[Problem]:
+    skew = situation.node_skews.get(region, 0)
+    escalations = _find_escalations(nodes, situation.now.skewed(skew))
+    for judged in sorted(nodes.with_condition(*_KINDS), key=_interest):
+        message = _with_placement(describe_node(judged), judged.node)
+        escalation = escalations.get(judged.condition)
+        yield Problem(
+            kind=_KINDS[judged.condition],
+            region=region,
+            name=judged.node.name,
+            about=About(node=judged.node),
+            since=Since(judged.since - skew, judged.is_since_exact),
+            message=f"{message} {escalation.finding}" if escalation else message,
+            details=_DETAILS.get(judged.condition, ""),
+            remedy=node_remedy(judged, region.name),
+            is_confirmed=_is_confirmed(judged, nodes, read_at + skew, is_escalated=escalation is not None),
+            own_severity=escalation.severity if escalation else None,
+        )
+    for judged in nodes.with_unhealthy_drivers:
+        gone_since = {driver.name: max(driver.since, judged.since) for driver in judged.gone_drivers}
+        for driver in judged.unhealthy_drivers:
+            since = gone_since.get(driver.name)
+            finding = "Nomad reports an unhealthy driver" if since is None else "A driver has gone"
+            yield Problem(
+                kind=Kind.DRIVER_UNHEALTHY,
+                region=region,
+                name=judged.node.name,
+                about=About(node=judged.node, driver=driver.name),
+                message=_with_placement(f"{finding} ({describe_driver(driver)}).", judged.node),
+                details=f"{driver.name}." if since is None else f"{driver.name}, which Nomad no longer detects.",
+                remedy=driver_remedy(judged, region.name),
+                is_confirmed=True if since is not None and read_at + skew - since >= GONE_DRIVER_SECONDS else None,
+            )
+
+
+def _is_confirmed(judged: JudgedNode, nodes: JudgedNodes, read_at: float, *, is_escalated: bool) -> bool | None:
+    """Return whether a node has had its condition for longer than normal work explains. None if its kind decides."""
+    if judged.condition in MAINTENANCE:
+        return is_escalated and read_at - judged.since >= DRAIN_SECONDS
+    if judged.condition not in MISSING:
+        return None
+    patience = REPLACEMENT_SECONDS if judged.node.group in nodes.autoscaled_groups else REBOOT_SECONDS
+    return read_at - judged.since >= patience
+
+
+def _interest(judged: JudgedNode) -> float:
+    # The newest fault is the likely reason for a look at the list. The oldest maintenance may be forgotten.
+    return judged.since if judged.condition in MAINTENANCE else -judged.since
+
+
+def _with_placement(message: str, node: Node) -> str:
+    parts = {"datacenter": node.datacenter, "pool": node.pool, "class": node.node_class}
+    placement = ", ".join(f"{label} {value}" for label, value in parts.items() if value)
+    return f"{message} The node is in {placement}." if placement else message
+
+
+def _find_escalations(nodes: JudgedNodes, now: Instant) -> Mapping[NodeCondition, _Escalation]:
+    """Return the conditions that are worse than usual, because so many nodes of the region have them."""
+    escalations = {}
+    if _has_lost_most(nodes):
+        escalations.update(dict.fromkeys(MISSING, _OUTAGE))
+    if _is_maintenance_overdue(nodes, now):
+        escalations.update(dict.fromkeys(MAINTENANCE, _LONG_MAINTENANCE))
+    return escalations
+
+
+def _has_lost_most(nodes: JudgedNodes) -> bool:
+    """Return whether most of the nodes that should work are lost or disconnected, and at least two."""
+    missing = _count(nodes, MISSING)
+    return missing > 1 and missing > OUTAGE_SHARE * (missing + _count(nodes, RUNNING))
+
+
+def _is_maintenance_overdue(nodes: JudgedNodes, now: Instant) -> bool:
+    """Return whether a large share of the running nodes has been in maintenance for hours."""
+    overdue = sum(now.wall - judged.since > MAINTENANCE_SECONDS for judged in nodes.with_condition(*MAINTENANCE))
+    return overdue > 0 and overdue >= MAINTENANCE_SHARE * _count(nodes, RUNNING)
+
+
+def _count(nodes: JudgedNodes, conditions: Iterable[NodeCondition]) -> int:
+    return sum(nodes.counts[condition] for condition in conditions)
+
+
+def _gap_problem(region: RegionKey, gap: NodesGap) -> Problem:
+    kind = Kind.NODES_UNREAD if gap.is_monitored else Kind.NODES_NOT_MONITORED
+    failure = gap.failure
+    return Problem(
+        kind=kind,
+        region=region,
+        message=f"The exporter has no current list of nodes{in_brackets(failure)}.",
+        remedy=Remedy(failure_remedy(failure) if failure else _WAIT_FOR_LIST),
+        reason=failure.reason if failure else None,
+    )

@@ -1,0 +1,90 @@
+"""The family of the problems. It has series only while something is wrong."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from nomad_exporter.base.text import truncate
+from nomad_exporter.nomad.job_meta import meta_label
+from nomad_exporter.output.metrics.compression import Part, SharedText
+from nomad_exporter.output.metrics.family import Family, Samples
+from nomad_exporter.output.metrics.formats import Format, format_header, format_label, format_value
+from nomad_exporter.problems.record.findings import Finding, cause_label
+
+MAX_TEXT_LENGTH = 1000
+"""The maximum length of a summary or a remedy. By default, Mimir accepts label values of up to 2,048 bytes."""
+
+_LABELS = (
+    *("nomad_cluster", "nomad_region", "kind", "severity", "confirmed", "nomad_fault", "cause"),
+    *("agent", "member", "driver", "node_pool", "node_class", "nomad_namespace", "nomad_job"),
+    *("summary", "remedy"),
+)
+
+
+def _label_values(finding: Finding) -> tuple[str, ...]:
+    problem = finding.problem
+    about = problem.about
+    node = about.node
+    job_key = about.job_key
+    return (
+        *problem.region,
+        problem.kind.label,
+        problem.alert_severity,
+        "true" if problem.is_confirmed else "false",
+        finding.fault,
+        cause_label(problem),
+        "" if job_key else problem.name,
+        about.member,
+        about.driver,
+        node.pool if node else "",
+        node.node_class if node else "",
+        job_key.namespace if job_key else "",
+        job_key.id if job_key else "",
+        truncate(finding.summary, MAX_TEXT_LENGTH),
+        truncate(str(finding.remedy or ""), MAX_TEXT_LENGTH),
+    )
+
+
+def _start(finding: Finding) -> Samples:
+    since = finding.problem.since
+    # A start that is derived from a monotonic clock would otherwise differ a little in each scrape.
+    return [(_label_values(finding), round(since.time))] if since else ()
+
+
+PROBLEMS: Family[Finding] = Family(
+    "nomad_problem_start_timestamp_seconds",
+    "When a problem began; one series for each thing that is wrong.",
+    "problems",
+    _start,
+    _LABELS,
+)
+"""A problem of a job also has the labels of ``nomad_job_meta``."""
+
+
+def problem_lines(findings: Sequence[Finding]) -> bytes:
+    """Return the sample lines of ``PROBLEMS``. Unlike ``render_family``, this adds the labels of a job's meta."""
+    # Prometheus rejects the whole scrape if a series is duplicated.
+    values_by_labels = dict(line for finding in findings for line in _lines(finding))
+    return "".join(f"{PROBLEMS.name}{{{labels}}} {value}\n" for labels, value in values_by_labels.items()).encode()
+
+
+def _lines(finding: Finding) -> Iterator[tuple[str, str]]:
+    judged = finding.problem.about.job
+    meta = [format_label(meta_label(key), value) for key, value in judged.job.meta] if judged else []
+    for values, start in PROBLEMS.samples(finding):
+        yield ",".join([*map(format_label, _LABELS, values), *meta]), format_value(start)
+
+
+class ProblemsText:
+    """Renders the series of the problems, once for each new list of findings. Safe for threads."""
+
+    def __init__(self) -> None:
+        self._newest: tuple[Sequence[Finding], SharedText] = ((), SharedText(()))
+
+    def render(self, findings: Sequence[Finding], format: Format) -> list[Part]:
+        """Return the header and the lines, or nothing if there are no ``findings``."""
+        rendered_findings, text = self._newest
+        if findings is not rendered_findings:
+            text = SharedText((problem_lines(findings),))
+            self._newest = (findings, text)
+        return [format_header(PROBLEMS.header, format), text] if text else []

@@ -1,0 +1,146 @@
+"""When the all-clear for a problem is due. Until then, a problem that has ended keeps its series, and so its alert.
+
+Alertmanager sends a group again whenever one of its alerts ends. If the alert about a dead client ended before those
+about its jobs, the operator would get a new warning in the middle of the repair. So the problems that share a
+notification leave ``/metrics`` together. All is pure.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Container, Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import printable
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.faults import fault_of
+from nomad_exporter.problems.kinds import OUTAGES, Kind
+from nomad_exporter.problems.problem import Problem, ProblemKey, TopicKey
+from nomad_exporter.problems.record.findings import Finding, title_of
+from nomad_exporter.problems.traits import Fault, Severity
+
+SETTLE = 90.0
+"""The seconds from the repair of a whole fault to its all-clear. The alerts that it inhibits end in this time."""
+
+PARTIAL = 120.0
+"""The seconds without a further repair after which a partial repair is reported."""
+
+LONGEST = 300.0
+"""The longest time for which a repaired problem keeps its series. In a large fleet, repairs never pause."""
+
+
+class Told(NamedTuple):
+    """A problem of which somebody may have been notified, and whose all-clear is not due yet."""
+
+    problem: Problem
+    """The problem as it was last listed."""
+
+    fault: Fault
+    """The fault at the time of the confirmation. An alert stays in that group even if its cause changes."""
+
+    is_listed: bool = True
+
+    repaired_at: Instant | None = None
+    """None while the subject has this problem, or another symptom that may be a part of the recovery."""
+
+
+_Group = tuple[RegionKey, Fault, str]
+
+
+def follow_told(
+    before: Mapping[ProblemKey, Told],
+    problems: Sequence[Problem],
+    now: Instant,
+    *,
+    old: Container[TopicKey],
+    pausing: Container[TopicKey],
+) -> Mapping[ProblemKey, Told]:
+    """Return the problems whose all-clear is not due, given the present ``problems`` with the worst first.
+
+    The faults in ``old`` were there when the exporter started, so its predecessor may have confirmed them.
+    The faults in ``pausing`` are expected to come back with their recurring cause.
+    """
+    told = {}
+    for problem in problems:
+        earlier = before.get(problem.key)
+        if earlier and earlier.problem.is_confirmed:
+            told[problem.key] = Told(problem if problem.is_confirmed else earlier.problem, earlier.fault)
+        elif earlier or _may_be_told(problem, old):
+            told[problem.key] = Told(problem, fault_of(problem))
+
+    unlisted = [each for key, each in before.items() if key not in told]
+    if not unlisted:
+        return told
+    told |= {each.problem.key: each for each in _follow_unlisted(unlisted, problems, now)}
+
+    groups: dict[_Group, list[Told]] = defaultdict(list)
+    for each in told.values():
+        groups[_group_of(each)].append(each)
+    due = {problem.key for group in groups.values() for problem in _due(group, now) if problem.topic_key not in pausing}
+    return {key: each for key, each in told.items() if key not in due}
+
+
+def _may_be_told(problem: Problem, old: Container[TopicKey]) -> bool:
+    # The rules take a series about the monitoring as proof that the exporter is blind, so it must end at once.
+    if problem.kind.value.fault is Fault.MONITORING or problem.about.is_muted or problem.repeats_its_cause:
+        return False
+    if problem.is_confirmed:
+        return True
+    return problem.topic_key in old and problem.severity is not Severity.NOTICE and not problem.is_excused
+
+
+def _follow_unlisted(unlisted: Iterable[Told], problems: Sequence[Problem], now: Instant) -> Iterable[Told]:
+    """Yield the problems that have left the list, except those that are replaced or can no longer be seen."""
+    symptoms = {problem.topic_key: problem for problem in reversed(problems) if problem.severity is not Severity.NOTICE}
+    unread = {problem.region for problem in problems if problem.kind is Kind.JOBS_UNREAD}
+    for told in unlisted:
+        problem = told.problem
+        symptom = symptoms.get(problem.topic_key)
+        if problem.about.is_muted or (told.is_listed and problem.about.job_key and problem.region in unread):
+            continue
+        if symptom is None or _ends_outage(symptom, problem):
+            yield told._replace(is_listed=False, repaired_at=told.repaired_at or _time_of_repair(problem, now))
+        elif not symptom.is_confirmed and symptom.kind is not Kind.JOB_UNREAD:
+            yield told._replace(is_listed=False, repaired_at=None)
+
+
+def _ends_outage(symptom: Problem, problem: Problem) -> bool:
+    """Return whether a cluster works again. Whoever was paged need not wait until every server is back."""
+    return problem.kind in OUTAGES and symptom.kind not in OUTAGES
+
+
+def _time_of_repair(problem: Problem, now: Instant) -> Instant:
+    # A recurring problem has already waited in the list.
+    return now + -SETTLE if problem.returns else now
+
+
+def _group_of(told: Told) -> _Group:
+    """Return what the problems of one notification have in common, as in ``alertmanager.yml``."""
+    own_name = told.problem.name if told.fault is Fault.JOB else ""
+    return told.problem.region, told.fault, own_name
+
+
+def _due(group: Sequence[Told], now: Instant) -> list[Problem]:
+    """Return the problems of one notification whose all-clear is due."""
+    repaired = [(each.problem, now.since(each.repaired_at)) for each in group if each.repaired_at]
+    ages = [age for _, age in repaired]
+    wait = SETTLE if len(repaired) == len(group) else PARTIAL
+    if ages and (min(ages) >= wait or max(ages) >= LONGEST):
+        return [problem for problem, age in repaired if age >= SETTLE]
+    return []
+
+
+def ended_findings(told: Iterable[Told]) -> list[Finding]:
+    """Return a finding for each of the problems that have left the list."""
+    return [
+        Finding(
+            replace(each.problem, has_ended=True),
+            fault=each.fault,
+            summary=printable(f"Ended: {title_of(each.problem, is_first=False)}."),
+            remedy=None,
+        )
+        for each in told
+        if not each.is_listed
+    ]

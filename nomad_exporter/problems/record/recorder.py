@@ -1,0 +1,115 @@
+"""The recorder: the one scheduled step that finds the problems, and the holder of their record."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from nomad_exporter.base.clock import Clock, Instant
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.output.events.event import Event
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.problems.finders.all_problems import find_problems, worst_first
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import Problem, as_last_seen, since_instant, with_causes_from
+from nomad_exporter.problems.record.events import step_events
+from nomad_exporter.problems.record.record import Record, Step, exported, first_record, next_step
+from nomad_exporter.problems.record.standstill import Standstill, find_standstill
+from nomad_exporter.problems.situation.knowledge import Knowledge
+from nomad_exporter.problems.situation.situation import situation_of_suspects
+
+PROBLEMS_PER_SECOND = 50
+"""After a step, the next step waits one second for so many problems. So a mass failure does not keep a core busy."""
+
+MAX_PAUSE = 20.0
+"""The longest pause between two steps.
+
+During a mass failure, a longer pause delays new problems, and a shorter pause takes CPU time from polls and scrapes.
+"""
+
+MAX_DELAY = 25.0
+"""By how many seconds a step may be late, in addition to twice its pause, until the record no longer counts."""
+
+_NOT_YET = "The exporter has not looked for problems yet."
+_LATE = "The exporter's search for problems is late."
+_FAILED = "The exporter's search for problems has failed."
+
+_REMEDY = Remedy(
+    "If this lasts, check that the exporter gets enough CPU time, and look for an internal error in its log. "
+    "Restart the exporter, not Nomad."
+)
+
+
+class Recorder:
+    """Keeps the newest record. Only one thread at a time may call ``step``, but any thread may call ``record``.
+
+    ``knowledge`` returns the knowledge under the current configuration. ``log`` receives the events of each step.
+    """
+
+    def __init__(
+        self, knowledge: Callable[[], Knowledge], clock: Clock, log: Callable[[Sequence[Event]], None]
+    ) -> None:
+        self._knowledge = knowledge
+        self._clock = clock
+        self._log = log
+        self._record = first_record(clock())
+        self._standstill = Standstill((), self._record.at, 0.0)
+        self._trouble = _NOT_YET
+
+    def step(self) -> None:
+        """Find and record the problems, unless the pause after the previous step still lasts.
+
+        The watch must have checked just before, because it selects the clients that are worth a look.
+        """
+        now = self._clock()
+        if now.since(self._record.at) < _pause_after(self._record):
+            return
+        try:
+            step = self._next_step(now)
+        except Exception:
+            self._trouble = _FAILED
+            raise
+        self._record = step.record
+        self._trouble = ""
+        events = step_events(step)
+        if events:
+            self._log(events)
+
+    def _next_step(self, now: Instant) -> Step:
+        found = find_problems(situation_of_suspects(self._knowledge(), now), self._standstill.found)
+        if self._standstill.lasts(found, now):
+            return Step(replace(self._record, at=now), confirmed=(), ended=())
+        step = next_step(self._record, found, now)
+        self._standstill = find_standstill(self._record, found, step.record)
+        return step
+
+    def record(self, known: Knowledge, now: Instant) -> Record:
+        """Return the newest record. If that is missing or out of date, return a record that says so."""
+        trouble = self._trouble  # Read it first, because ``step`` clears it last.
+        record = self._record
+        if not trouble and now.since(record.at) > MAX_DELAY + 2 * _pause_after(record):
+            trouble = _LATE
+        return _as_unknown(record, trouble, known, now) if trouble else record
+
+
+def _pause_after(record: Record) -> float:
+    return min(len(record.problems) / PROBLEMS_PER_SECOND, MAX_PAUSE)
+
+
+def _as_unknown(record: Record, message: str, known: Knowledge, now: Instant) -> Record:
+    """Return a record with the faults that were last seen, and with a problem for each cluster that says why."""
+    clusters = known.store.clusters | {discovery.cluster for discovery in known.discoveries}
+    unknown = [
+        Problem(
+            kind=Kind.PROBLEMS_UNKNOWN,
+            region=RegionKey(cluster, UNKNOWN_REGION),
+            since=since_instant(record.at, now),
+            message=message,
+            remedy=_REMEDY,
+            is_confirmed=now.since(record.at) >= (Kind.PROBLEMS_UNKNOWN.value.wait or 0.0),
+        )
+        for cluster in sorted(clusters)
+    ]
+    faults = {problem.key: problem for problem in as_last_seen(record.problems, record.at.wall)}
+    problems = worst_first([*unknown, *with_causes_from(faults, faults.values())])
+    return replace(record, problems=problems, findings=exported(problems, record.told))

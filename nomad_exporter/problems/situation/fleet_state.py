@@ -1,0 +1,228 @@
+"""The state of the fleet: the newest verdicts about each agent, the status of each cluster, and their timelines."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Container, Hashable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, NamedTuple
+
+from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus, cluster_states
+from nomad_exporter.agents.judge.evaluate import AgentState, evaluate, evaluate_agent
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.judge.verdict import Verdict
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.cluster.regions.subject import RegionSource
+from nomad_exporter.nomad.agent import Agent, AgentKey, RegionKey
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.problems.situation.suspects import Likeness, Suspects, find_suspects, likeness_of
+from nomad_exporter.problems.situation.timeline import UNSEEN, Timeline
+
+LOGGED_QUESTIONS = (Question.LIVE, Question.READY)
+"""The verdicts that are logged for each agent. ``quorum`` is left out, because it changes for all servers at once."""
+
+READY_INTERVALS = 4
+"""For how many health intervals the evaluation of a ready agent is reused.
+
+By default, ``self`` is polled every three health intervals, and each of its readings causes a new evaluation.
+"""
+
+
+class KnownAgent(NamedTuple):
+    """The result of an agent's newest evaluation."""
+
+    agent: Agent
+    verdicts: Mapping[Question, Verdict]
+    """The newest verdicts, ignoring those with the reason ``starting`` and those that are ok only for lack of polls."""
+    timeline: Timeline = UNSEEN
+    reading: Reading[Any] | None = None
+    """The snapshot's ``last_significant_reading`` at the evaluation. Any later one causes a new evaluation."""
+    expires_at: float = -math.inf
+    """When to evaluate the agent again even without a new reading, in monotonic time. Verdicts also depend on ages."""
+    is_client: bool = False
+    likeness: Likeness | None = None
+    """None unless the agent is a healthy client."""
+
+
+KnownAgents = Mapping[AgentKey, KnownAgent]
+"""What is known about each agent."""
+
+
+@dataclass(frozen=True, slots=True)
+class KnownCluster:
+    """The evaluation of a cluster (``state``), and the single word that sums it up (``status``).
+
+    If the status becomes unknown, ``state`` and ``status`` keep their previous values for a short time.
+    """
+
+    state: ClusterState
+    status: ClusterStatus
+    unknown_since: Instant | None = None
+    """When the status became unknown. None if the status is known."""
+    timeline: Timeline = UNSEEN
+    """Records every status, even a status that was unknown only for a short time."""
+
+
+KnownClusters = Mapping[tuple[str, str], KnownCluster]
+"""The clusters that have a status, by their labels ``nomad_cluster`` and ``nomad_region``."""
+
+
+class Circumstances(NamedTuple):
+    """What the status of a node or a job depends on, beside its own judgement."""
+
+    is_outdated: bool
+    """Whether the newest read is out of date."""
+    failing_nodes: frozenset[str]
+    """The IDs of the nodes on which allocations cannot start."""
+
+
+class Timelines(NamedTuple):
+    """The timelines of the nodes of a region by their IDs, or of its jobs by their keys."""
+
+    by_key: Mapping[Hashable, Timeline]
+    statuses: Mapping[Any, Any]
+    """The present status of each member, by the same keys."""
+    members: object
+    """The judged nodes or jobs that the timelines have seen last."""
+    circumstances: Circumstances
+
+
+RegionTimelines = Mapping[tuple[RegionKey, RegionSource[Any, Any]], Timelines]
+"""The timelines of each subject of each region."""
+
+
+@dataclass(frozen=True, slots=True)
+class FleetState:
+    """What is known about all agents and clusters at one instant, and the timelines of all nodes and jobs."""
+
+    agents: KnownAgents = field(default_factory=dict)
+    clusters: KnownClusters = field(default_factory=dict)
+    thresholds: Thresholds | None = None
+    """The thresholds with which the verdicts were made. A reload can change them."""
+    regions: RegionTimelines = field(default_factory=dict)
+    suspects: Suspects = field(default_factory=Suspects)
+
+    def timeline_of(self, region: RegionKey, source: RegionSource[Any, Any], key: Hashable) -> Timeline:
+        """Return the timeline of a node by its ID, or of a job by its key."""
+        timelines = self.regions.get((region, source))
+        return timelines.by_key.get(key, UNSEEN) if timelines else UNSEEN
+
+    def likeness_at(self, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Likeness | None:
+        """Return the likeness of a client that was healthy at the last check, if it is certain to be healthy now.
+
+        That is so if the client has only repeated itself since, and none of its answers is overdue.
+        """
+        known = self.agents.get(snapshot.agent.key)
+        if known is None or known.likeness is None or thresholds is not self.thresholds:
+            return None
+        is_overdue = snapshot[HEALTH].age_without_rest(now) > min(thresholds.max_health_age, thresholds.max_age)
+        return known.likeness if _is_still_valid(known, snapshot, now) and not is_overdue else None
+
+
+def next_state(
+    before: FleetState, fleet: Sequence[Snapshot], polled: Container[str], now: Instant, thresholds: Thresholds
+) -> FleetState:
+    """Return the state of the ``fleet`` at this instant, and reuse the evaluations in ``before`` that are still valid.
+
+    ``polled`` are the names of the clusters in which every agent has been polled.
+    """
+    has_same_thresholds = thresholds == before.thresholds
+    agents = {}
+    servers = []
+    by_likeness: dict[Likeness | None, list[Snapshot]] = defaultdict(list)
+    for snapshot in fleet:
+        key = snapshot.agent.key
+        known = before.agents.get(key)
+        if not (known and has_same_thresholds and _is_still_valid(known, snapshot, now)):
+            known = _update_agent(known, snapshot, now, thresholds)
+        agents[key] = known
+        by_likeness[known.likeness].append(snapshot)
+        if not known.is_client:
+            servers.append(snapshot)
+    # Most agents are clients. They matter to a cluster's status only if a server has not reported its region.
+    has_all_regions = all(server.known_region for server in servers)
+    relevant = servers if has_all_regions else fleet
+    clusters = update_clusters(before.clusters, relevant, polled, now, thresholds)
+    return FleetState(agents, clusters, thresholds, suspects=find_suspects(by_likeness))
+
+
+def known_about(agent: Agent, known: KnownAgent | None) -> KnownAgent:
+    """Return ``known`` if it is about this agent, and an empty record otherwise.
+
+    After a reload, an agent with other settings may have the same name.
+    """
+    if known and (known.agent is agent or known.agent == agent):
+        return known
+    return KnownAgent(agent, {})
+
+
+def _is_still_valid(known: KnownAgent, snapshot: Snapshot, now: Instant) -> bool:
+    """Return whether a new evaluation of the snapshot can be skipped."""
+    return (
+        known.reading is snapshot.last_significant_reading
+        and known.agent is snapshot.agent
+        and now.monotonic < known.expires_at
+    )
+
+
+def _update_agent(known: KnownAgent | None, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> KnownAgent:
+    """Evaluate an agent. Keep its known verdict if the new verdict is ``starting``, or ok only for lack of polls."""
+    before = known_about(snapshot.agent, known)
+    evaluation = evaluate_agent(snapshot, None, now, thresholds, LOGGED_QUESTIONS)
+    verdicts = dict(before.verdicts)
+    for question, verdict in evaluation.verdicts.items():
+        if not verdict.is_assumed and verdict.reason is not VerdictReason.STARTING:
+            verdicts[question] = verdict
+    state = evaluation.state
+    timeline = before.timeline
+    if snapshot.is_polled:
+        timeline = timeline.after(state, state.tone, now)
+    # Nearly all agents are ready. Without a new reading, a ready agent changes only when its answers become too old.
+    intervals = READY_INTERVALS if state is AgentState.READY else 1
+    expires_at = now.monotonic + intervals * thresholds.max_health_interval + snapshot.rest
+    if snapshot.last_poll_ended is None:
+        expires_at = math.inf  # Nothing has an age yet, and the first polls of a large fleet take minutes.
+    likeness = likeness_of(evaluation, now)
+    if likeness:
+        expires_at = min(expires_at, now.monotonic + thresholds.max_age - snapshot[SELF].age_without_rest(now))
+    is_client = snapshot.known_roles == {Role.CLIENT}
+    reading = snapshot.last_significant_reading
+    return KnownAgent(snapshot.agent, verdicts, timeline, reading, expires_at, is_client, likeness)
+
+
+def update_clusters(
+    known: KnownClusters, fleet: Sequence[Snapshot], polled: Container[str], now: Instant, thresholds: Thresholds
+) -> KnownClusters:
+    """Return the clusters of a fleet that have a status.
+
+    ``polled`` are the names of the clusters in which every agent has been polled.
+    """
+    # Most agents are clients, and a cluster of clients alone has no status.
+    servers = [snapshot for snapshot in fleet if snapshot.known_roles != {Role.CLIENT}]
+    polled_servers = [server for server in servers if server.is_polled]
+    evaluations = evaluate(servers, polled_servers, now, thresholds, [Question.QUORUM])
+    clusters = {}
+    for state in cluster_states(evaluations, polled, now, thresholds, fleet):
+        status = state.status
+        if not state.is_polled or status is None:
+            continue
+        key = (state.name, state.region)
+        before = known.get(key)
+        timeline = before.timeline if before else UNSEEN
+        new = KnownCluster(state, status, timeline=timeline.after(status, state.tone, now))
+        if before and status is ClusterStatus.UNKNOWN:
+            new = _delay_unknown(before, new, now, thresholds.max_age)
+        clusters[key] = new
+    return clusters
+
+
+def _delay_unknown(before: KnownCluster, unknown: KnownCluster, now: Instant, delay: float) -> KnownCluster:
+    """Keep the previous status of a cluster until its status has been unknown for ``delay`` seconds."""
+    # During an election, evidence about some voters is missing for a few seconds.
+    since = before.unknown_since or now
+    reported = before if now.since(since) < delay else unknown
+    return replace(reported, unknown_since=since, timeline=unknown.timeline)

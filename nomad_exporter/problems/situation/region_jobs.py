@@ -1,0 +1,65 @@
+"""What the exporter knows about the jobs of each region at this moment, for the probe and the status page."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from typing import Any
+
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.agents.store import Store
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.cluster.discovery.cluster import Discovery
+from nomad_exporter.cluster.jobs.judge.region import (
+    GapReason,
+    JobsGap,
+    RegionJobs,
+    failure_gap,
+    obstacle_gap,
+    waiting_gap,
+)
+from nomad_exporter.cluster.jobs.subject import JOBS
+from nomad_exporter.cluster.regions.choice import newest_failure, servers_to_ask
+from nomad_exporter.cluster.regions.store import RegionStore
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.problems.situation.region_checks import checks_age
+
+
+def all_regions(agents: Store[Any], discoveries: Iterable[Discovery]) -> list[RegionKey]:
+    """Return every region that the exporter has heard of, sorted. A cluster without any has the region ``unknown``."""
+    regions = set(agents.regions())
+    clusters = set(agents.clusters)
+    for discovery in discoveries:
+        clusters.add(discovery.cluster)
+        regions.update(RegionKey(discovery.cluster, name) for name in discovery.regions)
+    without_region = clusters - {region.cluster for region in regions}
+    regions.update(RegionKey(cluster, UNKNOWN_REGION) for cluster in without_region)
+    return sorted(regions)
+
+
+def of_clusters(regions: Iterable[RegionJobs], clusters: Collection[str]) -> list[RegionJobs]:
+    """Return the regions of these clusters, or all regions if ``clusters`` is empty."""
+    return [entry for entry in regions if not clusters or entry.region.cluster in clusters]
+
+
+def region_jobs(region: RegionKey, agents: Store[Any], regions: RegionStore[Any], now: Instant) -> RegionJobs:
+    """Return the verdicts about the jobs of a region, or why there are none. Jobs must be switched on there."""
+    listing = regions.get(region, JOBS)
+    if listing is None:
+        return RegionJobs(region, _explain_gap(GapReason.UNREAD, agents.servers_of(region)))
+    age = now.since(listing.answered)
+    if listing.answer.obstacle:
+        memory = listing.answer.memory
+        was_read = memory is not None and memory.answers is not None
+        return RegionJobs(region, obstacle_gap(listing.answer.obstacle), age, was_read=was_read)
+    skew = listing.skew_at(now)
+    if not listing.is_fresh(now):
+        gap = _explain_gap(GapReason.OUTDATED, agents.servers_of(region))
+        return RegionJobs(region, gap, age, listing.judgement, skew=skew)
+    return RegionJobs(region, listing.judgement, age, checks_age=checks_age(region, regions, now), skew=skew)
+
+
+def _explain_gap(reason: GapReason, servers: Sequence[Snapshot]) -> JobsGap:
+    failure = newest_failure(servers, JOBS)
+    if failure:
+        return failure_gap(failure, reason)
+    return waiting_gap(reason, can_ask_server=bool(servers_to_ask(servers, JOBS)))

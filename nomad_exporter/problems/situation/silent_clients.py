@@ -1,0 +1,171 @@
+"""Clients that do not respond to polls, and what the list of nodes says about the reason.
+
+A poll cannot tell a dead client from a client behind NAT, or from a spot machine that was replaced. The servers can.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from enum import StrEnum
+from typing import NamedTuple
+
+from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.ready import HEARTBEAT_TTL
+from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.agents.judge.verdict import Verdict
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.cluster.discovery.retention import LOST_SECONDS
+from nomad_exporter.cluster.nodes.judge.conditions import MISSING, RUNNING, NodeCondition
+from nomad_exporter.cluster.nodes.judge.texts import NO_REPAIR, node_remedy
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nomad.agent import AgentKey, RegionKey
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.output.reports.remedy import Remedy
+
+NOTICE_SECONDS = 360.0
+"""How long the servers may list a dead client as ready. After an election, they wait five minutes for its heartbeat."""
+
+_GRACE_SECONDS = 60.0
+"""The time from the end of a heartbeat's TTL until the exporter has read that the node is down, with a margin."""
+
+
+class Silence(StrEnum):
+    """Why a client does not respond."""
+
+    MISSING = "missing"
+    """Its node is lost or disconnected."""
+
+    UNREACHABLE = "unreachable"
+    """Its node sends heartbeats, and the client has never answered, or not for longer than a death stays unnoticed."""
+
+    REPLACED = "replaced"
+    DRAINED = "drained"
+
+
+RETIRED = frozenset({Silence.REPLACED, Silence.DRAINED})
+"""The clients that nobody expects back. They are no fault."""
+
+
+class SilentClient(NamedTuple):
+    """Why a client does not respond, and the node that shows it."""
+
+    silence: Silence
+    region: RegionKey
+    judged: JudgedNode
+
+
+SilentClients = Mapping[AgentKey, SilentClient]
+"""The clients that do not respond, and whose nodes explain why."""
+
+
+class _Advice(NamedTuple):
+    """What is added to the message of a verdict, and the remedy that replaces the verdict's own."""
+
+    finding: str
+    remedy: Remedy
+
+
+_RETIRED_REMEDY = Remedy(
+    f"{NO_REPAIR} The exporter stops polling it {LOST_SECONDS / 60:g} minutes after the servers list it as down."
+)
+
+_ADVICE: Mapping[Silence, _Advice] = {
+    Silence.UNREACHABLE: _Advice(
+        "Its node sends heartbeats.",
+        Remedy(
+            "Do not restart the client. It sends heartbeats to the servers, but the exporter cannot reach its HTTP "
+            "API. Check the firewall and advertise.http. If the client is behind NAT, leave it out with "
+            "--nomad.discover-filter. The exporter then still monitors its node."
+        ),
+    ),
+    Silence.REPLACED: _Advice("A new node has replaced it.", _RETIRED_REMEDY),
+    Silence.DRAINED: _Advice("Its node was drained.", _RETIRED_REMEDY),
+}
+
+
+def node_id_of(snapshot: Snapshot) -> str:
+    """Return the node ID of an agent. Empty if the agent is no client, or if its ID is not known."""
+    if snapshot.agent.is_discovered_client:
+        return snapshot.agent.id
+    answer = snapshot[SELF].answer
+    return answer.node_id if answer else ""
+
+
+def find_silent_clients(
+    evaluations: Iterable[Evaluation], nodes: Mapping[RegionKey, JudgedNodes], now: Instant
+) -> SilentClients:
+    """Return why clients do not respond, as far as the ``nodes`` explain it. The number of nodes adds no cost."""
+    clients = {}
+    for evaluation in evaluations:
+        snapshot = evaluation.snapshot
+        # The quorum may depend on an agent that is more than a client.
+        if evaluation.is_silent and snapshot.known_roles == {Role.CLIENT}:
+            client = _look_up(snapshot, nodes, now)
+            if client:
+                clients[snapshot.agent.key] = client
+    return clients
+
+
+def _look_up(snapshot: Snapshot, nodes: Mapping[RegionKey, JudgedNodes], now: Instant) -> SilentClient | None:
+    for region, listed in nodes.items():
+        if region.cluster != snapshot.agent.cluster:
+            continue
+        judged = listed.by_id.get(node_id_of(snapshot))
+        if judged:
+            silence = _explain(snapshot, judged.condition, now)
+            return SilentClient(silence, region, judged) if silence else None
+    return None
+
+
+def _explain(snapshot: Snapshot, condition: NodeCondition, now: Instant) -> Silence | None:
+    if condition in MISSING:
+        return Silence.MISSING
+    # A listed client is polled until somebody removes it from the configuration, so its silence stays a fault.
+    if not snapshot.agent.is_discovered:
+        return None
+    if condition is NodeCondition.REPLACED:
+        return Silence.REPLACED
+    if condition is NodeCondition.DRAINED:
+        return Silence.DRAINED
+    may_have_just_died = snapshot[HEALTH].age_without_rest(now) <= _seconds_to_notice(snapshot)
+    if condition in RUNNING and not may_have_just_died:
+        return Silence.UNREACHABLE
+    return None
+
+
+def _seconds_to_notice(client: Snapshot) -> float:
+    """Return for how long after its death the servers may still list a client as ready."""
+    answer = client[SELF].answer
+    ttl = answer.numbers.get(HEARTBEAT_TTL, 0.0) if answer else 0.0
+    # The TTL grows with the fleet. Each heartbeat gets a random TTL, which can be twice as long as the previous TTL.
+    return max(NOTICE_SECONDS, 2 * ttl + _GRACE_SECONDS)
+
+
+def with_advice(
+    evaluations: Sequence[Evaluation], nodes: Mapping[RegionKey, JudgedNodes], now: Instant
+) -> list[Evaluation]:
+    """Return the evaluations with the texts that fit the silence of each client. All answers and reasons stay."""
+    clients = find_silent_clients(evaluations, nodes, now)
+    return [_with_advice(evaluation, clients.get(evaluation.snapshot.agent.key)) for evaluation in evaluations]
+
+
+def _with_advice(evaluation: Evaluation, client: SilentClient | None) -> Evaluation:
+    if client is None:
+        return evaluation
+    # A client that has never answered may have died just before the first poll. Its own remedy allows for both.
+    if client.silence is Silence.UNREACHABLE and evaluation.snapshot[HEALTH].answered is None:
+        return evaluation
+    verdicts = {question: _advise(verdict, client) for question, verdict in evaluation.verdicts.items()}
+    return evaluation._replace(verdicts=verdicts)
+
+
+def _advise(verdict: Verdict, client: SilentClient) -> Verdict:
+    if verdict.reason is not VerdictReason.UNRESPONSIVE:
+        return verdict
+    if client.silence is Silence.MISSING:
+        return replace(verdict, own_remedy=node_remedy(client.judged, client.region.name))
+    advice = _ADVICE[client.silence]
+    return replace(verdict, message=f"{verdict.message} {advice.finding}", own_remedy=advice.remedy)

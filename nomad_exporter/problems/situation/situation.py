@@ -1,0 +1,194 @@
+"""The situation: the verdicts about agents, clusters, nodes and jobs at one instant."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Container, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from nomad_exporter.agents.judge.cluster import ClusterState
+from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
+from nomad_exporter.agents.judge.reasons import Question
+from nomad_exporter.agents.store import Entry
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.cluster.discovery.cluster import Discovery
+from nomad_exporter.cluster.jobs.judge.region import RegionJobs
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
+from nomad_exporter.nomad.agent import AgentKey, RegionKey
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.problems.situation.evaluations import evaluate_agents, evaluate_clusters
+from nomad_exporter.problems.situation.fleet_state import FleetState
+from nomad_exporter.problems.situation.knowledge import Knowledge
+from nomad_exporter.problems.situation.region_jobs import of_clusters
+from nomad_exporter.problems.situation.region_nodes import RegionNodes, find_node_skews, find_region_nodes
+from nomad_exporter.problems.situation.silent_clients import (
+    RETIRED,
+    Silence,
+    SilentClients,
+    find_silent_clients,
+    node_id_of,
+    with_advice,
+)
+from nomad_exporter.problems.situation.timeline import UNSEEN, Timeline
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Situation:
+    """What the judges say at the instant ``now``, about everything or about a part of it."""
+
+    now: Instant
+    agents: Sequence[Evaluation]
+    left_out: Mapping[RegionKey, int] = field(default_factory=dict)
+    """The number of healthy clients in each region that are not among the ``agents``."""
+
+    silent_clients: SilentClients = field(default_factory=dict)
+    clusters: Sequence[ClusterState] = ()
+    leaders: Container[AgentKey] = ()
+    """The known leaders of the agents' clusters."""
+
+    nodes: RegionNodes = field(default_factory=dict)
+    node_skews: Mapping[RegionKey, int] = field(default_factory=dict)
+    """By how many seconds Nomad's clock, which dates the ``nodes``, is ahead of the clock of ``now``."""
+
+    node_ids: Container[str] | None = None
+    """The nodes that the situation is about. None if it is about whole regions."""
+
+    left_out_nodes: Mapping[RegionKey, Collection[str]] = field(default_factory=dict)
+    """The IDs of the ready ``nodes`` whose healthy clients are not among the ``agents``."""
+
+    jobs: Sequence[RegionJobs] = ()
+    discoveries: Sequence[Discovery] = ()
+    failed_reloads: Collection[str] = ()
+    """The kinds of configuration files whose last reload has failed."""
+
+    fleet_state: FleetState = field(default_factory=FleetState)
+    """The verdicts at the last check. Only their timelines are used, which show when a state began."""
+
+    def silence_of(self, evaluation: Evaluation) -> Silence | None:
+        """Return why an agent does not respond, if it is a client whose node explains that."""
+        client = self.silent_clients.get(evaluation.snapshot.agent.key)
+        return client.silence if client else None
+
+    @property
+    def left_out_node_count(self) -> int:
+        """The number of ``left_out_nodes`` in all regions."""
+        return sum(map(len, self.left_out_nodes.values()))
+
+    @property
+    def agents_in_service(self) -> Sequence[Evaluation]:
+        """All agents except the clients that were replaced or drained."""
+        retired = {key for key, client in self.silent_clients.items() if client.silence in RETIRED}
+        if not retired:
+            return self.agents
+        return [evaluation for evaluation in self.agents if evaluation.snapshot.agent.key not in retired]
+
+    @property
+    def has_several_regions(self) -> bool:
+        """Whether the situation covers several regions, so that texts must name the region."""
+        return max(len(self.clusters), len(self.jobs)) > 1
+
+    def has_node(self, judged: JudgedNode) -> bool:
+        """Return whether the situation is about a node."""
+        return self.node_ids is None or judged.node.id in self.node_ids
+
+    def timeline_of_agent(self, evaluation: Evaluation) -> Timeline:
+        """Return the timeline of an agent, whose state may have changed since the last check."""
+        known = self.fleet_state.agents.get(evaluation.snapshot.agent.key)
+        timeline = known.timeline if known else UNSEEN
+        if not evaluation.snapshot.is_polled:
+            return timeline
+        state = evaluation.state
+        return timeline.after(state, state.tone, self.now)
+
+    def timeline_of_cluster(self, cluster: ClusterState) -> Timeline:
+        """Return the timeline of a cluster. It is empty if only clients are monitored."""
+        known = self.fleet_state.clusters.get(cluster.key)
+        timeline = known.timeline if known else UNSEEN
+        status = cluster.status
+        if status is None:
+            return timeline
+        return timeline.after(status, cluster.tone, self.now)
+
+
+def whole_situation(known: Knowledge, now: Instant) -> Situation:
+    """Return the situation of all clusters. A cluster has a state only once all its agents have been polled."""
+    return situation_of_fleet(known, evaluate_agents(known, known.store.entries(), now), now)
+
+
+def situation_of_fleet(known: Knowledge, agents: Sequence[Evaluation], now: Instant) -> Situation:
+    """Return the same as ``whole_situation``, given the evaluations of all agents."""
+    situation = _of_agents_alone(known, agents, now)
+    clusters = evaluate_clusters(known, situation.agents_in_service, now)
+    return replace(
+        situation,
+        clusters=[cluster for cluster in clusters if cluster.is_polled],
+        leaders=_leaders(clusters),
+        nodes=find_region_nodes(known, clusters, now),
+        node_skews=find_node_skews(known, clusters, now),
+        jobs=known.jobs(now),
+        discoveries=known.discoveries,
+        failed_reloads=known.failed_reloads(),
+    )
+
+
+def situation_of_suspects(known: Knowledge, now: Instant) -> Situation:
+    """Return the situation of all clusters, nodes and jobs, but of the agents only with the suspects of the last check.
+
+    It has the same problems as the whole situation, and its cost does not depend on the number of healthy clients.
+    """
+    suspects = known.fleet_state().suspects
+    servers = [snapshot for snapshot in suspects.snapshots if snapshot.may_be_server]
+    clients = [snapshot for snapshot in suspects.snapshots if not snapshot.may_be_server]
+    agents = [
+        *evaluate(servers, servers, now, known.thresholds),
+        *evaluate((), clients, now, known.thresholds, (Question.LIVE, Question.READY)),
+    ]
+    situation = situation_of_fleet(known, with_advice(agents, known.nodes(now), now), now)
+    return replace(situation, left_out=suspects.left_out)
+
+
+def situation_of_agents(known: Knowledge, entries: Iterable[Entry[Any]], now: Instant) -> Situation:
+    """Return the situation of some agents and of their nodes. Beside these agents, only servers are evaluated."""
+    situation = _of_agents_alone(known, evaluate_agents(known, entries, now), now)
+    snapshots = [evaluation.snapshot for evaluation in situation.agents]
+    cluster_names = {snapshot.agent.cluster for snapshot in snapshots}
+    fleet = [entry.snapshot for entry in known.store.entries() if entry.snapshot.agent.cluster in cluster_names]
+    servers = [snapshot for snapshot in fleet if snapshot.known_roles != {Role.CLIENT}]
+    clusters = evaluate_clusters(known, evaluate(servers, servers, now, known.thresholds, [Question.QUORUM]), now)
+    return replace(
+        situation,
+        leaders=_leaders(clusters),
+        nodes=find_region_nodes(known, clusters, now),
+        node_skews=find_node_skews(known, clusters, now),
+        node_ids={node_id_of(snapshot) for snapshot in snapshots},
+    )
+
+
+def _of_agents_alone(known: Knowledge, agents: Sequence[Evaluation], now: Instant) -> Situation:
+    silent_clients = find_silent_clients(agents, known.nodes(now), now)
+    return Situation(now=now, agents=agents, silent_clients=silent_clients, fleet_state=known.fleet_state())
+
+
+def _leaders(clusters: Iterable[ClusterState]) -> set[AgentKey]:
+    return {(cluster.name, cluster.known_leader) for cluster in clusters if cluster.is_polled}
+
+
+def in_clusters(situation: Situation, names: Collection[str]) -> Situation:
+    """Return the part of a situation about the clusters with these names, or all of it if ``names`` is empty."""
+    if not names:
+        return situation
+    return replace(
+        situation,
+        agents=[evaluation for evaluation in situation.agents if evaluation.snapshot.agent.cluster in names],
+        clusters=[cluster for cluster in situation.clusters if cluster.name in names],
+        nodes={region: nodes for region, nodes in situation.nodes.items() if region.cluster in names},
+        left_out_nodes={region: ids for region, ids in situation.left_out_nodes.items() if region.cluster in names},
+        jobs=of_clusters(situation.jobs, names),
+        discoveries=[discovery for discovery in situation.discoveries if discovery.cluster in names],
+    )
+
+
+def with_roles(situation: Situation, roles: frozenset[Role]) -> Situation:
+    """Return a situation without the agents that have none of these roles."""
+    agents = [evaluation for evaluation in situation.agents if evaluation.snapshot.known_roles & roles]
+    return replace(situation, agents=agents)

@@ -1,0 +1,181 @@
+"""Statuses: the one word for the state of a machine or a job, by which the status page lists and counts them.
+
+A machine is an agent, a node, or an agent together with its node. Each status that is a fault has its problem in the
+list of problems.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import Enum
+
+from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
+from nomad_exporter.agents.judge.tone import Tone
+from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
+from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
+from nomad_exporter.cluster.jobs.read.model import JobKind
+from nomad_exporter.cluster.nodes.judge.conditions import RUNNING, NodeCondition
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
+from nomad_exporter.problems.situation.silent_clients import Silence
+
+
+class Status(Enum):
+    """A word and its tone. A status without a tone is neither good nor bad.
+
+    ``is_in_service`` is False if nobody expects the machine or the job to work at present.
+    """
+
+    # Thousands of statuses are counted, and an enum's own hash function is written in Python.
+    __hash__ = object.__hash__
+
+    def __init__(self, text: str, tone: Tone | None, is_in_service: bool = True) -> None:
+        self.text = text
+        self.tone = tone
+        self.is_in_service = is_in_service
+        self.rank = len(type(self).__members__)  # The worst status has the rank 0.
+
+    @property
+    def label(self) -> str:
+        """The value of ``?state``."""
+        return self.name.lower()
+
+    @property
+    def is_fault(self) -> bool:
+        """Whether something was measured to be wrong."""
+        return self.tone in (Tone.BAD, Tone.WARN)
+
+
+class MachineStatus(Status):
+    """The status of a machine, the worst first."""
+
+    LOST = "lost", Tone.BAD
+    DISCONNECTED = "disconnected", Tone.BAD
+    NOT_RESPONDING = "not responding", Tone.BAD
+    NOT_READY = "not ready", Tone.WARN
+    UNHEALTHY_DRIVER = "unhealthy driver", Tone.WARN
+    FAILING = "failing", Tone.WARN
+    UNREACHABLE = "unreachable", Tone.WARN
+    UNKNOWN = "unknown", Tone.UNKNOWN
+    DRAINING = "draining", None
+    INELIGIBLE = "ineligible", None
+    INITIALIZING = "initializing", None
+    READY = "ready", Tone.OK
+    DRAINED = "drained", None, False
+    REPLACED = "replaced", None, False
+
+
+class JobStatus(Status):
+    """The status of a job, the worst first."""
+
+    DOWN = "down", Tone.BAD
+    STARTING = "starting", Tone.WARN
+    DEGRADED = "degraded", Tone.WARN
+    FAULTY = "faulty", Tone.WARN
+    UNKNOWN = "unknown", Tone.UNKNOWN
+    RUNNING = "running", Tone.OK
+    DEPLOYING = "being deployed", Tone.OK
+    ROLLED_BACK = "rolled back", Tone.OK
+    PERIODIC = "periodic", Tone.OK
+    PARAMETERIZED = "parameterized", Tone.OK
+    SUCCEEDED = "succeeded", Tone.OK
+    WITHOUT_RESULT = "without result", None, False
+    ENDED = "ended", None, False
+    DISABLED = "disabled", None, False
+    DRAINED = "drained", None, False
+    SCALED_TO_ZERO = "scaled to 0", None, False
+    STOPPED = "stopped", None, False
+
+
+# Machines.
+
+_BY_AGENT_STATE: Mapping[AgentState, MachineStatus] = {
+    AgentState.NOT_LIVE: MachineStatus.NOT_RESPONDING,
+    AgentState.NOT_READY: MachineStatus.NOT_READY,
+    AgentState.UNKNOWN: MachineStatus.UNKNOWN,
+    AgentState.READY: MachineStatus.READY,
+}
+
+_BY_SILENCE: Mapping[Silence | None, MachineStatus] = {
+    Silence.UNREACHABLE: MachineStatus.UNREACHABLE,
+    Silence.REPLACED: MachineStatus.REPLACED,
+    Silence.DRAINED: MachineStatus.DRAINED,
+}
+
+_BY_NODE_CONDITION: Mapping[NodeCondition, MachineStatus] = {
+    condition: MachineStatus[condition.name] for condition in NodeCondition
+}
+
+
+def agent_status(evaluation: Evaluation, silence: Silence | None) -> MachineStatus:
+    """Return the status of a machine by its agent. ``silence`` is why a client does not respond, if that is known."""
+    if evaluation.first_no is None:
+        return MachineStatus.READY
+    if silence in _BY_SILENCE:
+        return _BY_SILENCE[silence]
+    if evaluation.is_silent:
+        return MachineStatus.NOT_RESPONDING
+    return _BY_AGENT_STATE[evaluation.state]
+
+
+def node_status(judged: JudgedNode, *, is_outdated: bool, is_failing: bool = False) -> MachineStatus:
+    """Return the status of a machine by its node. ``is_failing`` says that allocations cannot start on it.
+
+    If the list of nodes is out of date, a fault stays, but a node that was working becomes unknown.
+    """
+    if judged.condition in RUNNING and judged.unhealthy_drivers:
+        return MachineStatus.UNHEALTHY_DRIVER
+    if is_failing:
+        return MachineStatus.FAILING
+    status = _BY_NODE_CONDITION[judged.condition]
+    if is_outdated and status.is_in_service and not status.is_fault:
+        return MachineStatus.UNKNOWN
+    return status
+
+
+# Jobs.
+
+_BY_JOB_CONDITION: Mapping[Condition, JobStatus] = {
+    Condition.DOWN: JobStatus.DOWN,
+    Condition.STARTING: JobStatus.STARTING,
+    Condition.DEGRADED: JobStatus.DEGRADED,
+    Condition.FAULTY: JobStatus.FAULTY,
+    Condition.UNKNOWN: JobStatus.UNKNOWN,
+}
+
+BY_JOB_STATE: Mapping[JobState, JobStatus] = {
+    JobState.RUNNING: JobStatus.RUNNING,
+    JobState.DEPLOYING: JobStatus.DEPLOYING,
+    JobState.AWAITING_PROMOTION: JobStatus.DEPLOYING,
+    JobState.DEPLOYMENT_PAUSED: JobStatus.DEPLOYING,
+    JobState.ROLLED_BACK: JobStatus.ROLLED_BACK,
+    JobState.SCHEDULED: JobStatus.WITHOUT_RESULT,
+    JobState.PARAMETERIZED: JobStatus.PARAMETERIZED,
+    JobState.SUCCEEDED: JobStatus.SUCCEEDED,
+    JobState.ENDED: JobStatus.ENDED,
+    JobState.DISABLED: JobStatus.DISABLED,
+    JobState.DRAINED: JobStatus.DRAINED,
+    JobState.SCALED_TO_ZERO: JobStatus.SCALED_TO_ZERO,
+    JobState.STOPPED: JobStatus.STOPPED,
+}
+"""The status of a job that needs no attention."""
+
+
+def job_status(judged: JudgedJob, *, is_outdated: bool) -> JobStatus:
+    """Return the status of a job. If the read is out of date, a fault stays, and any other status becomes unknown."""
+    status = _status_when_read(judged)
+    return JobStatus.UNKNOWN if is_outdated and not status.is_fault else status
+
+
+def _status_when_read(judged: JudgedJob) -> JobStatus:
+    verdict = judged.verdict
+    if judged.has_stayed_down or judged.is_stopped_by_mistake:
+        return JobStatus.DOWN
+    if not verdict.ok:
+        return _BY_JOB_CONDITION[verdict.condition]
+    status = BY_JOB_STATE[verdict.state]
+    runs = judged.job.runs
+    if runs is None or status.tone is None:
+        return status
+    if judged.job.kind is JobKind.PERIODIC:
+        return JobStatus.PERIODIC
+    return status if runs.last_success or runs.active else JobStatus.WITHOUT_RESULT

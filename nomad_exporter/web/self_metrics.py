@@ -1,0 +1,182 @@
+"""The exporter's own metrics: its build, configuration, schedule and process.
+
+This is the only module that imports prometheus_client.
+"""
+
+from __future__ import annotations
+
+import platform
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+from prometheus_client import CollectorRegistry, Counter, Gauge, Metric
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
+from prometheus_client.gc_collector import GCCollector
+from prometheus_client.platform_collector import PlatformCollector
+from prometheus_client.process_collector import ProcessCollector
+from prometheus_client.registry import Collector
+
+from nomad_exporter import __version__
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.output.metrics.family import Header
+from nomad_exporter.output.metrics.formats import Format, format_header, format_samples
+
+PAGE_SECONDS = 1.0
+"""How long the formatted metrics are cached for other scrapes."""
+
+
+class _CachedPage(NamedTuple):
+    rendered_at: Instant
+    body: bytes
+
+
+class SelfMetrics:
+    """The exporter's own metrics. Each instance has its own registry.
+
+    ``dropped_lines`` returns the number of log lines that were dropped. If ``has_process`` is false, the metrics of the
+    process and of its HTTP requests are left out.
+    """
+
+    def __init__(self, dropped_lines: Callable[[], int] = lambda: 0, *, has_process: bool = True) -> None:
+        self._registry = CollectorRegistry()
+        self._registry.register(_DroppedLines(dropped_lines))
+        build = Gauge(
+            "nomad_exporter_build_info",
+            "Version of the exporter and of the Python that runs it.",
+            ("version", "pythonversion"),
+            registry=self._registry,
+        )
+        build.labels(__version__, platform.python_version()).set(1)
+        self._skipped_polls = Counter(
+            "nomad_exporter_polls_skipped",
+            "Polls skipped because the previous poll was late or had not ended.",
+            registry=self._registry,
+        )
+        self._clock_steps = Counter(
+            "nomad_exporter_clock_steps", "Detected steps of the wall clock.", registry=self._registry
+        )
+        self._reload_successful = Gauge(
+            "nomad_exporter_config_last_reload_successful",
+            "Whether the last reload of each configuration file succeeded.",
+            registry=self._registry,
+        )
+        self._reload_time = Gauge(
+            "nomad_exporter_config_last_reload_success_timestamp_seconds",
+            "Time of the last successful configuration reload.",
+            registry=self._registry,
+        )
+        self._cache: dict[Format, _CachedPage] = {}
+        self._files_with_failed_reload: set[str] = set()
+        self.requests = Requests()
+        if has_process:
+            self._registry.register(self.requests)
+            ProcessCollector(registry=self._registry)
+            PlatformCollector(registry=self._registry)
+            GCCollector(registry=self._registry)
+
+    def count_skipped_polls(self, number: int) -> None:
+        """Count polls that were skipped because the previous poll was late or had not ended."""
+        self._skipped_polls.inc(number)
+
+    def count_clock_step(self) -> None:
+        """Count a step of the wall clock."""
+        self._clock_steps.inc()
+
+    def record_reload(self, file: str, at: Instant | None) -> None:
+        """Record the end of a reload. ``file`` is the kind of file. ``at`` is the time of a success, or else None."""
+        if at is None:
+            self._files_with_failed_reload.add(file)
+        else:
+            self._files_with_failed_reload.discard(file)
+            self._reload_time.set(at.wall)
+        self._reload_successful.set(0 if self._files_with_failed_reload else 1)
+        # A script that reloads and then scrapes must see the result of its reload.
+        self._cache = {}
+
+    def failed_reloads(self) -> frozenset[str]:
+        """Return the kinds of files whose last reload has failed."""
+        return frozenset(self._files_with_failed_reload)
+
+    def page(self, format: Format) -> bytes:
+        """Render all families, without the trailer of the format."""
+        parts: list[bytes] = []
+        for metric in self._registry.collect():
+            parts += _render_metric(metric, format)
+        return b"".join(parts)
+
+    def recent_page(self, format: Format, now: Instant) -> bytes:
+        """Return the cached ``page``. Render it again after ``PAGE_SECONDS``, and after a reload."""
+        # A reload during the rendering replaces self._cache. The outdated page then goes into the discarded cache.
+        cache = self._cache
+        cached = cache.get(format)
+        if cached is None or now.since(cached.rendered_at) >= PAGE_SECONDS:
+            cached = _CachedPage(now, self.page(format))
+            cache[format] = cached
+        return cached.body
+
+
+class Requests(Collector):
+    """The metrics of HTTP requests.
+
+    Only the event loop counts requests, so this collector does without the locks of a ``Counter``.
+    """
+
+    def __init__(self) -> None:
+        self.in_flight = 0
+        self._counts: defaultdict[tuple[str, int], float] = defaultdict(float)
+        self._seconds: defaultdict[str, float] = defaultdict(float)
+
+    def count(self, path: str, code: int, seconds: float) -> None:
+        """Count a request that was answered after ``seconds``."""
+        self._counts[path, code] += 1
+        self._seconds[path] += seconds
+
+    def collect(self) -> Iterator[Metric]:
+        requests = CounterMetricFamily(
+            "nomad_exporter_http_requests", "HTTP requests answered, by path and status code.", labels=("path", "code")
+        )
+        seconds = CounterMetricFamily(
+            "nomad_exporter_http_request_seconds",
+            "Time from each HTTP request to its response, as a sum.",
+            labels=("path",),
+        )
+        # A scrape runs in another thread than the event loop, so it iterates over copies.
+        for (path, code), count in self._counts.copy().items():
+            requests.add_metric((path, str(code)), count)
+        for path, total in self._seconds.copy().items():
+            seconds.add_metric((path,), total)
+        yield requests
+        yield seconds
+        yield GaugeMetricFamily(
+            "nomad_exporter_http_requests_in_flight", "HTTP requests that are being answered.", float(self.in_flight)
+        )
+
+
+class _DroppedLines(Collector):
+    """The number of dropped log lines, which the log counts itself."""
+
+    def __init__(self, dropped_lines: Callable[[], int]) -> None:
+        self._dropped_lines = dropped_lines
+
+    def collect(self) -> Iterator[Metric]:
+        yield CounterMetricFamily(
+            "nomad_exporter_log_lines_dropped",
+            "Log lines dropped because standard error could not be written.",
+            value=self._dropped_lines(),
+        )
+
+
+def _render_metric(metric: Metric, format: Format) -> Iterator[bytes]:
+    """Yield the header and the sample lines of one family of prometheus_client."""
+    if metric.type == "counter":
+        header = Header(f"{metric.name}_total", "counter", metric.documentation)
+    else:
+        header = Header(metric.name, "gauge", metric.documentation)
+    yield format_header(header, format)
+    for sample in metric.samples:
+        if sample.name.endswith("_created"):
+            continue  # The creation times of counters are not exported.
+        label_names = tuple(sample.labels)
+        label_values = tuple(sample.labels.values())
+        yield format_samples(sample.name, label_names, [(label_values, sample.value)])

@@ -1,0 +1,300 @@
+"""The alerts of the demo's incidents in simulated time: the real exporter, and the shipped rules on a real promtool."""
+
+from __future__ import annotations
+
+import functools
+import json
+from collections.abc import Callable, Mapping, Sequence
+from typing import NamedTuple
+
+import pytest
+
+from nomad_sim.incidents.catalogue import INCIDENTS
+from tests.contract.alerts.test_alerts_have_problems import PROBLEMS
+from tests.simulation.incidents.alerts import play_for_alerts
+from tests.simulation.prometheus import Timeline
+from tests.support.alertmanager import Labels, running_alertmanager
+from tests.support.profiles import share
+from tests.support.waiting import eventually_equal
+from tests.system.test_alerts import WITH_TLS
+from tests.system.test_exporter_alerts import EXPORTER_ALERTS
+from tools.rules import FILES, load_alerts
+
+pytestmark = [
+    pytest.mark.ci,
+    pytest.mark.slow,  # Hours of simulated time.
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
+]
+
+RULES = [file.read_text() for file in FILES]
+
+PROBLEM = "Problem"
+"""An alert of the tests, which fires for each kind of problem."""
+
+STEP_MINUTES = 2
+"""The time between two steps, after the first step has raised its alerts."""
+
+
+class Course(NamedTuple):
+    """How the alerts of an incident come and go."""
+
+    fire_within: int
+    """The minutes from the first step until all alerts of the incident fire."""
+    end_within: int
+    """The minutes from the last step until none of these alerts fires."""
+    others: tuple[str, ...] = ()
+    """The alerts that fire meanwhile, but that the incident does not name."""
+
+
+COURSES = {
+    "quorum-lost": Course(10, 4, ("NomadAgentNotLive",)),
+    "leader-killed": Course(23, 4),
+    "follower-cut-off": Course(17, 4, ("NomadServerFailed",)),
+    "client-cut-off": Course(4, 4, ("NomadAllocationsLost",)),
+    "service-down": Course(3, 4),
+    "checks-fail": Course(3, 4),
+    "client-disconnected": Course(4, 4, ("NomadAllocationsLost",)),
+    "client-unreachable": Course(13, 4),
+    "driver-unhealthy": Course(5, 4),
+    "token-revoked": Course(12, 2),
+    "region-lost": Course(7, 4, ("NomadNoLeader", "NomadAgentNotLive", "NomadClientsNotReady")),
+    "gossip-encryption-off": Course(3, 2, ("NomadLeaderContactLost",)),
+    "unstable-network": Course(9, 40),
+    "server-overloaded": Course(17, 5),
+    "disk-full": Course(3, 4),
+    "acl-off": Course(4, 2),
+    "second-cluster": Course(7, 7),
+    "deployment-fails": Course(3, 4),
+    "job-does-not-fit": Course(17, 4),
+    "task-crashes": Course(12, 4, ("NomadDeploymentFailed",)),
+    "task-out-of-memory": Course(5, 4),
+    "scheduler-paused": Course(2, 4),
+    "telemetry-filtered": Course(20, 2),
+}
+
+LONG = {name for name, course in COURSES.items() if course.fire_within + course.end_within > 15}
+"""Courses that mostly wait. For every change, other files play their steps and test when their alerts fire."""
+
+SLOW_TO_FIRE = ("client-ineligible", "version-skew")
+"""Incidents whose alerts fire only after hours. test_rules.py tests when."""
+
+UNDER_LOAD = {"NomadLeaderHangs", "NomadExporterStalled"}
+"""Alerts that need more load than a test has: a full queue of a state machine, or an exporter without CPU time."""
+
+OF_SEVERAL_EXPORTERS = {"NomadClientsNotPolled"}
+"""Alerts that need more exporters than the demo has. test_divided_clients.py raises them."""
+
+NOT_SIMULATED = {
+    "NomadNodeFailing",
+    "NomadDependencyFailing",
+    "NomadAllocationsPending",
+    "NomadAllocationsLost",
+    "NomadAllocationsUnknown",
+    "NomadEvaluationsWaiting",
+    "NomadNodeMemoryLow",
+    "NomadNodeDiskLow",
+    "NomadTelemetryMissing",
+}
+"""Alerts about Nomad's own telemetry that no incident names. promtool tests them with the series of real agents."""
+
+OTHER_JOB_ALERTS = {
+    "NomadJobNotStarting",
+    "NomadJobDegraded",
+    "NomadJobUnplaceable",
+    "NomadDeploymentStuck",
+    "NomadDeploymentAwaitsPromotion",
+    "NomadPeriodicJobFailed",
+    "NomadPeriodicJobOverdue",
+    "NomadBatchJobFailed",
+    "NomadCriticalJobStopped",
+    "NomadJobsUnread",
+    "NomadJobsIncomplete",
+}
+"""Alerts about the state of jobs that no incident raises. test_job_rules.py tests them with promtool."""
+
+
+def names(*alert_lists: Sequence[Labels]) -> set[str]:
+    return {alert["alertname"] for alerts in alert_lists for alert in alerts}
+
+
+def step_minutes(name: str) -> list[int]:
+    """Return how long each step of an incident lasts in its course."""
+    steps_between = len(INCIDENTS[name].steps) - 2
+    return [COURSES[name].fire_within, *[STEP_MINUTES] * steps_between, COURSES[name].end_within]
+
+
+@pytest.fixture(scope="module")
+def with_problems(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Timeline]:
+    """Return a function that plays the course of an incident, once for all tests."""
+
+    @functools.cache
+    def play(name: str) -> Timeline:
+        rules = [*RULES, own_rules({PROBLEM: "group by (kind) (nomad_problem_start_timestamp_seconds)"})]
+        return play_for_alerts(INCIDENTS[name], step_minutes(name), rules, tmp_path_factory.mktemp(name))
+
+    return play
+
+
+@pytest.fixture(scope="module")
+def timeline_of(with_problems: Callable[[str], Timeline]) -> Callable[[str], Timeline]:
+    """Return a function that returns the alerts of the shipped rules in the course of an incident."""
+
+    def without_problems(name: str) -> Timeline:
+        timeline = {
+            minute: [alert for alert in alerts if alert["alertname"] != PROBLEM]
+            for minute, alerts in with_problems(name).items()
+        }
+        return {minute: alerts for minute, alerts in timeline.items() if alerts}
+
+    return without_problems
+
+
+def test_every_alert_has_an_incident():
+    played = {*COURSES, *SLOW_TO_FIRE, *WITH_TLS}
+    raised = {alert for name in played for alert in INCIDENTS[name].alerts}
+
+    assert played == {incident.name for incident in INCIDENTS.values() if incident.alerts}
+    assert raised | EXPORTER_ALERTS | OF_SEVERAL_EXPORTERS | UNDER_LOAD | NOT_SIMULATED | OTHER_JOB_ALERTS == {
+        alert["alert"] for alert in load_alerts()
+    }
+
+
+@pytest.mark.parametrize("name", share(COURSES, full=LONG))
+def test_alerts_fire_and_end_and_no_other_fires(timeline_of, name):
+    expected = set(INCIDENTS[name].alerts)
+    course = COURSES[name]
+    timeline = timeline_of(name)
+    last_minute = sum(step_minutes(name))
+
+    assert min(timeline) > 0
+    assert names(timeline[course.fire_within]) >= expected
+    assert names(timeline.get(last_minute, [])) & expected == set()
+    assert names(*timeline.values()) - expected == set(course.others)
+
+
+@pytest.mark.parametrize("name", share(COURSES, full=LONG))
+def test_each_alert_of_an_incident_has_its_problem(with_problems, name):
+    until_repair = [alerts for minute, alerts in with_problems(name).items() if minute <= COURSES[name].fire_within]
+    kinds = {alert["kind"] for alerts in until_repair for alert in alerts if alert["alertname"] == PROBLEM}
+
+    expected = {alert: {kind.label for kind in PROBLEMS[alert]} for alert in names(*until_repair) & PROBLEMS.keys()}
+
+    assert {alert for alert, labels in expected.items() if labels.isdisjoint(kinds)} == set(), kinds
+
+
+ABOUT_CLIENTS = ("client-cut-off", "client-disconnected", "driver-unhealthy")
+
+
+@pytest.mark.parametrize("name", share(ABOUT_CLIENTS, full=ABOUT_CLIENTS[1:]))
+def test_minimal_client_metrics_raise_the_same_alerts(timeline_of, tmp_path, name):
+    minimal = {"web": {"minimal_client_metrics": True}}
+    minutes = COURSES[name].fire_within
+    # This alert would fire if the setting had no effect.
+    proof = own_rules({"ClientHasAllMetrics": "nomad_node_draining or nomad_agent_client_known_servers"})
+
+    timeline = play_for_alerts(INCIDENTS[name], [minutes], [*RULES, proof], tmp_path, more_config=minimal)
+
+    assert timeline == {minute: alerts for minute, alerts in timeline_of(name).items() if minute <= minutes}
+
+
+@pytest.mark.parametrize("name", SLOW_TO_FIRE)
+def test_slow_alert_is_pending_until_the_repair(tmp_path, name):
+    [alert] = INCIDENTS[name].alerts
+    fault_minutes = 5
+    repair_minutes = 5
+
+    timeline = play_for_alerts(INCIDENTS[name], [fault_minutes, repair_minutes], RULES, tmp_path, state="pending")
+
+    pending = [minute for minute, alerts in timeline.items() if alert in names(alerts)]
+    assert 0 < min(pending) <= fault_minutes <= max(pending) < fault_minutes + repair_minutes
+
+
+NOTIFICATIONS: Mapping[str, tuple[str, str | None, str | None]] = {
+    "leader-killed": ("NomadAgentNotLive", None, None),
+    "follower-cut-off": ("NomadLeaderContactLost", None, None),
+    "service-down": ("NomadJobDown", "payments", "shop"),
+    "checks-fail": ("NomadJobDown", "web", "web"),
+    "deployment-fails": ("NomadDeploymentFailed", "api", "web"),
+    "job-does-not-fit": ("NomadJobDown", "too-big", None),
+    "task-crashes": ("NomadJobDown", "crashes", None),
+    "task-out-of-memory": ("NomadJobDown", "leaks", None),
+}
+"""For some incidents, the name, the job and the team of the only alert that Alertmanager does not inhibit."""
+
+
+def assert_notified(firing, expected, folder):
+    """Check which of the firing alerts Alertmanager does not inhibit."""
+    with running_alertmanager(folder) as alertmanager:
+        alertmanager.send(firing)
+
+        def sent():
+            active = sorted(alertmanager.active(), key=lambda alert: alert["alertname"])
+            return [(alert["alertname"], alert.get("nomad_job"), alert.get("meta_team")) for alert in active]
+
+        eventually_equal(sent, expected)
+
+
+@pytest.mark.parametrize("name", share(NOTIFICATIONS, full=LONG))
+def test_incident_is_one_notification(timeline_of, tmp_path, name):
+    assert_notified(timeline_of(name)[COURSES[name].fire_within], [NOTIFICATIONS[name]], tmp_path)
+
+
+def test_lost_quorum_is_notified_with_the_dead_servers(timeline_of, tmp_path):
+    name = "quorum-lost"
+    expected = [*[("NomadAgentNotLive", None, None)] * 2, ("NomadQuorumLost", None, None)]
+
+    assert_notified(timeline_of(name)[COURSES[name].fire_within], expected, tmp_path)
+
+
+def own_rules(expressions: Mapping[str, str]) -> str:
+    """Return a rule file with an alert for each name and expression."""
+    rules = [{"alert": name, "expr": expression} for name, expression in expressions.items()]
+    return json.dumps({"groups": [{"name": "own", "rules": rules}]})  # YAML includes JSON.
+
+
+def test_rolling_restart_raises_nothing(tmp_path):
+    incident = INCIDENTS["rolling-restart"]
+    minutes = [STEP_MINUTES] * len(incident.steps)
+    minutes[-1] += 6  # Longer than the wait for a reboot.
+    proof = own_rules({"AllServersRestarted": "sum(nomad_agent_restarts_total) == 3"})
+
+    timeline = play_for_alerts(incident, minutes, [*RULES, proof], tmp_path)
+
+    assert names(*timeline.values()) == {"AllServersRestarted"}
+
+
+def test_alert_about_failing_checks_outlasts_a_restart_of_the_exporter(tmp_path):
+    incident = INCIDENTS["checks-fail"]
+    fire_within = COURSES[incident.name].fire_within
+    last_minute = fire_within + 8  # Longer than an alert is held for a new exporter.
+
+    timeline = play_for_alerts(incident, [last_minute], RULES, tmp_path, restart_minute=fire_within + 1)
+
+    firing = timeline[fire_within]
+    assert names(firing) == {"NomadJobDown"}
+    assert all(timeline.get(minute) == firing for minute in range(fire_within, last_minute + 1))
+
+
+PER_CLUSTER = "by (nomad_cluster, nomad_region)"
+
+ALERTS_THAT_PEOPLE_WRITE = {
+    "NoLeader": f"max {PER_CLUSTER} (nomad_cluster_has_leader) == 0",
+    "NoAgentLeads": "absent(nomad_agent_leader) and on () nomad_cluster_has_leader",
+    "QuorumLost": f'max {PER_CLUSTER} (nomad_cluster_state{{state="quorum_lost"}}) == 1',
+    "NoTolerance": f"min {PER_CLUSTER} (nomad_cluster_failure_tolerance) < 1",
+    "NoHealthyVoter": f'max {PER_CLUSTER} (nomad_cluster_voters{{health="healthy"}}) == 0',
+    "FewVoters": 'nomad_cluster_voters{health="healthy"} < on (nomad_cluster, nomad_region) nomad_cluster_quorum_size',
+    "NoReadyServer": f'max {PER_CLUSTER} (nomad_cluster_servers{{state="ready"}}) == 0',
+    "VerdictQuorumLost": 'count(nomad_agent_verdict_reason{verdict="quorum", reason="quorum_lost"}) > 0',
+    "ServerNotLive": 'nomad_agent_live == 0 and on (agent) nomad_agent_info{role="server"}',
+}
+"""Each of these would stay silent if its series vanished with the servers."""
+
+
+def test_alerts_that_people_write_fire_when_all_servers_are_dead(tmp_path):
+    minutes = 2
+
+    timeline = play_for_alerts(INCIDENTS["full-restart"], [minutes], [own_rules(ALERTS_THAT_PEOPLE_WRITE)], tmp_path)
+
+    assert min(timeline) > 0
+    assert names(timeline[minutes]) == set(ALERTS_THAT_PEOPLE_WRITE)

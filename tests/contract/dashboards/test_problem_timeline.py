@@ -1,0 +1,164 @@
+"""The timelines of problems on the dashboards Fleet and Jobs: which lines they have, and in which state."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from pathlib import Path
+
+import pytest
+
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.traits import NEVER
+from tests.contract.dashboards.test_problems_dashboard import EAST, of_job, of_kind, problem, selector
+from tests.support.dashboards import assert_results, queries
+from tools.dashboards.shared.problem_timeline import JOB_LINES, MACHINE_LINES, STATES
+
+Series = Mapping[str, float | str]
+
+OK, UNKNOWN, PROBLEM, DOWN = range(len(STATES))
+
+# Three steps of ten minutes. The last step reads the minutes 30 to 40.
+TIMES = {"__range": "30m", "__interval": "10m", "__rate_interval": "11m", "__from": "600000"}
+END = 40
+
+NEW = 1200
+"""The start of a problem that began in the selected time."""
+
+WEST = {**EAST, "nomad_region": "west"}
+
+
+def lines(board: str) -> str:
+    """Return a query for all lines of a timeline, each with the name that Grafana shows in the label ``line``."""
+    named = []
+    for query in queries():
+        if query.title.startswith(f"Nomad / {board} / Problems over time /"):
+            labels = re.findall(r"\{\{(\w+)\}\}", query.names)
+            sources = "".join(f', "{label}"' for label in labels)
+            joined = f'label_join({query.expr}, "line", ";"{sources})'
+            name = query.names
+            for number, label in enumerate(labels, 1):
+                name = name.replace(f"{{{{{label}}}}}", f"${{{number}}}")
+            named.append(f'label_replace({joined}, "line", "{name}", "line", "{";".join("(.*)" for _ in labels)}")')
+    return " or ".join(named)
+
+
+FLEET = lines("Fleet")
+
+
+def expect(series: Series, shown: Mapping[str, int], folder: Path, board: str = "Fleet") -> None:
+    """Assert that the last step has exactly these lines, with these states."""
+    results = {f'{{line="{name}"}}': state for name, state in shown.items()}
+    assert_results(series, {f"sum by (line) ({lines(board)})": results}, folder, END, TIMES)
+
+
+def during(series: Series, first: int = 0, last: int = END) -> dict[str, str]:
+    """Return the series with samples only from the minute ``first`` to the minute ``last``."""
+    before = f"_x{first} " if first else ""
+    return {name: f"{before}{value}+0x{last - first} stale" for name, value in series.items()}
+
+
+def measured(region: Mapping[str, str] = EAST, instance: str = "a") -> Series:
+    """Return what an exporter says about a healthy region."""
+    labels = {**region, "instance": instance}
+    return {
+        selector("nomad_cluster_quorum_size", **labels): 2,
+        selector("nomad_cluster_state", **labels, state="ok"): 1,
+        selector("nomad_cluster_state", **labels, state="no_leader"): 0,
+        selector("nomad_cluster_nodes", **labels): 1,
+        selector("nomad_node_condition", **labels, condition="ready"): 1,
+        selector("nomad_cluster_jobs", **labels, condition="unknown"): 0,
+        selector("nomad_job_state", **labels, condition="ok"): 1,
+    }
+
+
+def summaries(state: int) -> dict[str, int]:
+    return dict.fromkeys(("All control planes", "All clients", "All jobs"), state)
+
+
+@pytest.mark.parametrize("board", ["Fleet", "Jobs"])
+def test_short_problem_of_a_removed_job_is_named(board: str, tmp_path: Path) -> None:
+    series = during(of_job("web", "job_down", "job", start=NEW, confirmed="false"), 33, 33)
+
+    expect(series, {"shop/web in prod/east": DOWN}, tmp_path, board)
+
+
+def test_fault_is_one_line_whatever_its_labels_and_exporters(tmp_path: Path) -> None:
+    series = {
+        **during(of_job("web", "job_degraded", "job", cause="exited"), 31, 33),
+        **during(of_job("web", "job_down", "clients", cause="lost"), 34, 36),
+        **during(of_job("web", "job_degraded", "job", instance="b"), 31, 36),
+        **during(problem("client_silent", "clients", agent="c1"), 31, 36),
+        **during(problem("node_lost", "clients", agent="c1", instance="b"), 33, 36),
+    }
+
+    expect(series, {"shop/web in prod/east": DOWN, "c1 in prod": DOWN}, tmp_path)
+
+
+def test_jobs_of_the_same_name_in_two_clusters_have_a_line_each(tmp_path: Path) -> None:
+    series = of_job("web", "job_down", "job") | of_job("web", "job_degraded", "job", nomad_cluster="test")
+
+    expect(during(series), {"shop/web in prod/east": DOWN, "shop/web in test/east": PROBLEM}, tmp_path)
+
+
+def test_problem_that_only_waits_for_its_all_clear_is_over(tmp_path: Path) -> None:
+    expect(during(of_job("web", "job_down", "job", cause="ended")), {}, tmp_path)
+
+
+@pytest.mark.parametrize("kind", [kind for kind in Kind if kind.value.wait != NEVER], ids=lambda kind: kind.name)
+def test_every_kind_that_has_a_series_is_in_one_line(kind: Kind, tmp_path: Path) -> None:
+    assert_results(of_kind(kind, kind.value.fault), {f"count({FLEET})": {"{}": 1}}, tmp_path)
+
+
+def test_exporter_that_is_cut_off_blames_only_the_monitoring(tmp_path: Path) -> None:
+    cut_off = {
+        selector("nomad_cluster_state", **EAST, instance="b", state="no_leader"): 1,
+        selector("nomad_agent_ready", nomad_cluster="prod", agent="s1", instance="b"): 0,
+        **problem("no_leader", "servers", instance="b"),
+        **problem("agent_silent", "servers", agent="s1", instance="b"),
+        **problem("jobs_unread", "servers", instance="b"),
+        **problem("discovery_failing", "monitoring", instance="b"),
+    }
+    seen = {selector("nomad_agent_ready", nomad_cluster="prod", agent="s1", instance="a"): 1}
+
+    expect(during({**measured(), **seen, **cut_off}), {**summaries(OK), "The monitoring": PROBLEM}, tmp_path)
+
+
+def test_mass_failure_names_the_longest_new_problems_of_each_group(tmp_path: Path) -> None:
+    series = during(problem("quorum_lost", "servers"), 39)
+    series |= during(of_job("old", "batch_job_failed", "job", start=0))
+    for number in range(100):
+        series |= during(of_job(f"j{number}", "job_down", "clients", start=NEW), 20 if number < JOB_LINES else 35)
+        series |= during(problem("node_lost", "clients", agent=f"c{number}"), 20 if number < MACHINE_LINES else 35)
+    shown = {
+        "prod/east: no working leader": DOWN,
+        **{f"c{number} in prod": DOWN for number in range(MACHINE_LINES)},
+        "More machines": PROBLEM,
+        **{f"shop/j{number} in prod/east": DOWN for number in range(JOB_LINES)},
+        "More jobs": PROBLEM,
+        "More jobs, broken before": PROBLEM,
+    }
+
+    expect(series, shown, tmp_path)
+
+
+def test_later_problems_win_a_tie(tmp_path: Path) -> None:
+    series: dict[str, str] = {}
+    for number in range(3 * JOB_LINES):
+        series |= during(of_job(f"j{number}", "job_down", "job", start=NEW - number), 33, 33)
+    named = {f"shop/j{number} in prod/east": DOWN for number in range(JOB_LINES)}
+
+    expect(series, {**named, "More jobs": PROBLEM}, tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("west", "state"),
+    [
+        pytest.param(during(measured(WEST)), OK, id="measured"),
+        pytest.param(during(measured(WEST), last=15), UNKNOWN, id="gone"),
+        pytest.param(during(measured(WEST), last=32) | during(measured(WEST, "b"), 36), UNKNOWN, id="between steps"),
+        pytest.param(during(measured(WEST), last=32) | during(measured(WEST, "b")), OK, id="one of a pair"),
+    ],
+)
+def test_summaries_are_green_only_while_every_region_is_measured(west: Series, state: int, tmp_path: Path) -> None:
+    expect({**during(measured()), **west}, summaries(state), tmp_path)

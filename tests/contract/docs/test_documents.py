@@ -1,0 +1,300 @@
+"""The documents agree with the code: generated parts, links, flags, metrics, queries and examples."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from nomad_exporter.agents.judge.reasons import VERDICT_REASONS
+from nomad_exporter.agents.judge.report import check_state
+from nomad_exporter.agents.metrics.render import render_agent
+from nomad_exporter.agents.poller import poll
+from nomad_exporter.agents.restarts import PROOFS
+from nomad_exporter.agents.store import Store
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.cli import entry
+from nomad_exporter.config.model import Config
+from nomad_exporter.nomad import failures
+from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
+from nomad_exporter.nomad.models import MEMBER_STATUSES
+from nomad_exporter.nomad.sources import SELF, Reply
+from nomad_exporter.output.metrics.family import Lifetime
+from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.output.reports.report import Report, to_dict
+from nomad_exporter.web.self_metrics import SelfMetrics
+from tests.support import fleets
+from tests.support.answers import FakeWire
+from tests.support.pages import page_of
+from tests.support.queries import JOINS, QUERIES
+from tests.support.real_tools import require_tool
+from tools.catalogue import FAMILIES
+from tools.docs.generate import CHART, DOCS, PARTS, regenerate, served_runbooks
+from tools.public import declared
+
+ROOT = DOCS.parent
+DOCUMENTS = [ROOT / f"{name}.md" for name in ("README", "CONTRIBUTING", "SECURITY", "CHANGELOG")] + sorted(
+    [*DOCS.rglob("*.md"), CHART / "README.md", ROOT / "grafana/README.md", ROOT / "prometheus/README.md"]
+)
+TEXTS = {path.relative_to(ROOT).as_posix(): path.read_text() for path in DOCUMENTS if path.exists()}
+ARCHITECTURE = TEXTS["docs/development/architecture.md"]
+FIRST_SCREEN_LINES = 20
+
+NAMED_BY_RELEASES = (
+    "../prometheus/README.md",
+    "checks.md",
+    "configuration.md#many-agents",
+    "configuration.md#public-names",
+    "configuration.md#reload",
+    "deployment.md#which-layout",
+    "discovery.md#very-large-fleets",
+    "getting-started.md",
+    "health.md#quorum",
+    "install.md#container",
+    "install.md#nomad-servers-in-kubernetes",
+    "install.md#which-layout",
+    "jobs.md",
+    "metrics.md",
+    "nodes.md#spot-and-autoscaled-fleets",
+    "performance.md#measure",
+    "prometheus.md#nomads-own-telemetry",
+    "runbooks.md",
+    "security.md#a-second-token-for-jobs",
+    "security.md#acl-policy",
+    "security.md#tls",
+    "security.md#web-server",
+    "troubleshooting.md",
+)
+"""What the rules, dashboards, chart values and messages that people have installed refer to.
+
+These paths are relative to ``docs/``, where a short page forwards to each page that is in a folder.
+"""
+
+each_document = pytest.mark.parametrize("document", TEXTS)
+
+
+def prose(text: str) -> str:
+    """Return ``text`` without code blocks."""
+    return re.sub(r"^```.*?^```$", "", text, flags=re.DOTALL | re.MULTILINE)
+
+
+def blocks(document: str, language: str) -> list[str]:
+    """Return the code blocks of a document in one language."""
+    return re.findall(rf"^```{language}\n(.*?)^```$", TEXTS[document], re.DOTALL | re.MULTILINE)
+
+
+def slugs(text: str) -> Iterator[str]:
+    """Yield the anchors of the headings, as GitHub makes them."""
+    seen: dict[str, int] = {}
+    for heading in re.findall(r"^#{1,6} (.+)$", prose(text), re.MULTILINE):
+        plain = re.sub(r"\[([^]]*)\]\([^)]*\)", r"\1", heading).strip().lower()
+        slug = re.sub(r"[^\w\- ]", "", plain).replace(" ", "-")
+        number = seen[slug] = seen.get(slug, -1) + 1
+        yield f"{slug}-{number}" if number else slug
+
+
+def links(text: str) -> list[str]:
+    """Return the targets of all links that stay in the repository."""
+    without_code = re.sub(r"`[^`\n]+`", "", prose(text))
+    return [link for link in re.findall(r"\]\(([^)\s]+)\)", without_code) if not re.match(r"[a-z]+:", link)]
+
+
+def is_valid_link(document: str, link: str) -> bool:
+    path, _, anchor = link.partition("#")
+    target = ((ROOT / document).parent / path).resolve() if path else ROOT / document
+    if not target.exists():
+        return False
+    if not anchor:
+        return True
+    text = target.read_text()
+    return anchor in slugs(text) or f'<a id="{anchor}">' in text
+
+
+@pytest.mark.parametrize("page", PARTS)
+def test_generated_parts_are_up_to_date(page: str) -> None:
+    text = (DOCS / page).read_text()
+
+    assert regenerate(page, text) == text, "run make docs"
+
+
+def test_served_runbooks_are_up_to_date() -> None:
+    expected = served_runbooks()
+
+    assert {path: path.read_text() for path in expected} == expected, "run make docs"
+
+
+@each_document
+def test_links_and_anchors_exist(document: str) -> None:
+    assert [link for link in links(TEXTS[document]) if not is_valid_link(document, link)] == []
+
+
+def test_slugs_follow_github() -> None:
+    text = "# A `code`, and: [more](x.md)\n```\n# no heading\n```\n## `poll_error`\n## Twice\n## Twice\n"
+
+    assert list(slugs(text)) == ["a-code-and-more", "poll_error", "twice", "twice-1"]
+
+
+def test_broken_anchor_is_found() -> None:
+    assert is_valid_link("docs/reference/health.md", "../troubleshooting.md#unresponsive")
+    assert not is_valid_link("docs/reference/health.md", "../troubleshooting.md#not-a-heading")
+    assert not is_valid_link("docs/reference/health.md", "no-such-page.md")
+
+
+def test_every_reason_has_an_anchor() -> None:
+    assert {*FAILURE_REASONS, *VERDICT_REASONS} <= set(slugs(TEXTS["docs/troubleshooting.md"]))
+
+
+def test_index_leads_to_every_page() -> None:
+    listed = {(DOCS / link.partition("#")[0]).resolve() for link in links(TEXTS["docs/README.md"])}
+    unlisted = set(DOCS.rglob("*.md")) - listed
+    forwarding = {page for page in DOCS.glob("*.md") if page.read_text().startswith("This page is now ")}
+
+    assert unlisted - forwarding == {DOCS / "README.md"}
+
+
+@pytest.mark.parametrize("link", NAMED_BY_RELEASES)
+def test_page_that_a_release_names_stays(link: str) -> None:
+    assert is_valid_link("docs/README.md", link)
+
+
+@pytest.mark.parametrize("text", ["(docs/guide/getting-started.md)", "make demo", "make test"])
+def test_first_screen_of_the_readme_gets_a_user_started(text: str) -> None:
+    assert text in "".join(TEXTS["README.md"].splitlines()[:FIRST_SCREEN_LINES])
+
+
+@each_document
+def test_settings_exist(document: str) -> None:
+    # tests/system/test_init.py checks the flags of these programs against the programs themselves.
+    text = re.sub(r"^(prometheus --|alertmanager --|amtool --|echo 'ARGS=).*", "", TEXTS[document], flags=re.MULTILINE)
+    flags = set(re.findall(r"--[a-z]++\.[a-z]+(?:[.-][a-z]+)*", text))
+
+    assert flags <= options(), "no such flag"
+
+
+@pytest.mark.parametrize("name", ["reference/health", "guide/probes", "reference/demo", "reference/init"])
+def test_options_of_commands_exist(name: str) -> None:
+    flags = set(re.findall(r"(?<![\w-])--[a-z]+(?:[.-][a-z]+)*", TEXTS[f"docs/{name}.md"]))
+
+    assert flags <= options()
+
+
+def options() -> set[str]:
+    """Return the options of all commands."""
+    commands = [entry.command(), *(lazy.load() for lazy in entry.COMMANDS.values())]
+    return {option for command in commands for parameter in command.params for option in parameter.opts}
+
+
+@each_document
+def test_metrics_exist(document: str) -> None:
+    own = re.findall(r"^# TYPE (\S+)", SelfMetrics().page(Format.TEXT).decode(), re.MULTILINE)
+    known = {family.name for family in FAMILIES} | set(own)
+    named = set(re.findall(r"\bnomad_(?:agent|cluster|exporter)_[a-z0-9_]+", TEXTS[document]))
+    prefixes = {name for name in named if name.endswith("_")}
+
+    assert named - prefixes <= known
+    assert {prefix for prefix in prefixes if not any(name.startswith(prefix) for name in known)} == set()
+
+
+def test_claims_of_the_moment_are_documented() -> None:
+    [row] = [
+        line for line in TEXTS["docs/reference/metrics.md"].splitlines() if line.startswith("| claims of the moment")
+    ]
+    prefixes = tuple(name.removesuffix("…") for name in re.findall(r"`(nomad_[a-z_]+…?)`", row))
+    claims = {family.name for family in FAMILIES if family.lifetime in (Lifetime.MOMENT, Lifetime.TERM)}
+
+    assert {name for name in claims if not name.startswith(prefixes)} == set()
+    assert {prefix for prefix in prefixes if not any(name.startswith(prefix) for name in claims)} == set()
+
+
+def test_what_each_poll_failure_proves_is_documented() -> None:
+    assert {reason for reason in FailureReason if f"`{reason}`" not in failures.__doc__} == set()
+
+
+def test_value_arrives_on_the_page() -> None:
+    at = Instant(0.0, 0.0)
+    agent = Agent("s1", Address("http", "10.0.0.1", 4646))
+    store = Store([agent], render_agent)
+    [raft] = blocks("docs/development/architecture.md", "json")
+    wire = FakeWire({SELF.path: Reply(200, f'{{"stats": {{"nomad": {{}}, {raft}}}}}'.encode())})
+    store.record(agent, poll(SELF, wire, lambda: at, 1.0))
+    lines = page_of(store.entries(), at, 45.0, Format.TEXT).decode().splitlines()
+
+    assert re.findall(r"```\n(nomad_agent.*?)\n```", ARCHITECTURE)[0] in lines
+
+
+def test_modules_of_the_architecture_exist() -> None:
+    modules = set(re.findall(r"`([a-z_]+(?:/[a-z_]+)*(?:\.py|/))`", ARCHITECTURE))
+
+    assert len(modules) > 10
+    assert {
+        name for name in modules if not any((ROOT / base / name).exists() for base in (".", "nomad_exporter"))
+    } == set()
+
+
+def test_verdict_example_is_real() -> None:
+    [example] = map(json.loads, blocks("docs/reference/health.md", "json"))
+    answers = {number: fleets.self_answer(number, fleets.raft(1, 2, 3), leader=3) for number in (1, 2, 3)}
+    fleet = {f"s{number}": fleets.polled_server(number, answers[number], fleets.gossip(1, 2, 3)) for number in answers}
+    verdict = fleets.quorum({**fleet, "s1": fleets.dead(fleet["s1"])}, example["agent"])
+    labels = {"agent": example["agent"]}
+    report = Report(
+        example["agent"],
+        check_state(verdict, is_proven=True),
+        verdict.reason,
+        verdict.message,
+        verdict.remedy,
+        labels=labels,
+        details=example["details"],
+        ages=example["ages"],
+    )
+
+    assert example == {"verdict": "quorum", **to_dict(report)}
+
+
+def test_restart_proofs_are_documented() -> None:
+    section = TEXTS["docs/reference/metrics.md"].partition("### Restart proofs")[2].partition("\n## ")[0]
+
+    assert re.findall(r"^\| `(\w+)`", section, re.MULTILINE) == ["refused", *PROOFS]
+
+
+def test_log_events_are_documented() -> None:
+    table = TEXTS["docs/reference/metrics.md"].partition("| `event` |")[2].partition("\n\n")[0]
+    events = {event for row in table.splitlines() for event in re.findall(r"`(\w+[a-z])`", row.split("|")[1])}
+
+    logged = set(declared.events())
+    assert events | {f"member_{status}" for status in MEMBER_STATUSES} == logged
+
+
+def test_queries_are_valid(tmp_path: Path) -> None:
+    rules = [{"record": "query", "expr": query} for query in (QUERIES | JOINS).values()]
+
+    assert len(rules) > 5
+    file = tmp_path / "rules.yml"
+    file.write_text(json.dumps({"groups": [{"name": str(i), "rules": [rule]} for i, rule in enumerate(rules)]}))
+    subprocess.run([require_tool("promtool"), "check", "rules", file], check=True, capture_output=True)
+
+
+def test_example_fleet_is_valid(monkeypatch: pytest.MonkeyPatch) -> None:
+    configs: list[Config] = []
+
+    def run(config: Config, *_: object) -> int:
+        configs.append(config)
+        return 0
+
+    monkeypatch.setattr("nomad_exporter.app.process.run", run)
+    entry.command().main(["--config.file", str(ROOT / "examples/fleet.yml")], standalone_mode=False)
+
+    assert [agent.name for agent in configs[0].agents] == ["server-1", "server-2", "client-1", "lab"]
+    assert {agent.tls.server_name for agent in configs[0].agents} == {"server.global.nomad", "client.global.nomad"}
+    assert configs[0].agents[3].credentials.token_file is None
+
+
+def test_recovery_guide_is_a_link() -> None:
+    text = (ROOT / "docs/troubleshooting.md").read_text()
+
+    assert "outage recovery guide (<https://developer.hashicorp.com/nomad/docs/manage/outage-recovery>)" in text

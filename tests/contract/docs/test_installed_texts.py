@@ -1,0 +1,41 @@
+"""No text of the installed program points to a file of the source, which pip does not install."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+ROOT = Path(__file__).parents[3]
+PACKAGES = ("nomad_exporter", "nomad_sim")
+
+SOURCE_FILE = re.compile(r"(?<![\w/.-])(?:docs|deploy|examples|helm|tools)/\S*|\b(?!runbooks\.md)\w[\w-]*\.md\b")
+"""A folder that only the source has, or a page of the manual. The package has its own ``runbooks.md``."""
+
+OTHER_FILES = ("*.yml", "*.tmpl", "*.hcl", "*.html", "*.md", "nomad-*.json")
+"""The files that ``init`` writes, and the files that the exporter serves."""
+
+
+def strings_of(module: Path) -> Iterator[str]:
+    """Yield the string literals of a module, except its docstrings."""
+    nodes = list(ast.walk(ast.parse(module.read_text())))
+    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    for node in nodes:
+        if isinstance(node, ast.Constant) and isinstance(node.value, str) and node not in docstrings:
+            yield node.value
+
+
+def files(*patterns: str) -> list[Path]:
+    return [path for package in PACKAGES for pattern in patterns for path in (ROOT / package).rglob(pattern)]
+
+
+def test_no_message_points_to_a_file_of_the_source() -> None:
+    # Parsing is slow, so only the modules that may have such a message are parsed.
+    suspects = [module for module in files("*.py") if SOURCE_FILE.search(module.read_text())]
+
+    assert [(module.name, text) for module in suspects for text in strings_of(module) if SOURCE_FILE.search(text)] == []
+
+
+def test_no_shipped_file_points_to_a_file_of_the_source() -> None:
+    assert [(path.name, found) for path in files(*OTHER_FILES) for found in SOURCE_FILE.findall(path.read_text())] == []

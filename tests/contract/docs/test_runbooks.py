@@ -1,0 +1,105 @@
+"""The runbooks: one section for each alert, and nothing in them that does not exist."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.web.routes import ROUTES
+from nomad_exporter.web.self_metrics import SelfMetrics
+from tools.catalogue import FAMILY_NAMES
+from tools.docs.alerts import NEEDS, OFFSETS
+from tools.docs.runbooks import to_text
+from tools.rules import WORKLOAD_RULES, load_alerts, load_job_alerts, load_rules
+
+ROOT = Path(__file__).parents[3]
+TEXT = (ROOT / "docs" / "runbooks.md").read_text()
+SECTIONS = dict(re.findall(r"^## (\w+)\n(.*?)(?=^## |\Z)", to_text(TEXT), re.MULTILINE | re.DOTALL))
+"""Each runbook as the exporter serves it, with the parts that it borrows from other runbooks."""
+
+NAMES_OF_ALERTS = {alert["alert"] for alert in load_alerts()}
+
+PARTS = ("**Meaning:**", "**Look:**", "**Do:**", "**When to ignore it:**")
+
+
+def test_every_alert_has_a_section_and_every_section_an_alert() -> None:
+    assert SECTIONS.keys() == NAMES_OF_ALERTS
+
+
+def test_sections_are_in_the_order_of_the_rules() -> None:
+    assert list(SECTIONS) == list(dict.fromkeys(alert["alert"] for alert in load_alerts()))
+
+
+@pytest.mark.parametrize("alert", sorted(NAMES_OF_ALERTS))
+def test_section_has_its_parts_and_a_command(alert: str) -> None:
+    positions = [SECTIONS[alert].find(part) for part in PARTS]
+
+    assert -1 not in positions
+    assert positions == sorted(positions)
+    assert "```sh\n" in SECTIONS[alert]
+    assert ":** as for" not in SECTIONS[alert]
+
+
+def test_table_has_one_row_for_each_alert_with_a_link_to_its_section() -> None:
+    rows = re.findall(r"^\| \[`(\w+)`\]\(#(\w+)\) \|", TEXT, re.MULTILINE)
+
+    assert rows == [(name, name.lower()) for name in SECTIONS]
+
+
+def test_every_alert_has_its_needs() -> None:
+    assert NEEDS.keys() == NAMES_OF_ALERTS
+
+
+def test_alerts_from_telemetry_say_that_they_need_it() -> None:
+    expected = {alert["alert"] for alert in load_alerts([WORKLOAD_RULES])}
+
+    assert {name for name, needs in NEEDS.items() if "telemetry" in needs} == expected
+
+
+def test_alerts_about_jobs_say_that_they_need_jobs() -> None:
+    expected = {alert["alert"] for alert in load_job_alerts()}
+
+    assert {name for name, needs in NEEDS.items() if needs == "jobs"} == expected
+
+
+def test_every_link_of_the_rules_has_its_section() -> None:
+    for alert in load_alerts():
+        assert alert["annotations"]["runbook_url"].endswith(f"/runbooks#{alert['alert']}")
+
+
+@pytest.mark.parametrize(("name", "offset"), OFFSETS.items())
+def test_table_adds_the_offset_that_the_rule_has(name: str, offset: str) -> None:
+    [expression] = [alert["expr"] for alert in load_alerts() if alert["alert"] == name]
+    inputs = [rule["expr"] for rule in load_rules() if "record" in rule and rule["record"] in expression]
+
+    assert any(f"offset {offset}" in each for each in (expression, *inputs))
+
+
+@pytest.mark.parametrize(("name", "wait"), [("NomadQuorumLost", "[45s]"), ("NomadAllPollsFailing", "> 20")])
+def test_rule_waits_inside_its_expression_as_the_table_says(name: str, wait: str) -> None:
+    [alert] = [alert for alert in load_alerts() if alert["alert"] == name]
+
+    assert alert["for"] == "0s"
+    assert wait in alert["expr"]
+
+
+def test_commands_use_existing_paths() -> None:
+    paths = {path.partition("?")[0] for path in re.findall(r"localhost:9441(/[^\s']*)", TEXT)}
+
+    assert paths <= {route.path for route in ROUTES}
+
+
+def test_patterns_match_existing_metrics() -> None:
+    own = set(re.findall(r"^# TYPE (\w+)", SelfMetrics().page(Format.TEXT).decode(), re.MULTILINE))
+    patterns = [
+        pattern
+        for single, extended in re.findall(r"grep (?:'([^']*)'|-E '([^']*)')", TEXT)
+        for pattern in (single or extended,)
+    ]
+
+    assert patterns
+    for pattern in patterns:
+        assert any(re.match(pattern.replace("\\{", r"(?:\{|$)"), name) for name in FAMILY_NAMES | own), pattern

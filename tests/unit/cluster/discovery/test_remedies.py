@@ -1,0 +1,95 @@
+"""What is said about a discovered agent that does not respond or is refused."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from nomad_exporter.agents.judge.ready import ready as ready_verdict
+from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, VerdictReason
+from nomad_exporter.cluster.discovery.gaps import find_refusals
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.sources import HEALTH
+from nomad_sim.versions import VERSIONS
+from tests.support.clusters import calm_cluster, elected_cluster, server_setups
+from tests.support.discovery import Watcher, seed
+from tests.support.fleets import AT, THRESHOLDS, after_poll, client
+
+CLIENT_HOST = "127.0.1.101"
+BLOCKED = Failure(FailureReason.TIMEOUT, "blocked")
+RESTART = VERDICT_REASONS[VerdictReason.UNRESPONSIVE].remedy
+OLD = next(version for version in VERSIONS.values() if not version.pages)
+
+
+def block(watcher, reason=FailureReason.TIMEOUT):
+    """Let every request of the exporter to the first client fail. The client still reaches its servers."""
+    wire = watcher.wire
+
+    def blocking_wire(agent):
+        result = wire(agent)
+        if agent.address.host == CLIENT_HOST:
+            result.get = lambda *_, **__: Failure(reason, "blocked")
+        return result
+
+    watcher.wire = blocking_wire
+    return watcher
+
+
+def ready(watcher):
+    return json.loads(watcher.get("/health/ready?agent=c1").body)
+
+
+@pytest.mark.parametrize("reason", [FailureReason.TIMEOUT, FailureReason.REFUSED, FailureReason.UNREACHABLE])
+def test_client_behind_nat_can_be_left_out(reason):
+    verdict = ready(block(Watcher(), reason).run(2))
+
+    assert verdict["message"].endswith(" as ready.")
+    assert verdict["remedy"].startswith("Check that the agent runs")
+    assert "If the client is behind NAT, leave it out with --nomad.discover-filter." in verdict["remedy"]
+
+
+def test_client_that_has_answered_before_is_not_behind_nat():
+    verdict = ready(block(Watcher().run()).run())
+
+    assert verdict["reason"] == "unresponsive"
+    assert verdict["message"] == ready_verdict(after_poll(client(), HEALTH, BLOCKED), AT, THRESHOLDS).message
+    assert verdict["remedy"] == RESTART
+
+
+@pytest.mark.parametrize(
+    ("fault", "status", "advice"),
+    [
+        ("disconnect", "disconnected", "Check the network to the client first"),
+        ("kill", "down", "Check the machine and its Nomad process"),
+    ],
+)
+def test_disconnected_client_is_not_called_down(fault, status, advice):
+    watcher = Watcher().run()
+    getattr(watcher.cluster, fault)("c1")
+    verdict = ready(block(watcher).run(3))
+
+    assert verdict["message"].endswith(f" The servers report the agent as {status}.")
+    assert verdict["remedy"].startswith(advice)
+
+
+def test_remedy_for_a_wrong_filter_has_the_filter():
+    watcher = Watcher(seed(filter="Name = c1")).run()
+
+    assert json.loads(watcher.get("/health/ready").body)["remedy"].endswith(": nomad node status -filter 'Name = c1'")
+
+
+def test_remedy_for_a_filter_on_old_servers_is_an_upgrade():
+    watcher = Watcher(seed(filter='Name == "c1"'), cluster=calm_cluster(clients=1, version=OLD)).run()
+
+    assert json.loads(watcher.get("/health/ready").body)["remedy"].startswith("Upgrade the servers")
+
+
+def test_refused_agents_of_two_regions_have_distinct_names():
+    east, west = server_setups(1, region="east"), server_setups(1, region="west", net=2)
+    cluster = elected_cluster(*east, replace(west[0], retry_join=east[0].retry_join))
+    seeds = [seed(host, allow=["10.0.0.0/8"]) for host in ("127.0.1.1", "127.0.2.1")]
+    (line,) = map(str, find_refusals(Watcher(*seeds, cluster=cluster).run().shown))
+
+    assert "s1.east at http://127.0.1.1:4646, s1.west at http://127.0.2.1:4646" in line

@@ -1,0 +1,28 @@
+"""The lines of reports and of their remedies. The tests of ``check`` cover the common cases."""
+
+from __future__ import annotations
+
+from nomad_exporter.output.reports.lines import remedy_lines, report_lines
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.output.reports.report import CheckState, Report, to_dict
+
+
+def failing(name: str, *, is_action: bool = False) -> Report:
+    remedy = Remedy("Fix it.", f"nomad x {name}", is_action=is_action)
+    return Report(name, CheckState.CRITICAL, "broken", "0 of 2 running.", remedy, is_message_fragment=True)
+
+
+def test_line_and_json_each_have_the_name_once_before_a_fragment() -> None:
+    assert report_lines("jobs", [failing("web")]) == ["CRITICAL web jobs: broken: 0 of 2 running."]
+    assert to_dict(failing("web"))["message"] == "web: 0 of 2 running."
+
+
+def test_same_advice_shares_a_line_with_the_first_command() -> None:
+    assert remedy_lines([failing("a"), failing("b")]) == ["  Remedy for a, b: Fix it. First look: nomad x a"]
+
+
+def test_each_action_keeps_its_command() -> None:
+    assert remedy_lines([failing("a", is_action=True), failing("b", is_action=True)]) == [
+        "  Remedy for a: Fix it. To do that: nomad x a",
+        "  Remedy for b: Fix it. To do that: nomad x b",
+    ]

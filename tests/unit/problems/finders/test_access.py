@@ -1,0 +1,105 @@
+"""The problems of certificates, tokens and ACLs."""
+
+from dataclasses import replace
+
+import pytest
+from msgspec import structs
+
+from nomad_exporter.cluster.jobs.subject import JOBS
+from nomad_exporter.cluster.regions.reader import Receipt
+from nomad_exporter.nomad.client.tls import Certificates
+from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.nomad.token_validity import Validity
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
+from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead, reading
+from tests.support.situations import findings_of, overview_of, problems_of
+
+HOUR = 3600.0
+DAY = 24 * HOUR
+
+
+def with_c1(**fields):
+    return {**cluster(3), "c1": structs.replace(client(), **fields)}
+
+
+def token(left, lifetime):
+    return Validity(AT.wall + left - lifetime, AT.wall + left)
+
+
+def with_acls(snapshot, *, is_enabled):
+    return after_poll(snapshot, SELF, replace(snapshot[SELF].answer, acl_enabled=is_enabled))
+
+
+@pytest.mark.parametrize(
+    ("side", "kind"), [("peer", Kind.CERTIFICATE_EXPIRING), ("own", Kind.EXPORTER_CERTIFICATE_EXPIRING)]
+)
+@pytest.mark.parametrize(("days", "severities"), [(8, []), (6, ["warning"]), (0.9, ["critical"]), (-1, ["critical"])])
+def test_certificate_is_a_warning_for_a_week_and_critical_on_its_last_day(side, kind, days, severities):
+    problems = problems_of(with_c1(certificates=Certificates(**{side: AT.wall + days * DAY})))
+
+    assert [(problem.kind, problem.alert_severity) for problem in problems] == [(kind, each) for each in severities]
+
+
+def test_page_is_critical_while_a_certificate_expires_within_a_day():
+    fleet = with_c1(certificates=Certificates(peer=1_800_003_600.0))
+
+    [finding] = findings_of(fleet)
+
+    assert overview_of(fleet).tone == "bad"
+    assert (finding.fault, finding.summary) == (
+        "clients",
+        "The certificate of c1 needs renewal in default/global: it expires at 2027-01-15 09:00 UTC.",
+    )
+
+
+@pytest.mark.parametrize(
+    ("left", "lifetime", "is_problem"),
+    [(0.4 * HOUR, HOUR, False), (0.1 * HOUR, HOUR, True), (8 * DAY, 365 * DAY, False), (6 * DAY, 365 * DAY, True)],
+)
+def test_token_needs_renewal_by_its_lifetime(left, lifetime, is_problem):
+    fleet = {name: structs.replace(agent, token=token(left, lifetime)) for name, agent in with_c1().items()}
+
+    assert [problem.kind for problem in problems_of(fleet)] == [Kind.TOKEN_EXPIRING] * is_problem
+
+
+def test_old_token_of_a_dead_agent_is_no_problem():
+    fleet = with_c1(token=token(-HOUR, HOUR))
+
+    assert [problem.kind for problem in problems_of(fleet | {"c1": dead(fleet["c1"])})] == [Kind.CLIENT_SILENT]
+
+
+def test_jobs_token_needs_renewal():
+    fleet = cluster(3)
+    read = structs.replace(reading(JOBS, Receipt((), {})), token=token(HOUR, 30 * DAY))
+
+    assert [problem.kind for problem in problems_of(fleet | {"s1": fleet["s1"].after(read)})] == [
+        Kind.JOBS_TOKEN_EXPIRING
+    ]
+
+
+@pytest.mark.parametrize(("have_servers_acls", "names"), [(True, ["c1", "c2"]), (False, [])])
+def test_agents_without_acls_are_a_problem_only_beside_one_with_acls(have_servers_acls, names):
+    fleet = {name: with_acls(server, is_enabled=have_servers_acls) for name, server in cluster(3).items()}
+    fleet |= {name: with_acls(client(name), is_enabled=False) for name in ("c1", "c2")}
+
+    state = next_state(FleetState(), list(fleet.values()), {"default"}, AT, THRESHOLDS)
+    suspects = {snapshot.agent.name: snapshot for snapshot in state.suspects.snapshots}
+
+    assert [problem.name for problem in problems_of(suspects)] == names
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        {"certificates": Certificates(peer=AT.wall)},
+        {"certificates": Certificates(own=AT.wall)},
+        {"token": token(1, HOUR)},
+    ],
+)
+def test_healthy_client_with_an_expiring_credential_is_a_suspect(fields):
+    fleet = [client("c1"), client("c2"), structs.replace(client("c3"), **fields)]
+
+    suspects = next_state(FleetState(), fleet, {"default"}, AT, THRESHOLDS).suspects
+
+    assert {snapshot.agent.name for snapshot in suspects.snapshots} == {"c1", "c3"}

@@ -1,0 +1,321 @@
+"""The record: when problems recur, what remains of them when they end, and what the log says."""
+
+from dataclasses import replace
+
+import pytest
+
+from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.kinds import REBOOT, Kind
+from nomad_exporter.problems.problem import About, Problem, Since
+from nomad_exporter.problems.record import recurrence
+from nomad_exporter.problems.record.events import step_events
+from nomad_exporter.problems.record.findings import RECURRING, cause_label
+from nomad_exporter.problems.record.record import FIRST_LOOK_SECONDS, KEEP_SECONDS, MAX_ENDED, first_record, next_step
+from tests.support.pages import NOW
+
+REGION = RegionKey("default", "global")
+STEP = 5
+
+
+def problem(kind=Kind.AGENT_SILENT, name="s1", **fields):
+    return Problem(kind=kind, region=REGION, name=name, message="Measured.", remedy=None, **fields)
+
+
+def of_job(kind, **fields):
+    return problem(kind, "shop/web", about=About(job_key=JobKey("shop", "web")), **fields)
+
+
+SILENT = problem()
+NOT_READY = problem(Kind.AGENT_NOT_READY)
+UNREAD = problem(Kind.JOBS_UNREAD, "")
+
+
+class Recording:
+    """A record with a step every few seconds, and the lines that it has logged."""
+
+    def __init__(self, *at_start):
+        self.now = NOW
+        self.record = next_step(first_record(NOW), at_start, NOW).record
+        self.lines = []
+        self.first_confirmation = None
+
+    def run(self, seconds, *found, step=STEP):
+        for _ in range(0, seconds, step):
+            self.now += step
+            taken = next_step(self.record, found, self.now)
+            self.record = taken.record
+            self.lines += [event.log_fields() for event in step_events(taken)]
+            if taken.confirmed and self.first_confirmation is None:
+                self.first_confirmation = self.now.since(NOW)
+        return self
+
+    def repeat(self, times, bad, good, *found):
+        for _ in range(times):
+            self.run(bad, *found).run(good)
+        return self
+
+    @property
+    def events(self):
+        return [(line["event"], line["kind"]) for line in self.lines]
+
+    @property
+    def ended(self):
+        return [(each.problem.kind, each.seconds) for each in self.record.ended]
+
+
+def test_lasting_fault_is_logged_when_it_is_confirmed_and_when_it_ends():
+    recording = Recording().run(300, SILENT).run(20, NOT_READY).run(STEP)
+
+    place = {"agent": "s1", "nomad_cluster": "default", "nomad_region": "global"}
+    common = {"kind": "agent_silent", "severity": "warning", **place}
+    assert recording.lines == [
+        {"event": "problem_confirmed", "message": "Measured.", **common},
+        {"event": "problem_ended", "seconds": "320", **common},
+    ]
+    assert recording.ended == [(Kind.AGENT_SILENT, 320)]
+    assert recording.record.problems == []
+
+
+def test_reboot_is_one_ended_problem_and_no_line():
+    recording = Recording().run(10, NOT_READY).run(150, SILENT).run(10, NOT_READY).run(STEP)
+
+    assert (recording.ended, recording.lines) == ([(Kind.AGENT_SILENT, 170)], [])
+
+
+@pytest.mark.parametrize(
+    "trace", [replace(SILENT, is_excused=True), problem(Kind.AGENT_UNKNOWN), problem(Kind.POLL_FAILING)]
+)
+def test_trace_of_normal_work_is_not_kept(trace):
+    assert Recording().run(30, trace).run(STEP).ended == []
+
+
+def test_fault_that_turns_into_another_confirmed_fault_ends():
+    down, degraded = (of_job(kind, is_confirmed=True) for kind in (Kind.JOB_DOWN, Kind.JOB_DEGRADED))
+
+    recording = Recording().run(60, down).run(60, degraded)
+
+    assert recording.events == [
+        ("problem_confirmed", "job_down"),
+        ("problem_ended", "job_down"),
+        ("problem_confirmed", "job_degraded"),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("fault", "blindness"), [(SILENT, problem(Kind.AGENT_UNKNOWN)), (of_job(Kind.JOB_DOWN, is_confirmed=True), UNREAD)]
+)
+def test_what_cannot_be_seen_ends_no_problem(fault, blindness):
+    recording = Recording().run(300, fault).run(900, blindness)
+    assert recording.ended == []
+
+    assert (fault.kind, 1200) in recording.run(STEP).ended
+
+
+def test_ended_problem_keeps_its_cause_although_the_cause_ends_first():
+    lost = problem(Kind.NODE_LOST, "c1", is_confirmed=True)
+    down = of_job(Kind.JOB_DOWN, is_confirmed=True)
+
+    recording = Recording().run(60, lost, replace(down, cause=lost)).run(30, down).run(STEP)
+
+    assert recording.record.ended[-1].problem.cause.kind is Kind.NODE_LOST
+
+
+def test_ended_problems_are_kept_for_a_day():
+    recording = Recording().run(30, SILENT).run(STEP).run(int(KEEP_SECONDS), step=3600)
+    assert len(recording.ended) == 1
+
+    assert recording.run(STEP).ended == []
+
+
+def test_reboots_do_not_push_a_confirmed_problem_out_of_the_ended_ones():
+    reboots = [problem(name=f"c{number}") for number in range(MAX_ENDED + 1)]
+
+    record = Recording().run(300, SILENT).run(STEP, *reboots).run(STEP).record
+
+    assert (len(record.ended), record.ended[0].problem.name) == (MAX_ENDED, "s1")
+
+
+# Recurrence.
+
+
+@pytest.mark.parametrize(
+    ("bad", "good", "seconds"),
+    [
+        pytest.param(10, 60, 215, id="fourth start"),
+        pytest.param(150, 50, 405, id="third start after five minutes"),
+        pytest.param(10, 280, 875, id="every five minutes"),
+    ],
+)
+def test_fault_that_keeps_coming_back_is_one_confirmed_problem(bad, good, seconds):
+    recording = Recording().repeat(40, bad, good, SILENT)
+
+    assert recording.first_confirmation == seconds
+    assert recording.events == [("problem_confirmed", "agent_silent")]
+    [listed] = recording.record.problems
+    assert (listed.is_confirmed, listed.since.time, recording.ended) == (True, NOW.wall + STEP, [])
+
+
+def test_pauses_of_a_single_poll_do_not_restart_the_wait():
+    assert Recording().repeat(40, 5, 5, SILENT).first_confirmation == 215
+
+
+def test_effect_of_a_recurring_fault_is_logged_once():
+    recording = Recording().repeat(10, 10, 50, SILENT, problem(Kind.NO_TOLERANCE, "", cause=SILENT)).run(200)
+
+    assert sorted(recording.events) == [
+        ("problem_confirmed", "agent_silent"),
+        ("problem_confirmed", "no_tolerance"),
+        ("problem_ended", "agent_silent"),
+        ("problem_ended", "no_tolerance"),
+    ]
+    assert len(recording.ended) == 2
+
+
+def test_own_fault_of_a_job_is_not_taken_for_the_effect_of_a_recurring_fault():
+    down = of_job(Kind.JOB_DOWN, is_confirmed=True)
+    recording = Recording().repeat(10, 10, 50, SILENT, replace(down, cause=SILENT)).run(STEP, down)
+
+    assert recording.events[-2:] == [("problem_ended", "job_down"), ("problem_confirmed", "job_down")]
+
+
+def test_recurring_problem_says_how_often_it_came_back_and_ends_once():
+    recording = Recording().repeat(30, 10, 50, SILENT)
+
+    [finding] = recording.record.findings
+    assert finding.problem.message == (
+        "The fault is gone at the moment, but has come back 29 times. The last time: Measured."
+    )
+    assert finding.summary == (
+        "s1 does not respond in default/global, again and again. The fault has come back at least 10 times."
+    )
+    assert cause_label(finding.problem) == RECURRING
+    assert recording.run(STEP, SILENT).record.problems[0].message == "Measured. The fault has come back 30 times."
+
+    assert recording.run(120).record.problems
+    assert recording.run(STEP).record.problems == []
+    assert recording.ended == [(Kind.AGENT_SILENT, 1805)]
+    assert (recording.lines[-1]["event"], recording.lines[-1]["returns"]) == ("problem_ended", "30")
+
+
+@pytest.mark.parametrize(
+    ("times", "bad", "good", "found"),
+    [
+        pytest.param(2, 200, 400, [SILENT], id="two reboots"),
+        pytest.param(3, 60, 30, [SILENT], id="three restarts"),
+        pytest.param(20, 10, 320, [SILENT], id="less often than every five minutes"),
+        pytest.param(20, 10, 20, [replace(SILENT, is_excused=True)], id="single time-outs"),
+        pytest.param(20, 30, 20, [problem(Kind.NO_TOLERANCE, "")], id="servers restart in turn"),
+    ],
+)
+def test_normal_work_is_not_confirmed_by_repeating_it(times, bad, good, found):
+    assert Recording().repeat(times, bad, good, *found).lines == []
+
+
+@pytest.mark.parametrize(("pause", "is_confirmed"), [(120, True), (125, False)])
+def test_confirmed_fault_that_goes_away_for_a_moment_stays_one_problem(pause, is_confirmed):
+    recording = Recording().run(1000, SILENT).run(pause).run(STEP, SILENT)
+
+    assert recording.record.problems[0].is_confirmed is is_confirmed
+    assert len(recording.ended) == (0 if is_confirmed else 1)
+
+
+def test_recurring_problem_stands_for_its_milder_symptoms_also_as_a_cause():
+    weak = problem(Kind.NO_TOLERANCE, "", cause=NOT_READY)
+    recording = Recording()
+    for _ in range(5):
+        recording.run(30, SILENT).run(30, weak, NOT_READY)
+
+    effect, cause = recording.record.problems
+    assert (cause.kind, effect.cause.kind, effect.cause.returns) == (Kind.AGENT_SILENT, Kind.AGENT_SILENT, 4)
+    assert "agent_not_ready" not in {kind for _, kind in recording.run(900).events}
+
+
+def test_only_the_cause_recurs_and_its_effect_has_one_ended_problem():
+    lost = problem(Kind.NODE_LOST, "c1", is_confirmed=False)
+    down = of_job(Kind.JOB_DOWN, is_confirmed=False)
+    recording = Recording()
+    for _ in range(8):
+        recording.run(20, down).run(100, lost, replace(down, cause=lost)).run(STEP, down).run(50)
+
+    assert [each.kind for each in recording.record.problems] == [Kind.NODE_LOST]
+    assert [kind for kind, _ in recording.run(600).ended] == [Kind.NODE_LOST, Kind.JOB_DOWN]
+    assert recording.events.count(("problem_confirmed", "job_down")) == 1
+
+
+def test_lost_client_has_one_name_and_does_not_end_when_its_polls_do():
+    lost = problem(Kind.NODE_LOST, "c1", is_confirmed=True)
+    silent = problem(Kind.CLIENT_SILENT, "c1")
+
+    recording = Recording().run(20, silent).run(900, lost, replace(silent, cause=lost)).run(60, lost)
+
+    assert (recording.events, recording.ended) == ([("problem_confirmed", "node_lost")], [])
+
+
+def test_memory_of_absent_problems_is_limited(monkeypatch):
+    monkeypatch.setattr(recurrence, "MAX_ABSENT", 3)
+    recording = Recording().repeat(4, 10, 20, SILENT)
+
+    recording.run(STEP, *(problem(name=f"c{number}") for number in range(10))).run(STEP)
+
+    assert len(recording.record.courses) == 3
+    assert [each.name for each in recording.record.problems] == ["s1"]
+
+
+# Doubt.
+
+
+def doubts(recording):
+    return [recording.record.is_in_doubt(each) for each in recording.record.problems if not each.is_confirmed]
+
+
+def test_fault_at_the_first_look_is_in_doubt_and_a_later_one_is_not():
+    recording = Recording(UNREAD).run(30, UNREAD).run(30, SILENT)
+
+    assert doubts(recording.run(30, SILENT, problem(name="s2"))) == [True, False]
+
+
+def test_first_look_ends_although_something_stays_unknown():
+    left_out = problem(Kind.SERVERS_LEFT_OUT, "")
+
+    assert doubts(Recording(left_out).run(int(FIRST_LOOK_SECONDS) + STEP, left_out).run(STEP, left_out, SILENT)) == [
+        False
+    ]
+
+
+def test_symptom_after_a_confirmed_fault_is_in_doubt():
+    assert doubts(Recording().run(300, SILENT).run(STEP, NOT_READY)) == [True]
+
+
+@pytest.mark.parametrize(
+    ("kind", "seconds", "is_in_doubt"),
+    [(Kind.JOBS_UNREAD, STEP, True), (Kind.CHECKS_UNKNOWN, 200, False), (Kind.CHECKS_UNKNOWN, 220, True)],
+)
+def test_blindness_is_in_doubt_at_once_and_a_partial_one_after_the_time_of_a_reboot(kind, seconds, is_in_doubt):
+    assert doubts(Recording().run(seconds, problem(kind, ""))) == [is_in_doubt]
+
+
+# Confirmation.
+
+
+def test_confirmed_notice_is_a_warning():
+    old = Since(NOW.wall - 300)
+
+    [young], [lasting] = (Recording(problem(Kind.POLL_FAILING, since=since)).record.problems for since in (None, old))
+
+    assert (young.severity, lasting.severity) == ("notice", "warning")
+
+
+def test_finder_that_forgets_to_confirm_is_an_error_and_no_silence():
+    with pytest.raises(ValueError, match="the finder of job_down must decide"):
+        Recording(of_job(Kind.JOB_DOWN))
+
+
+@pytest.mark.parametrize(("delay", "confirmed"), [(10, {"s1", "s2"}), (70, {"s1"})])
+def test_servers_that_die_within_a_minute_are_confirmed_together(delay, confirmed):
+    first = problem(since=Since(NOW.wall, is_exact=True))
+    second = problem(name="s2", since=Since(NOW.wall + delay, is_exact=True))
+
+    recording = Recording().run(delay, first).run(int(REBOOT) - delay, first, second)
+
+    assert {each.name for each in recording.record.problems if each.is_confirmed} == confirmed
