@@ -46,19 +46,21 @@ def test_missing_socket_is_one_line_and_exit_code_2() -> None:
 def test_socket_without_connections_ends_the_start(tmp_path: Path) -> None:
     path = str(tmp_path / "socket")
     exporter = command("--web.systemd-socket", "--nomad.address", f"unix://{tmp_path}/agent")
-    activate = subprocess.Popen(
-        [require_tool("systemd-socket-activate"), "--datagram", "--listen", path, *exporter],
-        env=environment(),
-        stderr=subprocess.PIPE,
-        text=True,
-    )
-    with activate, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as client:
-        eventually(lambda: client.connect_ex(path) == 0)
-        client.send(b"x")
-        errors = activate.communicate(timeout=PATIENCE)[1]
+    as_systemd = ["sh", "-c", 'export LISTEN_PID=$$ LISTEN_FDS=1; exec "$@" 3<&0 </dev/null', "sh"]
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as passed:
+        passed.bind(path)
+        process = subprocess.Popen(
+            [*as_systemd, *exporter], env=environment(), stdin=passed, stderr=subprocess.PIPE, text=True
+        )
+    with process:
+        # The first line says whether the exporter has started or refuses to, so the test needs no deadline.
+        first_line = process.stderr.readline()
+        if not first_line.startswith("nomad-exporter: "):
+            process.kill()
+        other_lines = process.stderr.read()
 
-    assert activate.returncode == 2
-    assert errors.splitlines()[-1] == (
+    assert (process.returncode, other_lines) == (2, "")
+    assert first_line.rstrip() == (
         "nomad-exporter: --web.systemd-socket requires ListenStream= and no Accept=yes in the socket unit: "
         f"file descriptor 3 (unix:{path}) accepts no connections"
     )
