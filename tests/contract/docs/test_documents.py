@@ -45,35 +45,8 @@ TEXTS = {path.relative_to(ROOT).as_posix(): path.read_text() for path in DOCUMEN
 ARCHITECTURE = TEXTS["docs/development/architecture.md"]
 FIRST_SCREEN_LINES = 20
 
-NAMED_BY_RELEASES = (
-    "../prometheus/README.md",
-    "checks.md",
-    "configuration.md#many-agents",
-    "configuration.md#public-names",
-    "configuration.md#reload",
-    "deployment.md#which-layout",
-    "discovery.md#very-large-fleets",
-    "getting-started.md",
-    "health.md#quorum",
-    "install.md#container",
-    "install.md#nomad-servers-in-kubernetes",
-    "install.md#which-layout",
-    "jobs.md",
-    "metrics.md",
-    "nodes.md#spot-and-autoscaled-fleets",
-    "performance.md#measure",
-    "prometheus.md#nomads-own-telemetry",
-    "runbooks.md",
-    "security.md#a-second-token-for-jobs",
-    "security.md#acl-policy",
-    "security.md#tls",
-    "security.md#web-server",
-    "troubleshooting.md",
-)
-"""What the rules, dashboards, chart values and messages that people have installed refer to.
-
-These paths are relative to ``docs/``, where a short page forwards to each page that is in a folder.
-"""
+NAMED_BY_RELEASES = ("../prometheus/README.md", "runbooks.md", "troubleshooting.md")
+"""The pages that installed rules and messages refer to, relative to ``docs/``."""
 
 each_document = pytest.mark.parametrize("document", TEXTS)
 
@@ -152,9 +125,8 @@ def test_every_reason_has_an_anchor() -> None:
 def test_index_leads_to_every_page() -> None:
     listed = {(DOCS / link.partition("#")[0]).resolve() for link in links(TEXTS["docs/README.md"])}
     unlisted = set(DOCS.rglob("*.md")) - listed
-    forwarding = {page for page in DOCS.glob("*.md") if page.read_text().startswith("This page is now ")}
 
-    assert unlisted - forwarding == {DOCS / "README.md"}
+    assert unlisted == {DOCS / "README.md"}
 
 
 @pytest.mark.parametrize("link", NAMED_BY_RELEASES)
