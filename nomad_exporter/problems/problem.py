@@ -17,7 +17,7 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.timeline import Timeline
-from nomad_exporter.problems.traits import Area, Severity, Topic
+from nomad_exporter.problems.traits import Area, Severity, SymptomGroup
 
 MAX_NAME_LENGTH = 100
 """The maximum length of a name in a notification."""
@@ -37,7 +37,7 @@ class Since(NamedTuple):
 
 def since_instant(began: Instant, now: Instant, *, is_exact: bool = True) -> Since:
     """Return the start of a problem by today's wall clock, which may have been set since the problem ``began``."""
-    # The two clocks are not read at quite the same moment. Without rounding, no problem would equal its last sighting.
+    # The two clocks are not read at quite the same moment. Without rounding, a problem would differ in each step.
     return Since(round(now.wall - now.since(began), 3), is_exact)
 
 
@@ -74,7 +74,7 @@ class About(NamedTuple):
 ProblemKey = tuple[Kind, RegionKey, str, str]
 """What tells a problem from all others, for as long as it lasts."""
 
-TopicKey = tuple[Topic | Kind, RegionKey, str, str]
+SymptomGroupKey = tuple[SymptomGroup | Kind, RegionKey, str, str]
 """What the problems have in common that are symptoms of one fault."""
 
 
@@ -125,7 +125,7 @@ class Problem:
     """
 
     is_excused: bool = False
-    """Whether this sighting may be normal work, such as a deployment, or a hiccup, such as a single time-out."""
+    """Whether this observation may be normal work, such as a deployment, or a hiccup, such as a single time-out."""
 
     returns: int = 0
     """How often a recurring problem has come back. 0 for any other problem."""
@@ -139,14 +139,14 @@ class Problem:
         return self.kind, self.region, self.name, self._distinction
 
     @property
-    def topic_key(self) -> TopicKey:
+    def symptom_group_key(self) -> SymptomGroupKey:
         """The identity of the fault of which the problem is a symptom."""
-        topic = self.kind.value.topic
-        if topic is Topic.ALONE:
+        symptom_group = self.kind.value.symptom_group
+        if symptom_group is SymptomGroup.ALONE:
             return self.kind, self.region, self.name, self._distinction
         # The region of an agent becomes known with its first answer.
-        region = RegionKey(self.region.cluster, "") if topic is Topic.AGENT else self.region
-        return topic, region, self.name, ""
+        region = RegionKey(self.region.cluster, "") if symptom_group is SymptomGroup.AGENT else self.region
+        return symptom_group, region, self.name, ""
 
     @property
     def _distinction(self) -> str:

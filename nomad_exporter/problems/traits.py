@@ -46,7 +46,7 @@ class Area(Enum):
     JOBS = None
 
 
-class Topic(Enum):
+class SymptomGroup(Enum):
     """Kinds that are symptoms of one fault if they follow each other, as "does not respond" and "is not ready" do."""
 
     CLUSTER = auto()
@@ -54,7 +54,7 @@ class Topic(Enum):
     NODE = auto()
     JOB = auto()
     ALONE = auto()
-    """The kind shares its topic with no other kind."""
+    """The kind shares its symptom group with no other kind."""
 
 
 BY_EVIDENCE = None
@@ -81,7 +81,7 @@ class KindRow(NamedTuple):
     areas: Sequence[Area]
     """The areas of a problem that is not about a client."""
 
-    topic: Topic
+    symptom_group: SymptomGroup
     wait: float | None
     """The seconds for which normal work can look like this problem."""
 

@@ -1,6 +1,6 @@
 """The schedule: starts every poll and every chore when it is due, and sleeps in between.
 
-The scheduler calls each chore at its interval. For all polls together it calls one function, the *beat*. The beat runs
+The scheduler calls each chore at its interval. For all polls together it calls one function, the *tick*. The tick runs
 when the next poll is due in the timetable, and hands all due polls to the worker threads.
 """
 
@@ -17,14 +17,14 @@ from nomad_exporter.schedule import scheduler
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll, Timetable, TimetableEntry
 from nomad_exporter.schedule.workers import Workers
 
-MIN_BEAT_SECONDS = 0.03
-"""The minimum time between two beats. Polls that become due sooner wait for the next beat, and start together."""
+MIN_TICK_SECONDS = 0.03
+"""The minimum time between two ticks. Polls that become due sooner wait for the next tick, and start together."""
 
-_BEAT = "beat"
-"""The name of the beat in the scheduler."""
+_TICK = "tick"
+"""The name of the tick in the scheduler."""
 
 _TOLERANCE_SECONDS = 0.001
-"""The minimum time by which a beat is made earlier. A smaller difference may be only a rounding error."""
+"""The minimum time by which a tick is made earlier. A smaller difference may be only a rounding error."""
 
 _log = logs.get_logger(__name__)
 
@@ -61,11 +61,11 @@ class Schedule:
         self._was_out_of_threads = False
 
         # The lock guards the attributes below. Never call the scheduler while holding it. The scheduler holds a lock of
-        # its own during the beat, so the two would deadlock.
+        # its own during the tick, so the two would deadlock.
         self._lock = threading.Lock()
         self._timetable = timetable
-        self._next_beat = 0.0
-        # The earliest time at which a poll that the last beat has started is due again.
+        self._next_tick = 0.0
+        # The earliest time at which a poll that the last tick has started is due again.
         self._started_polls_due = math.inf
 
     def start(self) -> None:
@@ -73,21 +73,21 @@ class Schedule:
         now = self._clock()
         with self._lock:
             self._timetable.replace(self._first_polls, now.monotonic)
-        self._scheduler.repeat(_BEAT, self._run_beat, first=now, plan=self._plan_beat)
+        self._scheduler.repeat(_TICK, self._run_tick, first=now, plan=self._plan_tick)
         self._scheduler.start()
 
     def replace(self, polls: Iterable[ScheduledPoll]) -> None:
         """Replace all polls. A poll that has not changed keeps its due time and its backoff."""
         with self._lock:
             self._timetable.replace(polls, self._clock().monotonic)
-        self._advance_beat(self._clock())
+        self._advance_tick(self._clock())
 
     def add(self, poll: ScheduledPoll) -> None:
         """Add a poll that is due at once, unless there is a poll with its name."""
         now = self._clock()
         with self._lock:
             self._timetable.add(poll, now.monotonic)
-        self._advance_beat(now)
+        self._advance_tick(now)
 
     def remove(self, name: str) -> None:
         """Remove the poll ``name``, if there is one."""
@@ -102,7 +102,7 @@ class Schedule:
         now = self._clock()
         with self._lock:
             self._timetable.hasten(name, now.monotonic + seconds, ends_backoff)
-        self._advance_beat(now)
+        self._advance_tick(now)
 
     def add_chore(self, name: str, seconds: float, request: Callable[[], object]) -> None:
         """Call ``request`` every ``seconds``. It must return at once, as ``Chore.request`` does."""
@@ -126,11 +126,11 @@ class Schedule:
         """After ``stop``, wait at most ``seconds`` for the running polls. Return whether all of them have ended."""
         return self._workers.join(seconds)
 
-    def _run_beat(self) -> None:
+    def _run_tick(self) -> None:
         """Hand the polls that are due to the workers."""
         with self._lock:
             entries = self._timetable.take(self._clock().monotonic)
-            # The timetable lists a running poll again only when the run ends. Plan a beat for its next run now.
+            # The timetable lists a running poll again only when the run ends. Plan a tick for its next run now.
             # Otherwise the end of each run would have to wake the scheduler.
             self._started_polls_due = min((entry.due + entry.poll.interval for entry in entries), default=math.inf)
         # There can be hundreds of polls with a pace, and the polls of servers must not queue behind them.
@@ -144,24 +144,24 @@ class Schedule:
             _log.error("cannot start a thread for polls, which will be late")
         self._was_out_of_threads = is_out_of_threads
 
-    def _plan_beat(self) -> Instant:
-        """Return the time of the next beat."""
+    def _plan_tick(self) -> Instant:
+        """Return the time of the next tick."""
         now = self._clock()
         with self._lock:
             due = min(self._timetable.next_due(), self._started_polls_due)
-            wait = max(due - now.monotonic, MIN_BEAT_SECONDS)
+            wait = max(due - now.monotonic, MIN_TICK_SECONDS)
             wait = min(wait, scheduler.MAX_SLEEP_SECONDS)
-            self._next_beat = now.monotonic + wait
+            self._next_tick = now.monotonic + wait
         return now + wait
 
-    def _advance_beat(self, now: Instant) -> None:
-        """Make the next beat earlier if a poll is due before that beat."""
+    def _advance_tick(self, now: Instant) -> None:
+        """Make the next tick earlier if a poll is due before that tick."""
         with self._lock:
-            wait = max(self._timetable.next_due() - now.monotonic, MIN_BEAT_SECONDS)
-            if now.monotonic + wait + _TOLERANCE_SECONDS >= self._next_beat:
+            wait = max(self._timetable.next_due() - now.monotonic, MIN_TICK_SECONDS)
+            if now.monotonic + wait + _TOLERANCE_SECONDS >= self._next_tick:
                 return
-            self._next_beat = now.monotonic + wait
-        self._scheduler.advance(_BEAT, now + wait)
+            self._next_tick = now.monotonic + wait
+        self._scheduler.advance(_TICK, now + wait)
 
     def _run_and_record(self, entry: TimetableEntry) -> None:
         """Run a poll, and record the end of the run in the timetable. Called in a worker thread."""
@@ -179,7 +179,7 @@ class Schedule:
         ended = self._clock()
         with self._lock:
             skipped = self._timetable.end(entry, outcome, ended.monotonic)
-        self._advance_beat(ended)
+        self._advance_tick(ended)
         # The callbacks come last, so that a bug in them cannot prevent the next run.
         self._on_activity(ended)
         if skipped:

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.schedule.schedule import MIN_BEAT_SECONDS
+from nomad_exporter.schedule.schedule import MIN_TICK_SECONDS
 from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable, TimetableEntry
 from tests.simulation.loop import Loop
 
@@ -84,7 +84,7 @@ class SimulatedSchedule:
         self._timetable = timetable
         self._on_activity = on_activity
         self._aliases: dict[str, str] = {}
-        self._next_beat = math.inf
+        self._next_tick = math.inf
         self._chores: dict[str, _Repeating] = {}
 
     def start(self) -> None:
@@ -93,18 +93,18 @@ class SimulatedSchedule:
     def replace(self, polls: Iterable[ScheduledPoll]) -> None:
         renamed = [replace(poll, name=self._alias(poll.name)) for poll in polls]
         self._timetable.replace(renamed, self._loop.now)
-        self._plan_beat()
+        self._plan_tick()
 
     def add(self, poll: ScheduledPoll) -> None:
         self._timetable.add(replace(poll, name=self._alias(poll.name)), self._loop.now)
-        self._plan_beat()
+        self._plan_tick()
 
     def remove(self, name: str) -> None:
         self._timetable.remove(self._alias(name))
 
     def hasten(self, name: str, seconds: float, *more: Any, **options: Any) -> None:
         self._timetable.hasten(self._alias(name), self._loop.now + seconds, *more, **options)
-        self._plan_beat()
+        self._plan_tick()
 
     def add_chore(self, name: str, seconds: float, request: Callable[[], object]) -> None:
         self._chores[name] = _Repeating(seconds, request)
@@ -132,23 +132,23 @@ class SimulatedSchedule:
             self._aliases[name] = str(hash((self._chance, len(self._aliases))))
         return self._aliases[name]
 
-    def _plan_beat(self) -> None:
-        due = max(self._timetable.next_due(), self._loop.now + MIN_BEAT_SECONDS)
-        if due < self._next_beat:
-            self._next_beat = due
-            self._loop.call_at(due, self._beat)
+    def _plan_tick(self) -> None:
+        due = max(self._timetable.next_due(), self._loop.now + MIN_TICK_SECONDS)
+        if due < self._next_tick:
+            self._next_tick = due
+            self._loop.call_at(due, self._tick)
 
-    def _beat(self) -> None:
-        if self._loop.now < self._next_beat:
-            return  # An earlier beat has replaced this one.
-        self._next_beat = math.inf
+    def _tick(self) -> None:
+        if self._loop.now < self._next_tick:
+            return  # An earlier tick has replaced this one.
+        self._next_tick = math.inf
         for scheduled in self._timetable.take(self._loop.now):
             self._loop.spawn(partial(self._work, scheduled))
-        self._plan_beat()
+        self._plan_tick()
 
     def _work(self, scheduled: TimetableEntry) -> None:
         self._on_activity(self._loop.clock())
         outcome = scheduled.poll.action(max(0.0, self._loop.now - scheduled.due))
         self._on_activity(self._loop.clock())
         self._timetable.end(scheduled, outcome, self._loop.now)
-        self._plan_beat()
+        self._plan_tick()

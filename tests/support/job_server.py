@@ -84,7 +84,7 @@ class JobServer:
         """The versions of a job by its ID, the newest first."""
         self.allocations = {}
         self.allocations_index = 1
-        self.restless = []
+        self.unstable = []
         self.on_clients = []
         """The allocations that a filter for nodes finds."""
         self.deployments = []
@@ -152,7 +152,7 @@ class JobServer:
         """Let the allocations of a job change without any count, as they do when a sidecar crashes."""
         self.allocations[job_id] = list(allocations)
         self.allocations_index += 1
-        self.restless.append({"Namespace": "default", "JobID": job_id, "ModifyIndex": self.allocations_index})
+        self.unstable.append({"Namespace": "default", "JobID": job_id, "ModifyIndex": self.allocations_index})
 
     def purge(self, job_id):
         self.index += 1
@@ -238,7 +238,7 @@ class JobServer:
             return json_reply(self._dispatched(query), self.index)
         items, index = {
             "/v1/jobs": ([job for job in self.jobs.values() if not job.get("Dispatched")], self.index),
-            "/v1/allocations": (self.restless, self.allocations_index),
+            "/v1/allocations": (self.unstable, self.allocations_index),
             "/v1/deployments": (self.deployments, self.deployments_index),
             "/v1/evaluations": (self.evaluations, self.evaluations_index),
         }[url.path]

@@ -87,7 +87,7 @@ class JobsAPI:
             return b"[%b]" % b",".join(self._list_items[job.key] for job in self._listed_jobs(query))
         lists = {
             "/v1/deployments": self._deployments,
-            "/v1/allocations": self._restless_allocations,
+            "/v1/allocations": self._unstable_allocations,
             "/v1/evaluations": self._evaluations,
         }
         if path in lists:
@@ -123,7 +123,7 @@ class JobsAPI:
             return [job_bodies.deployment(self._jobs[key]) for key in self._services[:1]]
         return []  # All deployments have succeeded.
 
-    def _restless_allocations(self, query: Query) -> list[object]:
+    def _unstable_allocations(self, query: Query) -> list[object]:
         if "prefix" in query:
             return []
         if "Restarts" not in query["filter"]:

@@ -27,7 +27,7 @@ _MISSING_NODES = (Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
 
 
 @dataclass(frozen=True)
-class _Suspects:
+class _ProblemIndex:
     """The situation, and its problems."""
 
     situation: Situation
@@ -79,19 +79,19 @@ def connect_causes(problems: Sequence[Problem], situation: Situation) -> list[Pr
     for effects, causes, find_cause in _RULES:
         if kinds.isdisjoint(effects) or kinds.isdisjoint(causes):
             continue
-        suspects = _Suspects(situation, tuple(connected))
+        index = _ProblemIndex(situation, tuple(connected))
         for position, problem in enumerate(connected):
-            cause = find_cause(problem, suspects) if problem.kind in effects and not problem.cause else None
+            cause = find_cause(problem, index) if problem.kind in effects and not problem.cause else None
             if cause:
                 remedy = cause.remedy if find_cause in _WITH_REMEDY_OF_CAUSE else problem.remedy
                 connected[position] = replace(problem, cause=cause, remedy=remedy)
     return connected
 
 
-def _broken_server(problem: Problem, suspects: _Suspects) -> Problem | None:
+def _broken_server(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of the first server without whose fault the cluster would be better off."""
-    for name in sorted(_missed_servers(problem.kind, suspects.cluster_of(problem))):
-        fault = suspects.find([Kind.AGENT_SILENT, Kind.AGENT_NOT_READY], problem.region, name)
+    for name in sorted(_missed_servers(problem.kind, index.cluster_of(problem))):
+        fault = index.find([Kind.AGENT_SILENT, Kind.AGENT_NOT_READY], problem.region, name)
         if fault and fault.reason not in _REASONS_WITHOUT_LEADER:
             return fault
     return None
@@ -111,93 +111,93 @@ def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
     return lost_voters or list(quorum.absent)
 
 
-def _unseen_server(problem: Problem, suspects: _Suspects) -> Problem | None:
+def _unseen_server(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of the first agent that may be a server, if no server has ever reported its cluster."""
-    if any(cluster.key == problem.region and cluster.quorums for cluster in suspects.situation.clusters):
+    if any(cluster.key == problem.region and cluster.quorums for cluster in index.situation.clusters):
         return None
-    for each in suspects.problems:
+    for each in index.problems:
         is_unseen = each.kind in (Kind.AGENT_SILENT, Kind.AGENT_UNKNOWN) and not each.about.is_only_client
         if is_unseen and each.region == problem.region:
             return each
     return None
 
 
-def _failed_discovery(problem: Problem, suspects: _Suspects) -> Problem | None:
+def _failed_discovery(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of a discovery that has found no agent from which the jobs could be read."""
     cluster = problem.region.cluster
-    if any(discovery.cluster == cluster and any(discovery.agents) for discovery in suspects.situation.discoveries):
+    if any(discovery.cluster == cluster and any(discovery.agents) for discovery in index.situation.discoveries):
         return None
-    if any(state.name == cluster for state in suspects.situation.clusters):
+    if any(state.name == cluster for state in index.situation.clusters):
         return None
-    return suspects.find([Kind.NOT_DISCOVERED], RegionKey(cluster, UNKNOWN_REGION))
+    return index.find([Kind.NOT_DISCOVERED], RegionKey(cluster, UNKNOWN_REGION))
 
 
-def _missing_leader(problem: Problem, suspects: _Suspects) -> Problem | None:
+def _missing_leader(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the outage of a region in which no server reaches a leader, so that no nodes or jobs can be read."""
     if problem.kind is Kind.AGENT_NOT_READY and problem.reason not in _REASONS_WITHOUT_LEADER:
         return None
-    outage = suspects.find(OUTAGES, problem.region)
-    if outage is None or suspects.cluster_of(outage).has_leader:
+    outage = index.find(OUTAGES, problem.region)
+    if outage is None or index.cluster_of(outage).has_leader:
         return None
     return outage
 
 
-def _lost_only_server(problem: Problem, suspects: _Suspects) -> Problem | None:
+def _lost_only_server(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the outage of a cluster whose only server is lost, so that discovery has no server to ask."""
     cluster = problem.region.cluster
-    states = [state for state in suspects.situation.clusters if state.name == cluster]
+    states = [state for state in index.situation.clusters if state.name == cluster]
     if len(states) != 1 or not states[0].has_single_server:
         return None
-    failures = [each.failure for each in suspects.situation.discoveries if each.cluster == cluster]
+    failures = [each.failure for each in index.situation.discoveries if each.cluster == cluster]
     if any(failure is None or failure.is_own for failure in failures):
         return None  # A wrong token or a second seed that fails is a fault of its own.
-    return suspects.find([Kind.QUORUM_LOST], states[0].key)
+    return index.find([Kind.QUORUM_LOST], states[0].key)
 
 
-def _missing_node(problem: Problem, suspects: _Suspects) -> Problem | None:
+def _missing_node(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of the node that has the ID of a client, even if the list of nodes is out of date."""
-    nodes = (suspects.by_node.get((kind, problem.about.node_id)) for kind in _MISSING_NODES)
+    nodes = (index.by_node.get((kind, problem.about.node_id)) for kind in _MISSING_NODES)
     return next((node for node in nodes if node and node.region.cluster == problem.region.cluster), None)
 
 
-def _node_of_lost_allocation(problem: Problem, suspects: _Suspects) -> Problem | None:
+def _node_of_lost_allocation(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of the node with which an allocation of a job was lost or disconnected."""
     trouble = problem.about.job.verdict.trouble if problem.about.job else None
     if trouble is None or trouble.cause not in (Cause.NODE_LOST, Cause.NODE_DISCONNECTED):
         return None
-    began = trouble.began - suspects.situation.node_skews.get(problem.region, 0)
+    began = trouble.began - index.situation.node_skews.get(problem.region, 0)
     for kind in _MISSING_NODES:
-        node = suspects.by_node.get((kind, trouble.origin.node_id))
+        node = index.by_node.get((kind, trouble.origin.node_id))
         # A batch job stays failed after its node is back. It says nothing about a later absence of that node.
         if node and node.since and (not node.since.is_exact or node.since.time <= began + NOTICE_SECONDS):
             return node
     return None
 
 
-def _unhealthy_driver(problem: Problem, suspects: _Suspects) -> Problem | None:
+def _unhealthy_driver(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of a driver that cannot start the tasks of a job, or without which the job finds no client."""
     judged = problem.about.job
     trouble = judged.verdict.trouble if judged else None
     if judged is None or trouble is None:
         return None
     if trouble.cause in (Cause.DRIVER, Cause.IMAGE):
-        return suspects.by_node.get((Kind.DRIVER_UNHEALTHY, trouble.origin.node_id))
+        return index.by_node.get((Kind.DRIVER_UNHEALTHY, trouble.origin.node_id))
     queued = [group for group in judged.job.groups if group.placement_reason is PlacementReason.DRIVER]
-    candidates = (suspects.by_driver.get((problem.region, driver)) for group in queued for driver in group.drivers)
+    candidates = (index.by_driver.get((problem.region, driver)) for group in queued for driver in group.drivers)
     return next(filter(None, candidates), None)
 
 
-def _driver_of_returned_client(problem: Problem, suspects: _Suspects) -> Problem | None:
+def _driver_of_returned_client(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of the driver on the client that a job has left. Nomad may not have looked at it since."""
     groups = problem.about.job.job.groups if problem.about.job else ()
     node_ids = (node_id for group in groups for node_id in group.former_nodes)
-    drivers = filter(None, (suspects.by_node.get((Kind.DRIVER_UNHEALTHY, node_id)) for node_id in node_ids))
+    drivers = filter(None, (index.by_node.get((Kind.DRIVER_UNHEALTHY, node_id)) for node_id in node_ids))
     return next((driver for driver in drivers if driver.about.node and driver.about.node.eligible), None)
 
 
-def _failing_client(problem: Problem, suspects: _Suspects) -> Problem | None:
+def _failing_client(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of the client on which an allocation of a job has met that client's fault."""
-    client = suspects.by_node.get((Kind.NODE_FAILING, problem.arose_on))
+    client = index.by_node.get((Kind.NODE_FAILING, problem.arose_on))
     trouble = problem.about.job.trouble if problem.about.job else None
     if client is None or trouble is None or problem.about.job_key not in client.about.affected_jobs:
         return None
@@ -205,17 +205,17 @@ def _failing_client(problem: Problem, suspects: _Suspects) -> Problem | None:
     return None if is_other_fault else client
 
 
-def _stalled_scheduler(problem: Problem, suspects: _Suspects) -> Problem | None:
+def _stalled_scheduler(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of the scheduler for which a job waits, if that job has no other fault."""
     judged = problem.about.job
-    backlog = suspects.backlogs.get(problem.region)
+    backlog = index.backlogs.get(problem.region)
     if judged is None or backlog is None or judged.job.key not in backlog.jobs or not _only_lacks_allocations(judged):
         return None
     # A job that was broken long before the stall stays its own fault, although its repair now waits, too.
     trouble = judged.verdict.trouble
     if trouble and 0 < trouble.began < backlog.since - NOTICE_SECONDS:
         return None
-    return suspects.find([Kind.SCHEDULING_STALLED], problem.region)
+    return index.find([Kind.SCHEDULING_STALLED], problem.region)
 
 
 def _only_lacks_allocations(judged: JudgedJob) -> bool:
@@ -251,7 +251,7 @@ class _Rule(NamedTuple):
 
     effects: Collection[Kind]
     causes: Collection[Kind]
-    find_cause: Callable[[Problem, _Suspects], Problem | None]
+    find_cause: Callable[[Problem, _ProblemIndex], Problem | None]
 
 
 _RULES = (

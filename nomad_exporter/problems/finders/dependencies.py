@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list, truncate
 from nomad_exporter.cluster.jobs.judge.causes import ERRORS
-from nomad_exporter.cluster.jobs.read.setbacks import SEVERAL_JOBS
+from nomad_exporter.cluster.jobs.read.client_symptoms import SEVERAL_JOBS
 from nomad_exporter.cluster.jobs.read.troubles import REGISTRY_ERRORS, VAULT_ERRORS, TaskError, Trouble
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import Remedy
@@ -22,7 +22,7 @@ _KINDS: Mapping[TaskError | None, Kind] = {
 }
 
 
-class _Victim(NamedTuple):
+class _AffectedJob(NamedTuple):
     """The problem of a job, and the error of a dependency with which the job has failed."""
 
     problem: Problem
@@ -41,21 +41,21 @@ def with_dependencies(problems: Sequence[Problem]) -> list[Problem]:
     A region gets at most one problem of each kind, which becomes the cause of these jobs' problems.
     That problem lasts as long as its effects, because only the next attempt of a job can show a repair.
     """
-    victims = list(_find_victims(problems))
-    if not victims:
+    affected_jobs = list(_find_affected_jobs(problems))
+    if not affected_jobs:
         return list(problems)
-    jobs_by_reason = Counter(victim.reason for victim in victims)
-    by_fault: dict[tuple[RegionKey, Kind], list[_Victim]] = defaultdict(list)
-    for victim in victims:
-        if victim.error in VAULT_ERRORS or jobs_by_reason[victim.reason] >= SEVERAL_JOBS:
-            by_fault[victim.problem.region, _KINDS[victim.error]].append(victim)
+    jobs_by_reason = Counter(affected.reason for affected in affected_jobs)
+    by_fault: dict[tuple[RegionKey, Kind], list[_AffectedJob]] = defaultdict(list)
+    for affected in affected_jobs:
+        if affected.error in VAULT_ERRORS or jobs_by_reason[affected.reason] >= SEVERAL_JOBS:
+            by_fault[affected.problem.region, _KINDS[affected.error]].append(affected)
 
     faults = []
     cause_by_effect: dict[ProblemKey, Problem] = {}
     for (region, kind), own in by_fault.items():
         fault = _problem(region, kind, own)
         faults.append(fault)
-        cause_by_effect |= {victim.problem.key: fault for victim in own}
+        cause_by_effect |= {affected.problem.key: fault for affected in own}
     return [*faults, *(_with_cause(problem, cause_by_effect.get(problem.key)) for problem in problems)]
 
 
@@ -63,20 +63,22 @@ def _with_cause(problem: Problem, cause: Problem | None) -> Problem:
     return replace(problem, cause=cause) if cause else problem
 
 
-def _find_victims(problems: Sequence[Problem]) -> Iterator[_Victim]:
+def _find_affected_jobs(problems: Sequence[Problem]) -> Iterator[_AffectedJob]:
     for problem in problems:
         trouble = problem.about.job.trouble if problem.about.job else None
         if trouble and trouble.error and trouble.error in _KINDS:
-            yield _Victim(problem, trouble, trouble.error)
+            yield _AffectedJob(problem, trouble, trouble.error)
 
 
-def _problem(region: RegionKey, kind: Kind, victims: Sequence[_Victim]) -> Problem:
-    errors = [error for error in TaskError if any(victim.error is error for victim in victims)]
+def _problem(region: RegionKey, kind: Kind, affected_jobs: Sequence[_AffectedJob]) -> Problem:
+    errors = [error for error in TaskError if any(affected.error is error for affected in affected_jobs)]
     reasons = ", or ".join(ERRORS[error].text for error in errors)
-    names = sorted(truncate(victim.problem.name, MAX_NAME_LENGTH) for victim in victims)
+    names = sorted(truncate(affected.problem.name, MAX_NAME_LENGTH) for affected in affected_jobs)
     # Vault is first unreachable and then sealed when it restarts, so the newest error has the right advice.
-    newest = max(victims, key=lambda victim: victim.trouble.last_failure)
-    example = min((victim.problem for victim in victims if victim.error is newest.error), key=lambda each: each.name)
+    newest = max(affected_jobs, key=lambda affected: affected.trouble.last_failure)
+    example = min(
+        (affected.problem for affected in affected_jobs if affected.error is newest.error), key=lambda each: each.name
+    )
     return Problem(
         kind=kind,
         region=region,
@@ -84,5 +86,5 @@ def _problem(region: RegionKey, kind: Kind, victims: Sequence[_Victim]) -> Probl
         details=f"{reasons} at their last attempt.",
         remedy=Remedy(ERRORS[newest.error].advice, example.remedy.command if example.remedy else ""),
         is_confirmed=False,  # A confirmed effect confirms it.
-        is_excused=all(victim.problem.is_excused for victim in victims),
+        is_excused=all(affected.problem.is_excused for affected in affected_jobs),
     )

@@ -17,7 +17,7 @@ from nomad_exporter.base.text import printable
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import OUTAGES, Kind
-from nomad_exporter.problems.problem import Problem, ProblemKey, TopicKey
+from nomad_exporter.problems.problem import Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.record.findings import Finding, title_of
 from nomad_exporter.problems.traits import Fault, Severity
 
@@ -31,7 +31,7 @@ LONGEST = 300.0
 """The longest time for which a repaired problem keeps its series. In a large fleet, repairs never pause."""
 
 
-class Told(NamedTuple):
+class PendingAllClear(NamedTuple):
     """A problem of which somebody may have been notified, and whose all-clear is not due yet."""
 
     problem: Problem
@@ -49,61 +49,70 @@ class Told(NamedTuple):
 _Group = tuple[RegionKey, Fault, str]
 
 
-def follow_told(
-    before: Mapping[ProblemKey, Told],
+def next_all_clears(
+    before: Mapping[ProblemKey, PendingAllClear],
     problems: Sequence[Problem],
     now: Instant,
     *,
-    old: Container[TopicKey],
-    pausing: Container[TopicKey],
-) -> Mapping[ProblemKey, Told]:
+    old: Container[SymptomGroupKey],
+    pausing: Container[SymptomGroupKey],
+) -> Mapping[ProblemKey, PendingAllClear]:
     """Return the problems whose all-clear is not due, given the present ``problems`` with the worst first.
 
     The faults in ``old`` were there when the exporter started, so its predecessor may have confirmed them.
     The faults in ``pausing`` are expected to come back with their recurring cause.
     """
-    told = {}
+    pending = {}
     for problem in problems:
         earlier = before.get(problem.key)
         if earlier and earlier.problem.is_confirmed:
-            told[problem.key] = Told(problem if problem.is_confirmed else earlier.problem, earlier.fault)
-        elif earlier or _may_be_told(problem, old):
-            told[problem.key] = Told(problem, fault_of(problem))
+            pending[problem.key] = PendingAllClear(problem if problem.is_confirmed else earlier.problem, earlier.fault)
+        elif earlier or _may_need_all_clear(problem, old):
+            pending[problem.key] = PendingAllClear(problem, fault_of(problem))
 
-    unlisted = [each for key, each in before.items() if key not in told]
+    unlisted = [each for key, each in before.items() if key not in pending]
     if not unlisted:
-        return told
-    told |= {each.problem.key: each for each in _follow_unlisted(unlisted, problems, now)}
+        return pending
+    pending |= {each.problem.key: each for each in _follow_unlisted(unlisted, problems, now)}
 
-    groups: dict[_Group, list[Told]] = defaultdict(list)
-    for each in told.values():
+    groups: dict[_Group, list[PendingAllClear]] = defaultdict(list)
+    for each in pending.values():
         groups[_group_of(each)].append(each)
-    due = {problem.key for group in groups.values() for problem in _due(group, now) if problem.topic_key not in pausing}
-    return {key: each for key, each in told.items() if key not in due}
+    due = {
+        problem.key
+        for group in groups.values()
+        for problem in _due(group, now)
+        if problem.symptom_group_key not in pausing
+    }
+    return {key: each for key, each in pending.items() if key not in due}
 
 
-def _may_be_told(problem: Problem, old: Container[TopicKey]) -> bool:
+def _may_need_all_clear(problem: Problem, old: Container[SymptomGroupKey]) -> bool:
     # The rules take a series about the monitoring as proof that the exporter is blind, so it must end at once.
     if problem.kind.value.fault is Fault.MONITORING or problem.about.is_muted or problem.repeats_its_cause:
         return False
     if problem.is_confirmed:
         return True
-    return problem.topic_key in old and problem.severity is not Severity.NOTICE and not problem.is_excused
+    return problem.symptom_group_key in old and problem.severity is not Severity.NOTICE and not problem.is_excused
 
 
-def _follow_unlisted(unlisted: Iterable[Told], problems: Sequence[Problem], now: Instant) -> Iterable[Told]:
+def _follow_unlisted(
+    unlisted: Iterable[PendingAllClear], problems: Sequence[Problem], now: Instant
+) -> Iterable[PendingAllClear]:
     """Yield the problems that have left the list, except those that are replaced or can no longer be seen."""
-    symptoms = {problem.topic_key: problem for problem in reversed(problems) if problem.severity is not Severity.NOTICE}
+    symptoms = {
+        problem.symptom_group_key: problem for problem in reversed(problems) if problem.severity is not Severity.NOTICE
+    }
     unread = {problem.region for problem in problems if problem.kind is Kind.JOBS_UNREAD}
-    for told in unlisted:
-        problem = told.problem
-        symptom = symptoms.get(problem.topic_key)
-        if problem.about.is_muted or (told.is_listed and problem.about.job_key and problem.region in unread):
+    for pending in unlisted:
+        problem = pending.problem
+        symptom = symptoms.get(problem.symptom_group_key)
+        if problem.about.is_muted or (pending.is_listed and problem.about.job_key and problem.region in unread):
             continue
         if symptom is None or _ends_outage(symptom, problem):
-            yield told._replace(is_listed=False, repaired_at=told.repaired_at or _time_of_repair(problem, now))
+            yield pending._replace(is_listed=False, repaired_at=pending.repaired_at or _time_of_repair(problem, now))
         elif not symptom.is_confirmed and symptom.kind is not Kind.JOB_UNREAD:
-            yield told._replace(is_listed=False, repaired_at=None)
+            yield pending._replace(is_listed=False, repaired_at=None)
 
 
 def _ends_outage(symptom: Problem, problem: Problem) -> bool:
@@ -116,13 +125,13 @@ def _time_of_repair(problem: Problem, now: Instant) -> Instant:
     return now + -SETTLE if problem.returns else now
 
 
-def _group_of(told: Told) -> _Group:
+def _group_of(pending: PendingAllClear) -> _Group:
     """Return what the problems of one notification have in common, as in ``alertmanager.yml``."""
-    own_name = told.problem.name if told.fault is Fault.JOB else ""
-    return told.problem.region, told.fault, own_name
+    own_name = pending.problem.name if pending.fault is Fault.JOB else ""
+    return pending.problem.region, pending.fault, own_name
 
 
-def _due(group: Sequence[Told], now: Instant) -> list[Problem]:
+def _due(group: Sequence[PendingAllClear], now: Instant) -> list[Problem]:
     """Return the problems of one notification whose all-clear is due."""
     repaired = [(each.problem, now.since(each.repaired_at)) for each in group if each.repaired_at]
     ages = [age for _, age in repaired]
@@ -132,7 +141,7 @@ def _due(group: Sequence[Told], now: Instant) -> list[Problem]:
     return []
 
 
-def ended_findings(told: Iterable[Told]) -> list[Finding]:
+def ended_findings(pending: Iterable[PendingAllClear]) -> list[Finding]:
     """Return a finding for each of the problems that have left the list."""
     return [
         Finding(
@@ -141,6 +150,6 @@ def ended_findings(told: Iterable[Told]) -> list[Finding]:
             summary=printable(f"Ended: {title_of(each.problem, is_first=False)}."),
             remedy=None,
         )
-        for each in told
+        for each in pending
         if not each.is_listed
     ]

@@ -35,10 +35,10 @@ def confirm(problems: Sequence[Problem], now: float, before: Container[ProblemKe
     """
     confirmed = {problem.key for problem in problems if _has_outlasted_patience(problem, now)}
     confirmed |= {problem.key for problem in problems if _is_broken_job(problem) and problem.key in before}
-    audible = [problem for problem in problems if not problem.about.is_muted]
-    witnesses = [problem for problem in audible if problem.key in confirmed and _confirms_its_cause(problem)]
-    confirmed |= {witness.cause.key for witness in witnesses if witness.cause}
-    confirmed |= _begun_together(audible, confirmed)
+    unmuted = [problem for problem in problems if not problem.about.is_muted]
+    effects = [problem for problem in unmuted if problem.key in confirmed and _confirms_its_cause(problem)]
+    confirmed |= {effect.cause.key for effect in effects if effect.cause}
+    confirmed |= _begun_together(unmuted, confirmed)
     return [_decided(problem, is_confirmed=_is_among(confirmed, problem)) for problem in problems]
 
 

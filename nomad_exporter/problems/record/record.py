@@ -1,7 +1,7 @@
 """The record of problems: what is wrong now, what is confirmed, and what has ended. Every output reads it.
 
-A *case* is one fault of one subject, from its first symptom to its last. The record follows cases, so that a server
-which is first silent and then not ready has had one problem. All is pure, and ``recorder.py`` keeps the newest record.
+The record follows each fault from its first symptom to its last, so that a server which is first silent and then not
+ready has had one problem. All is pure, and ``recorder.py`` keeps the newest record.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.problems.finders.all_problems import worst_first
 from nomad_exporter.problems.kinds import BLIND, REBOOT, Kind
-from nomad_exporter.problems.problem import Problem, ProblemKey, TopicKey
-from nomad_exporter.problems.record.all_clear import Told, ended_findings, follow_told
+from nomad_exporter.problems.problem import Problem, ProblemKey, SymptomGroupKey
+from nomad_exporter.problems.record.all_clear import PendingAllClear, ended_findings, next_all_clears
 from nomad_exporter.problems.record.confirmation import confirm
 from nomad_exporter.problems.record.findings import Finding, to_findings
-from nomad_exporter.problems.record.recurrence import Courses, follow, with_courses
+from nomad_exporter.problems.record.recurrence import ProblemHistories, follow, with_histories
 from nomad_exporter.problems.traits import Severity
 
 KEEP_SECONDS = 24 * 3600.0
@@ -31,11 +31,11 @@ FIRST_LOOK_SECONDS = 600.0
 """The longest time after its start for which the exporter expects to find faults that are older than itself."""
 
 
-class Case(NamedTuple):
-    """One fault of one subject."""
+class OngoingProblem(NamedTuple):
+    """One fault of one subject, whose symptoms may change. When it is over, it becomes an ``EndedProblem``."""
 
     problem: Problem
-    """The sighting that tells most about the fault. It is confirmed if any sighting was."""
+    """The observation that tells most about the fault. It is confirmed if any observation was."""
 
     began: Instant
     is_old: bool
@@ -73,9 +73,9 @@ class Record:
     ended: Sequence[EndedProblem] = ()
     """The problems that have ended within ``KEEP_SECONDS``, the oldest first."""
 
-    cases: Mapping[TopicKey, Case] = field(default_factory=dict)
-    courses: Courses = field(default_factory=dict)
-    told: Mapping[ProblemKey, Told] = field(default_factory=dict)
+    ongoing_problems: Mapping[SymptomGroupKey, OngoingProblem] = field(default_factory=dict)
+    histories: ProblemHistories = field(default_factory=dict)
+    all_clears: Mapping[ProblemKey, PendingAllClear] = field(default_factory=dict)
 
     findings: Sequence[Finding] = ()
     """The problems that ``/metrics`` exports, as ``exported`` returns them."""
@@ -88,14 +88,14 @@ class Record:
 
         That is so if the exporter is blind, or if the problem may continue a fault that was confirmed before.
         """
-        case = self.cases.get(problem.topic_key)
+        ongoing = self.ongoing_problems.get(problem.symptom_group_key)
         if problem.kind in BLIND:
             return True
-        if case is None or problem.severity is Severity.NOTICE:
+        if ongoing is None or problem.severity is Severity.NOTICE:
             return False
         if problem.severity is Severity.UNKNOWN and problem.since and self.at.wall - problem.since.time >= REBOOT:
             return True
-        return case.is_old or bool(case.problem.is_confirmed)
+        return ongoing.is_old or bool(ongoing.problem.is_confirmed)
 
 
 class Step(NamedTuple):
@@ -114,48 +114,50 @@ def first_record(now: Instant) -> Record:
 def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
     """Return the record after the problems that the finders have ``found`` now."""
     confirmed_keys = {problem.key for problem in before.problems if problem.is_confirmed}
-    courses = follow(before.courses, found, confirmed_keys, now)
-    problems = worst_first(confirm(with_courses(found, courses, now), now.wall, confirmed_keys))
+    histories = follow(before.histories, found, confirmed_keys, now)
+    problems = worst_first(confirm(with_histories(found, histories, now), now.wall, confirmed_keys))
 
-    cases = {}
+    ongoing_problems = {}
     confirmed = []
-    closed = dict(before.cases)
+    closed = dict(before.ongoing_problems)
     for key, problem in _leading_problems(problems).items():
-        case = before.cases.get(key)
-        if case is None or _is_superseded(case, problem):
-            case = Case(problem, _start_of(problem, now), is_old=before.first_look_began is not None)
+        ongoing = before.ongoing_problems.get(key)
+        if ongoing is None or _is_superseded(ongoing, problem):
+            ongoing = OngoingProblem(problem, _start_of(problem, now), is_old=before.first_look_began is not None)
         else:
-            case = _continued(closed.pop(key), problem, now)
-        if problem.is_confirmed and not case.is_announced and not problem.repeats_its_cause:
+            ongoing = _continued(closed.pop(key), problem, now)
+        if problem.is_confirmed and not ongoing.is_announced and not problem.repeats_its_cause:
             confirmed.append(problem)
-            case = case._replace(is_announced=True)
-        cases[key] = case
+            ongoing = ongoing._replace(is_announced=True)
+        ongoing_problems[key] = ongoing
 
-    absent = {key: case for key, case in closed.items() if key not in cases}
-    for key, case in _left_open(absent, problems, now).items():
-        cases[key] = case
+    absent = {key: ongoing for key, ongoing in closed.items() if key not in ongoing_problems}
+    for key, ongoing in _left_open(absent, problems, now).items():
+        ongoing_problems[key] = ongoing
         del closed[key]
 
-    ended = [_end(case, now) for case in closed.values() if case.is_announced or _is_worth_keeping(case.problem)]
-    old = {key for key, case in cases.items() if case.is_old}
-    pausing = {key for key, case in cases.items() if case.paused_at}
-    told = follow_told(before.told, problems, now, old=old, pausing=pausing)
+    ended = [
+        _end(ongoing, now) for ongoing in closed.values() if ongoing.is_announced or _is_worth_keeping(ongoing.problem)
+    ]
+    old = {key for key, ongoing in ongoing_problems.items() if ongoing.is_old}
+    pausing = {key for key, ongoing in ongoing_problems.items() if ongoing.paused_at}
+    all_clears = next_all_clears(before.all_clears, problems, now, old=old, pausing=pausing)
     record = Record(
         at=now,
         problems=problems,
         ended=_next_ended(before.ended, ended, [*confirmed, *(each.problem for each in ended)], now),
-        cases=cases,
-        courses=courses,
-        told=told,
-        findings=exported(problems, told),
+        ongoing_problems=ongoing_problems,
+        histories=histories,
+        all_clears=all_clears,
+        findings=exported(problems, all_clears),
         first_look_began=before.first_look_began if _is_first_look_open(before, problems, now) else None,
     )
     return Step(record, confirmed, ended)
 
 
-def exported(problems: Sequence[Problem], told: Mapping[ProblemKey, Told]) -> list[Finding]:
+def exported(problems: Sequence[Problem], all_clears: Mapping[ProblemKey, PendingAllClear]) -> list[Finding]:
     """Return the findings among the present ``problems``, and among those whose all-clear is not due yet."""
-    return [*to_findings(problems), *ended_findings(told.values())]
+    return [*to_findings(problems), *ended_findings(all_clears.values())]
 
 
 def _is_first_look_open(before: Record, problems: Iterable[Problem], now: Instant) -> bool:
@@ -164,54 +166,58 @@ def _is_first_look_open(before: Record, problems: Iterable[Problem], now: Instan
     return any(problem.severity is Severity.UNKNOWN for problem in problems)
 
 
-# Cases.
+# Ongoing problems.
 
 
-def _leading_problems(problems: Iterable[Problem]) -> Mapping[TopicKey, Problem]:
-    """Return the worst confirmed problem of each topic, or else its worst problem. A notice opens no case."""
-    leading: dict[TopicKey, Problem] = {}
+def _leading_problems(problems: Iterable[Problem]) -> Mapping[SymptomGroupKey, Problem]:
+    """Return the worst confirmed problem of each symptom group, or else its worst problem. Ignore notices."""
+    leading: dict[SymptomGroupKey, Problem] = {}
     for problem in problems:
         if problem.severity is Severity.NOTICE:
             continue
-        key = problem.topic_key
+        key = problem.symptom_group_key
         if key not in leading or (problem.is_confirmed and not leading[key].is_confirmed):
             leading[key] = problem
     return leading
 
 
-def _left_open(absent: Mapping[TopicKey, Case], problems: Sequence[Problem], now: Instant) -> Mapping[TopicKey, Case]:
-    """Return those of the cases without a present problem that have not ended."""
+def _left_open(
+    absent: Mapping[SymptomGroupKey, OngoingProblem], problems: Sequence[Problem], now: Instant
+) -> Mapping[SymptomGroupKey, OngoingProblem]:
+    """Return the ``absent`` problems that have not ended, although no finder reports them now."""
     unread = {problem.region for problem in problems if problem.kind is Kind.JOBS_UNREAD}
-    recurring = {problem.topic_key for problem in problems if problem.returns}
+    recurring = {problem.symptom_group_key for problem in problems if problem.returns}
     left_open = {}
-    for key, case in absent.items():
-        cause = case.problem.cause
-        if case.problem.about.job_key and case.problem.region in unread:
-            left_open[key] = case  # The fault of a job does not end because its region cannot be read.
-        elif cause and cause.topic_key in recurring:
-            left_open[key] = case._replace(paused_at=case.paused_at or now)  # It comes back with its cause.
+    for key, ongoing in absent.items():
+        cause = ongoing.problem.cause
+        if ongoing.problem.about.job_key and ongoing.problem.region in unread:
+            left_open[key] = ongoing  # The fault of a job does not end because its region cannot be read.
+        elif cause and cause.symptom_group_key in recurring:
+            left_open[key] = ongoing._replace(paused_at=ongoing.paused_at or now)  # It comes back with its cause.
     return left_open
 
 
-def _is_superseded(case: Case, problem: Problem) -> bool:
-    """Return whether a problem is another fault than that of a case. What cannot be seen ends nothing."""
-    if case.paused_at and problem.is_confirmed and not any(each.returns for each in problem.with_causes()):
+def _is_superseded(ongoing: OngoingProblem, problem: Problem) -> bool:
+    """Return whether a problem is another fault than that of an ongoing problem. What cannot be seen ends nothing."""
+    if ongoing.paused_at and problem.is_confirmed and not any(each.returns for each in problem.with_causes()):
         return True
-    are_confirmed = bool(case.problem.is_confirmed and problem.is_confirmed)
-    return are_confirmed and problem.kind is not case.problem.kind and problem.severity is not Severity.UNKNOWN
+    are_confirmed = bool(ongoing.problem.is_confirmed and problem.is_confirmed)
+    return are_confirmed and problem.kind is not ongoing.problem.kind and problem.severity is not Severity.UNKNOWN
 
 
-def _continued(case: Case, problem: Problem, now: Instant) -> Case:
-    if case.paused_at and not problem.is_confirmed:
-        return case  # It is not known yet whether this is the next spell, or another fault.
-    told = problem if _informativeness(problem) > _informativeness(case.problem) else case.problem
-    began = min(case.began, _start_of(problem, now), key=lambda at: at.monotonic) if problem.returns else case.began
+def _continued(ongoing: OngoingProblem, problem: Problem, now: Instant) -> OngoingProblem:
+    if ongoing.paused_at and not problem.is_confirmed:
+        return ongoing  # It is not known yet whether this is the next occurrence, or another fault.
+    clearest = problem if _informativeness(problem) > _informativeness(ongoing.problem) else ongoing.problem
+    began = ongoing.began
+    if problem.returns:
+        began = min(began, _start_of(problem, now), key=lambda at: at.monotonic)
     paused_at = _instant_of(problem.last_seen, now) if problem.returns and problem.last_seen else None
-    return Case(told, began, case.is_old, case.is_announced, paused_at)
+    return OngoingProblem(clearest, began, ongoing.is_old, ongoing.is_announced, paused_at)
 
 
 def _informativeness(problem: Problem) -> tuple[int, ...]:
-    """Return the key by which the sighting is greatest that says best what a fault was, and why."""
+    """Return a sort key, which is greatest for the problem that says best what a fault was, and why."""
     judged = problem.about.job
     has_cause_in_job = judged is not None and judged.verdict.cause not in (None, Cause.UNKNOWN)
     is_known = problem.severity is not Severity.UNKNOWN
@@ -246,11 +252,11 @@ def _is_worth_keeping(problem: Problem) -> bool:
     return problem.severity is not Severity.UNKNOWN
 
 
-def _end(case: Case, now: Instant) -> EndedProblem:
-    since = case.problem.since
-    is_start_exact = not case.is_old or (since is not None and since.is_exact)
-    problem = replace(case.problem, remedy=None)
-    return EndedProblem(problem, case.began, case.paused_at or now, is_start_exact)
+def _end(ongoing: OngoingProblem, now: Instant) -> EndedProblem:
+    since = ongoing.problem.since
+    is_start_exact = not ongoing.is_old or (since is not None and since.is_exact)
+    problem = replace(ongoing.problem, remedy=None)
+    return EndedProblem(problem, ongoing.began, ongoing.paused_at or now, is_start_exact)
 
 
 def _next_ended(
@@ -263,19 +269,19 @@ def _next_ended(
         return before
 
     def is_kept(ended: EndedProblem) -> bool:
-        since = recurring_since.get(ended.problem.topic_key)
-        is_earlier_spell = since is not None and now.wall - now.since(ended.ended) >= since
-        return not is_earlier_spell and now.since(ended.ended) <= KEEP_SECONDS
+        since = recurring_since.get(ended.problem.symptom_group_key)
+        is_earlier_occurrence = since is not None and now.wall - now.since(ended.ended) >= since
+        return not is_earlier_occurrence and now.since(ended.ended) <= KEEP_SECONDS
 
     kept = [*filter(is_kept, before), *new]
     kept.sort(key=lambda ended: (bool(ended.problem.is_confirmed), ended.ended.monotonic))
     return sorted(kept[-MAX_ENDED:], key=lambda ended: ended.ended.monotonic)
 
 
-def _recurring_since(problems: Iterable[Problem]) -> Mapping[TopicKey, float]:
-    """Return the start of each recurring fault by its topic, and by the topics of its effects."""
+def _recurring_since(problems: Iterable[Problem]) -> Mapping[SymptomGroupKey, float]:
+    """Return the start of each recurring fault by its symptom group, and by the symptom groups of its effects."""
     return {
-        problem.topic_key: each.since.time
+        problem.symptom_group_key: each.since.time
         for problem in problems
         for each in problem.with_causes()
         if each.returns and each.since

@@ -14,9 +14,9 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, as_last_seen, since_instant, with_causes_from
 from nomad_exporter.problems.record.events import step_events
 from nomad_exporter.problems.record.record import Record, Step, exported, first_record, next_step
-from nomad_exporter.problems.record.standstill import Standstill, find_standstill
+from nomad_exporter.problems.record.steady_state import SteadyState, find_steady_state
 from nomad_exporter.problems.situation.knowledge import Knowledge
-from nomad_exporter.problems.situation.situation import situation_of_suspects
+from nomad_exporter.problems.situation.situation import reduced_situation
 
 PROBLEMS_PER_SECOND = 50
 """After a step, the next step waits one second for so many problems. So a mass failure does not keep a core busy."""
@@ -53,7 +53,7 @@ class Recorder:
         self._clock = clock
         self._log = log
         self._record = first_record(clock())
-        self._standstill = Standstill((), self._record.at, 0.0)
+        self._steady_state = SteadyState((), self._record.at, 0.0)
         self._trouble = _NOT_YET
 
     def step(self) -> None:
@@ -76,11 +76,11 @@ class Recorder:
             self._log(events)
 
     def _next_step(self, now: Instant) -> Step:
-        found = find_problems(situation_of_suspects(self._knowledge(), now), self._standstill.found)
-        if self._standstill.lasts(found, now):
+        found = find_problems(reduced_situation(self._knowledge(), now), self._steady_state.found)
+        if self._steady_state.lasts(found, now):
             return Step(replace(self._record, at=now), confirmed=(), ended=())
         step = next_step(self._record, found, now)
-        self._standstill = find_standstill(self._record, found, step.record)
+        self._steady_state = find_steady_state(self._record, found, step.record)
         return step
 
     def record(self, known: Knowledge, now: Instant) -> Record:
@@ -112,4 +112,4 @@ def _as_unknown(record: Record, message: str, known: Knowledge, now: Instant) ->
     ]
     faults = {problem.key: problem for problem in as_last_seen(record.problems, record.at.wall)}
     problems = worst_first([*unknown, *with_causes_from(faults, faults.values())])
-    return replace(record, problems=problems, findings=exported(problems, record.told))
+    return replace(record, problems=problems, findings=exported(problems, record.all_clears))

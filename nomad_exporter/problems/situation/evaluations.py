@@ -16,9 +16,9 @@ from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.discovery.gaps import find_undiscovered
 from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.problems.situation.healthy_clients import ClientProfile
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.silent_clients import with_advice
-from nomad_exporter.problems.situation.suspects import Likeness
 
 R = TypeVar("R")
 
@@ -53,14 +53,14 @@ def evaluate_alike(
     state = known.fleet_state()
     possible_servers = _possible_servers(known)
     servers_by_cluster = find_known_servers(possible_servers)
-    groups: dict[Likeness | AgentKey, list[Entry[R]]] = defaultdict(list)
+    groups: dict[ClientProfile | AgentKey, list[Entry[R]]] = defaultdict(list)
     for entry in entries:
         snapshot = entry.snapshot
-        likeness = state.likeness_at(snapshot, now, known.thresholds)
+        profile = state.profile_at(snapshot, now, known.thresholds)
         servers = servers_by_cluster.get(snapshot.agent.cluster, NO_KNOWN_SERVERS)
         # A client with the name of a server must not share the "safe to stop" of the other clients.
-        if likeness and find_server_with_same_name(snapshot, servers) is None:
-            groups[likeness].append(entry)
+        if profile and find_server_with_same_name(snapshot, servers) is None:
+            groups[profile].append(entry)
         else:
             groups[snapshot.agent.key].append(entry)
     firsts = [group[0].snapshot for group in groups.values()]

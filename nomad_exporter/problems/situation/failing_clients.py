@@ -11,8 +11,8 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.judge.clients import ClientFault, judge_client
 from nomad_exporter.cluster.jobs.judge.region import RegionJobs
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
+from nomad_exporter.cluster.jobs.read.client_symptoms import ClientSymptom, LastStarts
 from nomad_exporter.cluster.jobs.read.model import JobKey
-from nomad_exporter.cluster.jobs.read.setbacks import LastStarts, Setback
 from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.problems.situation.region_nodes import RegionNodes, last_known_nodes
@@ -43,16 +43,16 @@ def failing_node_ids(regions: Iterable[RegionJobs], region_nodes: RegionNodes, n
 
 
 def _of_region(entry: RegionJobs, jobs: JudgedJobs, nodes: JudgedNodes, read_at: float) -> Iterator[FailingClient]:
-    by_node: dict[str, list[tuple[JobKey, Setback]]] = defaultdict(list)
-    for job in jobs.tally.with_setbacks:
-        for setback in job.setbacks:
-            by_node[setback.origin.node_id].append((job.key, setback))
-    for node_id, setbacks in sorted(by_node.items()):
+    by_node: dict[str, list[tuple[JobKey, ClientSymptom]]] = defaultdict(list)
+    for job in jobs.tally.with_client_symptoms:
+        for symptom in job.client_symptoms:
+            by_node[symptom.origin.node_id].append((job.key, symptom))
+    for node_id, symptoms in sorted(by_node.items()):
         judged = nodes.by_id.get(node_id)
         if judged is None or judged.condition is not NodeCondition.READY:
             continue
         ready_since = judged.since if judged.is_since_exact else -math.inf
-        fault = judge_client(setbacks, jobs.jobs.starts.get(node_id, LastStarts()), read_at, ready_since=ready_since)
+        fault = judge_client(symptoms, jobs.jobs.starts.get(node_id, LastStarts()), read_at, ready_since=ready_since)
         # An unhealthy driver is a problem of its own, and explains why allocations hang.
         if fault and (fault.error or not judged.unhealthy_drivers):
             yield FailingClient(judged, fault, entry)

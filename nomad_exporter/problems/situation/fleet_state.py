@@ -19,7 +19,12 @@ from nomad_exporter.cluster.regions.subject import RegionSource
 from nomad_exporter.nomad.agent import Agent, AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.problems.situation.suspects import Likeness, Suspects, find_suspects, likeness_of
+from nomad_exporter.problems.situation.healthy_clients import (
+    AgentsToInspect,
+    ClientProfile,
+    profile_of,
+    select_agents_to_inspect,
+)
 from nomad_exporter.problems.situation.timeline import UNSEEN, Timeline
 
 LOGGED_QUESTIONS = (Question.LIVE, Question.READY)
@@ -44,7 +49,7 @@ class KnownAgent(NamedTuple):
     expires_at: float = -math.inf
     """When to evaluate the agent again even without a new reading, in monotonic time. Verdicts also depend on ages."""
     is_client: bool = False
-    likeness: Likeness | None = None
+    profile: ClientProfile | None = None
     """None unless the agent is a healthy client."""
 
 
@@ -104,23 +109,23 @@ class FleetState:
     thresholds: Thresholds | None = None
     """The thresholds with which the verdicts were made. A reload can change them."""
     regions: RegionTimelines = field(default_factory=dict)
-    suspects: Suspects = field(default_factory=Suspects)
+    to_inspect: AgentsToInspect = field(default_factory=AgentsToInspect)
 
     def timeline_of(self, region: RegionKey, source: RegionSource[Any, Any], key: Hashable) -> Timeline:
         """Return the timeline of a node by its ID, or of a job by its key."""
         timelines = self.regions.get((region, source))
         return timelines.by_key.get(key, UNSEEN) if timelines else UNSEEN
 
-    def likeness_at(self, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Likeness | None:
-        """Return the likeness of a client that was healthy at the last check, if it is certain to be healthy now.
+    def profile_at(self, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> ClientProfile | None:
+        """Return the profile of a client that was healthy at the last check, if it is certain to be healthy now.
 
         That is so if the client has only repeated itself since, and none of its answers is overdue.
         """
         known = self.agents.get(snapshot.agent.key)
-        if known is None or known.likeness is None or thresholds is not self.thresholds:
+        if known is None or known.profile is None or thresholds is not self.thresholds:
             return None
         is_overdue = snapshot[HEALTH].age_without_rest(now) > min(thresholds.max_health_age, thresholds.max_age)
-        return known.likeness if _is_still_valid(known, snapshot, now) and not is_overdue else None
+        return known.profile if _is_still_valid(known, snapshot, now) and not is_overdue else None
 
 
 def next_state(
@@ -133,21 +138,21 @@ def next_state(
     has_same_thresholds = thresholds == before.thresholds
     agents = {}
     servers = []
-    by_likeness: dict[Likeness | None, list[Snapshot]] = defaultdict(list)
+    by_profile: dict[ClientProfile | None, list[Snapshot]] = defaultdict(list)
     for snapshot in fleet:
         key = snapshot.agent.key
         known = before.agents.get(key)
         if not (known and has_same_thresholds and _is_still_valid(known, snapshot, now)):
             known = _update_agent(known, snapshot, now, thresholds)
         agents[key] = known
-        by_likeness[known.likeness].append(snapshot)
+        by_profile[known.profile].append(snapshot)
         if not known.is_client:
             servers.append(snapshot)
     # Most agents are clients. They matter to a cluster's status only if a server has not reported its region.
     has_all_regions = all(server.known_region for server in servers)
     relevant = servers if has_all_regions else fleet
     clusters = update_clusters(before.clusters, relevant, polled, now, thresholds)
-    return FleetState(agents, clusters, thresholds, suspects=find_suspects(by_likeness))
+    return FleetState(agents, clusters, thresholds, to_inspect=select_agents_to_inspect(by_profile))
 
 
 def known_about(agent: Agent, known: KnownAgent | None) -> KnownAgent:
@@ -186,12 +191,12 @@ def _update_agent(known: KnownAgent | None, snapshot: Snapshot, now: Instant, th
     expires_at = now.monotonic + intervals * thresholds.max_health_interval + snapshot.rest
     if snapshot.last_poll_ended is None:
         expires_at = math.inf  # Nothing has an age yet, and the first polls of a large fleet take minutes.
-    likeness = likeness_of(evaluation, now)
-    if likeness:
+    profile = profile_of(evaluation, now)
+    if profile:
         expires_at = min(expires_at, now.monotonic + thresholds.max_age - snapshot[SELF].age_without_rest(now))
     is_client = snapshot.known_roles == {Role.CLIENT}
     reading = snapshot.last_significant_reading
-    return KnownAgent(snapshot.agent, verdicts, timeline, reading, expires_at, is_client, likeness)
+    return KnownAgent(snapshot.agent, verdicts, timeline, reading, expires_at, is_client, profile)
 
 
 def update_clusters(

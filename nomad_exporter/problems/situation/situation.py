@@ -131,20 +131,20 @@ def situation_of_fleet(known: Knowledge, agents: Sequence[Evaluation], now: Inst
     )
 
 
-def situation_of_suspects(known: Knowledge, now: Instant) -> Situation:
-    """Return the situation of all clusters, nodes and jobs, but of the agents only with the suspects of the last check.
+def reduced_situation(known: Knowledge, now: Instant) -> Situation:
+    """Return the situation of all clusters, nodes and jobs, with only the agents that the last check has selected.
 
     It has the same problems as the whole situation, and its cost does not depend on the number of healthy clients.
     """
-    suspects = known.fleet_state().suspects
-    servers = [snapshot for snapshot in suspects.snapshots if snapshot.may_be_server]
-    clients = [snapshot for snapshot in suspects.snapshots if not snapshot.may_be_server]
+    to_inspect = known.fleet_state().to_inspect
+    servers = [snapshot for snapshot in to_inspect.snapshots if snapshot.may_be_server]
+    clients = [snapshot for snapshot in to_inspect.snapshots if not snapshot.may_be_server]
     agents = [
         *evaluate(servers, servers, now, known.thresholds),
         *evaluate((), clients, now, known.thresholds, (Question.LIVE, Question.READY)),
     ]
     situation = situation_of_fleet(known, with_advice(agents, known.nodes(now), now), now)
-    return replace(situation, left_out=suspects.left_out)
+    return replace(situation, left_out=to_inspect.left_out)
 
 
 def situation_of_agents(known: Knowledge, entries: Iterable[Entry[Any]], now: Instant) -> Situation:

@@ -73,7 +73,7 @@ class Watch:
         fleet = [entry.snapshot for entry in known.store.entries()]
         state = next_state(before, fleet, known.store.polled_clusters, now, known.thresholds)
         self._state = replace(state, regions=next_timelines(before.regions, known, now))
-        self._silent_agents = sum(1 for snapshot in state.suspects.snapshots if snapshot.consecutive_failures)
+        self._silent_agents = sum(1 for snapshot in state.to_inspect.snapshots if snapshot.consecutive_failures)
         self._log.add(list(find_differences(before, self._state)))
 
         self._nodes, node_events = compare_nodes(self._nodes, known.nodes(now), self._state.clusters)

@@ -80,11 +80,11 @@ def _causes_of(effects: Sequence[Problem], problems: Sequence[Problem]) -> list[
     if effects[0].name:
         return causes
     # The problem of a cluster has only the first of its dead servers as its cause, but the reader needs all of them.
-    likenesses = {_likeness(cause) for cause in causes}
-    return [problem for problem in problems if _likeness(problem) in likenesses]
+    keys = {_grouping_key(cause) for cause in causes}
+    return [problem for problem in problems if _grouping_key(problem) in keys]
 
 
-def _likeness(problem: Problem) -> tuple[object, ...]:
+def _grouping_key(problem: Problem) -> tuple[object, ...]:
     return problem.kind, problem.region, problem.reason
 
 

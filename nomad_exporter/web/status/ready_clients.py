@@ -44,9 +44,9 @@ def _separate_ready_clients(
     ready: dict[RegionKey, dict[str, Entry[Any]]] = defaultdict(dict)
     for entry in known.store.entries():
         agent = entry.snapshot.agent
-        likeness = state.likeness_at(entry.snapshot, now, known.thresholds) if agent.is_discovered else None
-        if likeness and statuses.get(likeness.region, {}).get(agent.id) is MachineStatus.READY:
-            ready[likeness.region][agent.id] = entry
+        profile = state.profile_at(entry.snapshot, now, known.thresholds) if agent.is_discovered else None
+        if profile and statuses.get(profile.region, {}).get(agent.id) is MachineStatus.READY:
+            ready[profile.region][agent.id] = entry
         else:
             others.append(entry)
     return others, ready

@@ -35,7 +35,7 @@ STEP_MINUTES = 2
 """The time between two steps, after the first step has raised its alerts."""
 
 
-class Course(NamedTuple):
+class ExpectedAlerts(NamedTuple):
     """How the alerts of an incident come and go."""
 
     fire_within: int
@@ -46,34 +46,38 @@ class Course(NamedTuple):
     """The alerts that fire meanwhile, but that the incident does not name."""
 
 
-COURSES = {
-    "quorum-lost": Course(10, 4, ("NomadAgentNotLive",)),
-    "leader-killed": Course(23, 4),
-    "follower-cut-off": Course(17, 4, ("NomadServerFailed",)),
-    "client-cut-off": Course(4, 4, ("NomadAllocationsLost",)),
-    "service-down": Course(3, 4),
-    "checks-fail": Course(3, 4),
-    "client-disconnected": Course(4, 4, ("NomadAllocationsLost",)),
-    "client-unreachable": Course(13, 4),
-    "driver-unhealthy": Course(5, 4),
-    "token-revoked": Course(12, 2),
-    "region-lost": Course(7, 4, ("NomadNoLeader", "NomadAgentNotLive", "NomadClientsNotReady")),
-    "gossip-encryption-off": Course(3, 2, ("NomadLeaderContactLost",)),
-    "unstable-network": Course(9, 40),
-    "server-overloaded": Course(17, 5),
-    "disk-full": Course(3, 4),
-    "acl-off": Course(4, 2),
-    "second-cluster": Course(7, 7),
-    "deployment-fails": Course(3, 4),
-    "job-does-not-fit": Course(17, 4),
-    "task-crashes": Course(12, 4, ("NomadDeploymentFailed",)),
-    "task-out-of-memory": Course(5, 4),
-    "scheduler-paused": Course(2, 4),
-    "telemetry-filtered": Course(20, 2),
+EXPECTED_ALERTS = {
+    "quorum-lost": ExpectedAlerts(10, 4, ("NomadAgentNotLive",)),
+    "leader-killed": ExpectedAlerts(23, 4),
+    "follower-cut-off": ExpectedAlerts(17, 4, ("NomadServerFailed",)),
+    "client-cut-off": ExpectedAlerts(4, 4, ("NomadAllocationsLost",)),
+    "service-down": ExpectedAlerts(3, 4),
+    "checks-fail": ExpectedAlerts(3, 4),
+    "client-disconnected": ExpectedAlerts(4, 4, ("NomadAllocationsLost",)),
+    "client-unreachable": ExpectedAlerts(13, 4),
+    "driver-unhealthy": ExpectedAlerts(5, 4),
+    "token-revoked": ExpectedAlerts(12, 2),
+    "region-lost": ExpectedAlerts(7, 4, ("NomadNoLeader", "NomadAgentNotLive", "NomadClientsNotReady")),
+    "gossip-encryption-off": ExpectedAlerts(3, 2, ("NomadLeaderContactLost",)),
+    "unstable-network": ExpectedAlerts(9, 40),
+    "server-overloaded": ExpectedAlerts(17, 5),
+    "disk-full": ExpectedAlerts(3, 4),
+    "acl-off": ExpectedAlerts(4, 2),
+    "second-cluster": ExpectedAlerts(7, 7),
+    "deployment-fails": ExpectedAlerts(3, 4),
+    "job-does-not-fit": ExpectedAlerts(17, 4),
+    "task-crashes": ExpectedAlerts(12, 4, ("NomadDeploymentFailed",)),
+    "task-out-of-memory": ExpectedAlerts(5, 4),
+    "scheduler-paused": ExpectedAlerts(2, 4),
+    "telemetry-filtered": ExpectedAlerts(20, 2),
 }
 
-LONG = {name for name, course in COURSES.items() if course.fire_within + course.end_within > 15}
-"""Courses that mostly wait. For every change, other files play their steps and test when their alerts fire."""
+LONG = {
+    name
+    for name, expected_alerts in EXPECTED_ALERTS.items()
+    if expected_alerts.fire_within + expected_alerts.end_within > 15
+}
+"""Incidents that mostly wait. For every change, other files play their steps and test when their alerts fire."""
 
 SLOW_TO_FIRE = ("client-ineligible", "version-skew")
 """Incidents whose alerts fire only after hours. test_rules.py tests when."""
@@ -118,14 +122,14 @@ def names(*alert_lists: Sequence[Labels]) -> set[str]:
 
 
 def step_minutes(name: str) -> list[int]:
-    """Return how long each step of an incident lasts in its course."""
+    """Return how long each step of an incident lasts."""
     steps_between = len(INCIDENTS[name].steps) - 2
-    return [COURSES[name].fire_within, *[STEP_MINUTES] * steps_between, COURSES[name].end_within]
+    return [EXPECTED_ALERTS[name].fire_within, *[STEP_MINUTES] * steps_between, EXPECTED_ALERTS[name].end_within]
 
 
 @pytest.fixture(scope="module")
 def with_problems(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Timeline]:
-    """Return a function that plays the course of an incident, once for all tests."""
+    """Return a function that plays an incident, once for all tests."""
 
     @functools.cache
     def play(name: str) -> Timeline:
@@ -150,7 +154,7 @@ def timeline_of(with_problems: Callable[[str], Timeline]) -> Callable[[str], Tim
 
 
 def test_every_alert_has_an_incident():
-    played = {*COURSES, *SLOW_TO_FIRE, *WITH_TLS}
+    played = {*EXPECTED_ALERTS, *SLOW_TO_FIRE, *WITH_TLS}
     raised = {alert for name in played for alert in INCIDENTS[name].alerts}
 
     assert played == {incident.name for incident in INCIDENTS.values() if incident.alerts}
@@ -159,22 +163,24 @@ def test_every_alert_has_an_incident():
     }
 
 
-@pytest.mark.parametrize("name", share(COURSES, full=LONG))
+@pytest.mark.parametrize("name", share(EXPECTED_ALERTS, full=LONG))
 def test_alerts_fire_and_end_and_no_other_fires(timeline_of, name):
     expected = set(INCIDENTS[name].alerts)
-    course = COURSES[name]
+    expected_alerts = EXPECTED_ALERTS[name]
     timeline = timeline_of(name)
     last_minute = sum(step_minutes(name))
 
     assert min(timeline) > 0
-    assert names(timeline[course.fire_within]) >= expected
+    assert names(timeline[expected_alerts.fire_within]) >= expected
     assert names(timeline.get(last_minute, [])) & expected == set()
-    assert names(*timeline.values()) - expected == set(course.others)
+    assert names(*timeline.values()) - expected == set(expected_alerts.others)
 
 
-@pytest.mark.parametrize("name", share(COURSES, full=LONG))
+@pytest.mark.parametrize("name", share(EXPECTED_ALERTS, full=LONG))
 def test_each_alert_of_an_incident_has_its_problem(with_problems, name):
-    until_repair = [alerts for minute, alerts in with_problems(name).items() if minute <= COURSES[name].fire_within]
+    until_repair = [
+        alerts for minute, alerts in with_problems(name).items() if minute <= EXPECTED_ALERTS[name].fire_within
+    ]
     kinds = {alert["kind"] for alerts in until_repair for alert in alerts if alert["alertname"] == PROBLEM}
 
     expected = {alert: {kind.label for kind in PROBLEMS[alert]} for alert in names(*until_repair) & PROBLEMS.keys()}
@@ -188,7 +194,7 @@ ABOUT_CLIENTS = ("client-cut-off", "client-disconnected", "driver-unhealthy")
 @pytest.mark.parametrize("name", share(ABOUT_CLIENTS, full=ABOUT_CLIENTS[1:]))
 def test_minimal_client_metrics_raise_the_same_alerts(timeline_of, tmp_path, name):
     minimal = {"web": {"minimal_client_metrics": True}}
-    minutes = COURSES[name].fire_within
+    minutes = EXPECTED_ALERTS[name].fire_within
     # This alert would fire if the setting had no effect.
     proof = own_rules({"ClientHasAllMetrics": "nomad_node_draining or nomad_agent_client_known_servers"})
 
@@ -236,14 +242,14 @@ def assert_notified(firing, expected, folder):
 
 @pytest.mark.parametrize("name", share(NOTIFICATIONS, full=LONG))
 def test_incident_is_one_notification(timeline_of, tmp_path, name):
-    assert_notified(timeline_of(name)[COURSES[name].fire_within], [NOTIFICATIONS[name]], tmp_path)
+    assert_notified(timeline_of(name)[EXPECTED_ALERTS[name].fire_within], [NOTIFICATIONS[name]], tmp_path)
 
 
 def test_lost_quorum_is_notified_with_the_dead_servers(timeline_of, tmp_path):
     name = "quorum-lost"
     expected = [*[("NomadAgentNotLive", None, None)] * 2, ("NomadQuorumLost", None, None)]
 
-    assert_notified(timeline_of(name)[COURSES[name].fire_within], expected, tmp_path)
+    assert_notified(timeline_of(name)[EXPECTED_ALERTS[name].fire_within], expected, tmp_path)
 
 
 def own_rules(expressions: Mapping[str, str]) -> str:
@@ -265,7 +271,7 @@ def test_rolling_restart_raises_nothing(tmp_path):
 
 def test_alert_about_failing_checks_outlasts_a_restart_of_the_exporter(tmp_path):
     incident = INCIDENTS["checks-fail"]
-    fire_within = COURSES[incident.name].fire_within
+    fire_within = EXPECTED_ALERTS[incident.name].fire_within
     last_minute = fire_within + 8  # Longer than an alert is held for a new exporter.
 
     timeline = play_for_alerts(incident, [last_minute], RULES, tmp_path, restart_minute=fire_within + 1)

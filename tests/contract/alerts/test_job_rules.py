@@ -57,7 +57,7 @@ JOB_UNREAD = state("unread", "unknown")
 JOBS_UNREAD = Phase((problem(f'{EXPORTER},nomad_region="unknown"', "jobs_unread"),))
 
 
-def course(*phases, has_stale_markers=True):
+def series_of_phases(*phases, has_stale_markers=True):
     """Return the series of a job that runs until ``START``, and then has these phases."""
     timed = [RUNNING.lasting(START), *phases]
     timed = [phase._replace(series=(SCRAPED, *phase.series)) if phase.series else phase for phase in timed]
@@ -113,7 +113,7 @@ def on_time(kind, alert, severity):
     suspected = broken(kind.label, severity=severity, is_confirmed=False)
     confirmed = broken(kind.label, severity=severity)
     over = broken(kind.label, severity=severity, cause="ended")
-    series = course(suspected.lasting(2), confirmed.lasting(2), over.lasting(1.5), state("stopped"))
+    series = series_of_phases(suspected.lasting(2), confirmed.lasting(2), over.lasting(1.5), state("stopped"))
     firing = {6.5: {}, 7: one(alert, severity), 10: one(alert, severity), 10.5: {}}
     return case(f"confirmed {kind.label} is one {severity} alert for a pair, and ends", as_pair(series), firing)
 
@@ -139,25 +139,25 @@ CHECKS_FAIL = state("checks_failing", "down", IS_DOWN.series[-1]).lasting(2)
 CHECKS_UNKNOWN = problem(REGION, "checks_unknown", cause="refused")
 UNKNOWN_CHECKS = f'nomad_job_allocations_unknown_checks{{{JOB},task_group="app"}}'
 
-COURSES = [
+TIMELINES = [
     case(
         "exporter that restarts without the results of failing checks resolves nothing for 15 minutes",
-        course(CHECKS_FAIL, NO_EXPORTER.lasting(1), state("running", "ok", CHECKS_UNKNOWN, UNKNOWN_CHECKS)),
+        series_of_phases(CHECKS_FAIL, NO_EXPORTER.lasting(1), state("running", "ok", CHECKS_UNKNOWN, UNKNOWN_CHECKS)),
         {**always(DOWN, 5, 21), 28: one("JobsIncomplete")},
     ),
     case(
         "unknown checks of other jobs do not keep an alert",
-        course(CHECKS_FAIL, state("running", "ok", CHECKS_UNKNOWN)) | {UNKNOWN_CHECKS: [(0, LONG)]},
+        series_of_phases(CHECKS_FAIL, state("running", "ok", CHECKS_UNKNOWN)) | {UNKNOWN_CHECKS: [(0, LONG)]},
         {6.5: DOWN, 7: {}},
     ),
     case(
         "unknown checks do not keep the alert of a job whose checks were not failing",
-        course(IS_DOWN.lasting(2), state("running", "ok", CHECKS_UNKNOWN, UNKNOWN_CHECKS)),
+        series_of_phases(IS_DOWN.lasting(2), state("running", "ok", CHECKS_UNKNOWN, UNKNOWN_CHECKS)),
         {6.5: DOWN, 7: {}},
     ),
     case(
         "changes of the cause and of the texts are one alert",
-        course(
+        series_of_phases(
             broken("job_down", cause="node_lost", nomad_fault="clients", summary="a", remedy="a").lasting(2),
             broken("job_down", cause="exited", summary="b", remedy="b"),
         ),
@@ -165,134 +165,137 @@ COURSES = [
     ),
     case(
         "task that runs for a moment resolves nothing",
-        course(*[IS_DOWN.lasting(2), WAS_DOWN.lasting(1)] * 5, IS_DOWN),
+        series_of_phases(*[IS_DOWN.lasting(2), WAS_DOWN.lasting(1)] * 5, IS_DOWN),
         always(DOWN, 5),
     ),
     case(
         "restarted exporter resolves nothing while it reads and waits again",
-        course(IS_DOWN.lasting(1), NO_EXPORTER.lasting(2), JOB_UNREAD.lasting(7), MAY_BE_DOWN),
+        series_of_phases(IS_DOWN.lasting(1), NO_EXPORTER.lasting(2), JOB_UNREAD.lasting(7), MAY_BE_DOWN),
         always(DOWN, 5, 30),
     ),
     case(
         "exporter that restarts without a leader resolves nothing",
-        course(IS_DOWN.lasting(1), NO_EXPORTER.lasting(2), JOBS_UNREAD.lasting(20), RUNNING),
+        series_of_phases(IS_DOWN.lasting(1), NO_EXPORTER.lasting(2), JOBS_UNREAD.lasting(20), RUNNING),
         {**always(DOWN, 5, 27), 28: {}},
     ),
     case(
         "another exporter without jobs does not keep an alert",
-        course(IS_DOWN.lasting(1), RUNNING) | of_second_exporter(course(JOBS_UNREAD)),
+        series_of_phases(IS_DOWN.lasting(1), RUNNING) | of_second_exporter(series_of_phases(JOBS_UNREAD)),
         {5: DOWN, 6: {}},
     ),
     case(
         "exporter that can no longer read does not keep a problem that another exporter sees repaired",
-        course(IS_DOWN.lasting(1), STALLED_AND_DOWN_WHEN_LAST_READ)
-        | of_second_exporter(course(IS_DOWN.lasting(2), RUNNING)),
+        series_of_phases(IS_DOWN.lasting(1), STALLED_AND_DOWN_WHEN_LAST_READ)
+        | of_second_exporter(series_of_phases(IS_DOWN.lasting(2), RUNNING)),
         {6: DOWN, 7: {}},
     ),
     case(
         "lost permission resolves nothing",
-        course(IS_DOWN.lasting(1), Phase((SCRAPED,)))
+        series_of_phases(IS_DOWN.lasting(1), Phase((SCRAPED,)))
         | {f"nomad_cluster_jobs_monitored{{{REGION}}}": [(1, 6), (0, LONG)]},
         always(DOWN, 5),
     ),
-    case("purged job ends", course(IS_DOWN.lasting(2), PURGED), {6.5: DOWN, 7: {}}),
+    case("purged job ends", series_of_phases(IS_DOWN.lasting(2), PURGED), {6.5: DOWN, 7: {}}),
     case(
         "outage of the exporter is one alert, and neither ends nor repeats another",
-        course(IS_DOWN.lasting(2), NO_EXPORTER.lasting(20), RUNNING.lasting(1), MAY_BE_DOWN),
+        series_of_phases(IS_DOWN.lasting(2), NO_EXPORTER.lasting(20), RUNNING.lasting(1), MAY_BE_DOWN),
         always(DOWN, 5, 11) | always(DOWN | one("ExporterDown", "critical"), 12, 26) | always(DOWN, 27, 35),
     ),
     case(
         "repair during an outage counts when a new exporter has settled",
-        course(IS_DOWN.lasting(2), NO_EXPORTER) | begun(of_second_exporter(course(RUNNING)), 15),
+        series_of_phases(IS_DOWN.lasting(2), NO_EXPORTER) | begun(of_second_exporter(series_of_phases(RUNNING)), 15),
         {15: DOWN, 16.5: DOWN, 17: {}},
     ),
     case(
         "new exporter gets ten minutes to see a recurring fault again",
-        course(RECURS.lasting(7), NO_EXPORTER.lasting(3), RUNNING),
+        series_of_phases(RECURS.lasting(7), NO_EXPORTER.lasting(3), RUNNING),
         {**always(DOWN, 5, 24), 25.5: {}},
     ),
-    case("recurring fault ends with its series", course(RECURS.lasting(7), RUNNING), {11.5: DOWN, 12: {}}),
+    case("recurring fault ends with its series", series_of_phases(RECURS.lasting(7), RUNNING), {11.5: DOWN, 12: {}}),
     case(
         "restart between two scrapes resolves nothing",
-        course(IS_DOWN.lasting(2), RUNNING.lasting(1.5), IS_DOWN) | {REQUESTS: [(50, 7), (1, LONG)]},
+        series_of_phases(IS_DOWN.lasting(2), RUNNING.lasting(1.5), IS_DOWN) | {REQUESTS: [(50, 7), (1, LONG)]},
         always(DOWN, 5),
     ),
     case(
         "outage of one exporter of a pair does not keep an alert",
-        course(IS_DOWN.lasting(1), NO_EXPORTER) | of_second_exporter(course(IS_DOWN.lasting(2), RUNNING)),
+        series_of_phases(IS_DOWN.lasting(1), NO_EXPORTER)
+        | of_second_exporter(series_of_phases(IS_DOWN.lasting(2), RUNNING)),
         {6.5: DOWN, 7: {}},
     ),
     case(
         "outage just after a repair brings no alert back",
-        course(IS_DOWN.lasting(1), RUNNING.lasting(1), NO_EXPORTER.lasting(1), MAY_BE_DOWN),
+        series_of_phases(IS_DOWN.lasting(1), RUNNING.lasting(1), NO_EXPORTER.lasting(1), MAY_BE_DOWN),
         always({}, 6),
     ),
     case(
         "job that does not start keeps that alert when its task fails",
-        course(NOT_STARTING.lasting(2), IS_DOWN.lasting(5), RUNNING),
+        series_of_phases(NOT_STARTING.lasting(2), IS_DOWN.lasting(5), RUNNING),
         {6: one("JobNotStarting"), 11.5: DOWN | one("JobNotStarting"), 12: {}},
     ),
     case(
         "job that is down gets no second alert if a restarted exporter sees it wait",
-        course(IS_DOWN.lasting(2), NO_EXPORTER.lasting(1), NOT_STARTING),
+        series_of_phases(IS_DOWN.lasting(2), NO_EXPORTER.lasting(1), NOT_STARTING),
         always(DOWN, 5),
     ),
     case(
         "waiting work outlasts a restart of the exporter",
-        course(STALLED.lasting(2), NO_EXPORTER.lasting(3), JOBS_UNREAD.lasting(5), RUNNING),
+        series_of_phases(STALLED.lasting(2), NO_EXPORTER.lasting(3), JOBS_UNREAD.lasting(5), RUNNING),
         {**always(one("SchedulingStalled"), 5, 14), 15: {}},
     ),
     case(
         "muting a job ends its alert",
-        course(IS_DOWN.lasting(2), state("unread", "unknown", f"nomad_job_muted{{{JOB}}}")),
+        series_of_phases(IS_DOWN.lasting(2), state("unread", "unknown", f"nomad_job_muted{{{JOB}}}")),
         {6.5: DOWN, 7: {}},
     ),
     case(
         "failed deployment of a job that is down is an alert, too",
-        course(broken("job_down", FAILED_DEPLOYMENT)),
+        series_of_phases(broken("job_down", FAILED_DEPLOYMENT)),
         {5: DOWN | one("DeploymentFailed")},
     ),
     case(
         "failed deployment is no alert with the text of a problem that has ended",
-        course(IS_DOWN.lasting(2), broken("job_down", FAILED_DEPLOYMENT, cause="ended")),
+        series_of_phases(IS_DOWN.lasting(2), broken("job_down", FAILED_DEPLOYMENT, cause="ended")),
         {8: DOWN},
     ),
     case(
         "failure of a periodic job outlasts garbage collection and a restart, until a run succeeds",
-        course(RUN_FAILED, NO_EXPORTER.lasting(3), state("scheduled").lasting(20), state("succeeded")),
+        series_of_phases(RUN_FAILED, NO_EXPORTER.lasting(3), state("scheduled").lasting(20), state("succeeded")),
         {**always(PERIODIC, 6, 29), 30: {}},
     ),
     case(
         "restart does not bring back a failure that a success has ended",
-        course(RUN_FAILED, state("succeeded").lasting(1), NO_EXPORTER.lasting(1), state("scheduled")),
+        series_of_phases(RUN_FAILED, state("succeeded").lasting(1), NO_EXPORTER.lasting(1), state("scheduled")),
         {6: PERIODIC, **always({}, 7, 30)},
     ),
     case(
         "exporter that sees no fault does not hide it",
-        course(IS_DOWN) | of_second_exporter(course(RUNNING)),
+        series_of_phases(IS_DOWN) | of_second_exporter(series_of_phases(RUNNING)),
         {5: DOWN},
     ),
     case(
         "sealed Vault is one alert for a pair, and ends with its series",
         as_pair(
-            course(vault(is_confirmed=False).lasting(2), vault().lasting(2), vault(cause="ended").lasting(1), RUNNING)
+            series_of_phases(
+                vault(is_confirmed=False).lasting(2), vault().lasting(2), vault(cause="ended").lasting(1), RUNNING
+            )
         ),
         {6.5: {}, 7: DEPENDENCY, 9.5: DEPENDENCY, 10: {}},
     ),
     case(
         "sealed Vault outlasts a restart of the exporter",
-        course(vault().lasting(2), NO_EXPORTER.lasting(3), JOBS_UNREAD.lasting(5), vault(is_confirmed=False)),
+        series_of_phases(vault().lasting(2), NO_EXPORTER.lasting(3), JOBS_UNREAD.lasting(5), vault(is_confirmed=False)),
         always(DEPENDENCY, 5),
     ),
-    case("waiting work is one alert", as_pair(course(STALLED)), {4.5: {}, 5: one("SchedulingStalled")}),
+    case("waiting work is one alert", as_pair(series_of_phases(STALLED)), {4.5: {}, 5: one("SchedulingStalled")}),
 ]
 
 HARMLESS = {
-    "problem that is never confirmed": course(MAY_BE_DOWN),
-    "problem that has ended before its first scrape": course(WAS_DOWN),
-    "stop after a failed deployment": course(state("stopped", "ok", FAILED_DEPLOYMENT)),
+    "problem that is never confirmed": series_of_phases(MAY_BE_DOWN),
+    "problem that has ended before its first scrape": series_of_phases(WAS_DOWN),
+    "stop after a failed deployment": series_of_phases(state("stopped", "ok", FAILED_DEPLOYMENT)),
     # Prometheus writes no stale markers across its restart, so the last sample stays visible for five minutes.
-    "one bad scrape before a restart of Prometheus": course(
+    "one bad scrape before a restart of Prometheus": series_of_phases(
         MAY_BE_DOWN.lasting(STEP), RUNNING, has_stale_markers=False
     ),
 }
@@ -346,7 +349,7 @@ HARMLESS_REGIONS = {
 
 ALL = [
     *(on_time(kind, alert, severity) for kind, (alert, severities) in ALERTS.items() for severity in severities),
-    *COURSES,
+    *TIMELINES,
     *REGIONS,
     *(case(f"{name} raises nothing", each, always({}, 1, 40)) for name, each in (HARMLESS | HARMLESS_REGIONS).items()),
 ]
@@ -360,7 +363,7 @@ def test_alert(complaints, name):
 
 
 def test_file_that_is_loaded_without_the_main_file_raises_an_alert(tmp_path):
-    alone = RuleTest("alone", course(RUNNING), {14.5: {}, 15: INCOMPLETE}, JOB_RULES, STEP)
+    alone = RuleTest("alone", series_of_phases(RUNNING), {14.5: {}, 15: INCOMPLETE}, JOB_RULES, STEP)
 
     assert run_rule_tests([alone], tmp_path) == {}
 

@@ -308,7 +308,7 @@ TASK_FAULTS = counter([(4, 1), *GONE]) | counter([(1, 2), *GONE], "oom_killed")
 PAST_FAULTS = web(lost=steps(3)) | TASK_FAULTS
 """Events of the job web that count for a while. The client exports the kill for a minute longer than the others."""
 
-COURSES = [
+TIMELINES = [
     case("recorded cluster", RECORDED, {14: {}, 15: QUEUED}),
     case("client is lost", web(lost=steps(3)), {4: {}, 5: LOST, 19: LOST, 21: {}}),
     case("second failure is no recovery", web(running=steps(1), failed=steps(2, 4, every=15)), {40: FAILING}),
@@ -397,7 +397,7 @@ COURSES = [
 ALL = [
     *(each for name, fault in FAULTS.items() for each in situations(name, *fault)),
     *(case(f"{name} raises nothing", series, always({})) for name, series in HARMLESS.items()),
-    *COURSES,
+    *TIMELINES,
 ]
 
 TESTS = {test.name: test for test in ALL}

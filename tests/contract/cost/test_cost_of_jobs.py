@@ -19,10 +19,10 @@ from nomad_exporter.cluster.jobs.checks.source import read_checks
 from nomad_exporter.cluster.jobs.judge.states import BROKEN, JobState
 from nomad_exporter.cluster.jobs.read.check_results import Provider, RegionChecks
 from nomad_exporter.cluster.jobs.read.endpoints.dispatched import RUNS_LIMIT
+from nomad_exporter.cluster.jobs.read.fact_kinds import SCALE_REFRESHES
 from nomad_exporter.cluster.jobs.read.model import JobKey, Jobs
 from nomad_exporter.cluster.jobs.read.session import MAX_SINGLE_REQUESTS
 from nomad_exporter.cluster.jobs.read.source import JobOptions, read_jobs
-from nomad_exporter.cluster.jobs.read.topics import SCALE_REFRESHES
 from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
 from nomad_exporter.cluster.regions.render import render_listing, render_regions

@@ -17,7 +17,14 @@ from tools.drill_nomad.__main__ import find_nomad
 from tools.drill_nomad.agents import CONSUL_SERVER, Layout, Ports, client_config, server_config
 from tools.drill_nomad.alerts.checks import CHECK_SCENARIOS, DEAD_CONSUL, WITHOUT_ACLS
 from tools.drill_nomad.alerts.monitoring import alertmanager_config, find_programs, gossip_flags
-from tools.drill_nomad.alerts.notifications import Alert, Course, Notification, Told, find_misses, share_out
+from tools.drill_nomad.alerts.notifications import (
+    Alert,
+    ExpectedMessages,
+    FaultTimes,
+    Notification,
+    find_misses,
+    share_out,
+)
 from tools.drill_nomad.alerts.run import playable
 from tools.drill_nomad.alerts.scenarios import FAULT_SCENARIOS, JOBS
 from tools.drill_nomad.alerts.table import Result, format_results
@@ -165,8 +172,8 @@ def ended(at: float, receiver: str = "tickets") -> Notification:
     return Notification(at, receiver, "[ENDED] c1", "c1", [Alert({"alertname": "NomadNodeDown"}, "", is_firing=False)])
 
 
-TOLD = Told({"tickets": ["c1"]}, cause="down")
-COURSE = Course(began=0, repaired=600, seen_repaired=630)
+EXPECTED = ExpectedMessages({"tickets": ["c1"]}, cause="down")
+TIMES = FaultTimes(began=0, repaired=600, seen_repaired=630)
 
 
 @pytest.mark.parametrize(
@@ -180,18 +187,18 @@ COURSE = Course(began=0, repaired=600, seen_repaired=630)
     ],
 )
 def test_anything_but_one_warning_and_one_all_clear_is_a_miss(notifications, story: str) -> None:
-    assert find_misses(TOLD, notifications, COURSE) == [f"tickets must get warning, all-clear (got {story})"]
+    assert find_misses(EXPECTED, notifications, TIMES) == [f"tickets must get warning, all-clear (got {story})"]
 
 
 @pytest.mark.parametrize(
     ("stray", "story"), [(sent(60, receiver="pager"), "warning"), (ended(700, "pager"), "all-clear")]
 )
 def test_any_message_to_another_receiver_is_a_miss(stray: Notification, story: str) -> None:
-    assert find_misses(TOLD, [sent(60), stray, ended(700)], COURSE) == [f"pager must get nothing (got {story})"]
+    assert find_misses(EXPECTED, [sent(60), stray, ended(700)], TIMES) == [f"pager must get nothing (got {story})"]
 
 
 def test_messages_at_their_deadlines_are_in_time() -> None:
-    assert find_misses(TOLD, [sent(180), ended(870)], COURSE) == []
+    assert find_misses(EXPECTED, [sent(180), ended(870)], TIMES) == []
 
 
 @pytest.mark.parametrize(
@@ -212,39 +219,44 @@ def test_messages_at_their_deadlines_are_in_time() -> None:
     ],
 )
 def test_late_vague_and_long_warnings_are_misses(warning: Notification, miss: str) -> None:
-    assert find_misses(TOLD, [warning, ended(700)], COURSE) == [f"tickets {miss}"]
+    assert find_misses(EXPECTED, [warning, ended(700)], TIMES) == [f"tickets {miss}"]
 
 
 @pytest.mark.parametrize(
-    ("at", "course", "miss"),
+    ("at", "times", "miss"),
     [
-        (599, COURSE, "tickets got an all-clear before the repair"),
-        (620, COURSE, "tickets must get the all-clear within 240s (got -10s)"),
-        (871, COURSE, "tickets must get the all-clear within 240s (got 241s)"),
-        (700, COURSE._replace(seen_repaired=None), "the exporter has not seen the repair"),
+        (599, TIMES, "tickets got an all-clear before the repair"),
+        (620, TIMES, "tickets must get the all-clear within 240s (got -10s)"),
+        (871, TIMES, "tickets must get the all-clear within 240s (got 241s)"),
+        (700, TIMES._replace(seen_repaired=None), "the exporter has not seen the repair"),
     ],
 )
-def test_early_and_late_all_clears_are_misses(at: float, course: Course, miss: str) -> None:
-    assert find_misses(TOLD, [sent(60), ended(at)], course) == [miss]
+def test_early_and_late_all_clears_are_misses(at: float, times: FaultTimes, miss: str) -> None:
+    assert find_misses(EXPECTED, [sent(60), ended(at)], times) == [miss]
 
 
 @pytest.mark.parametrize(("jobs", "is_missed"), [(["db"], False), ([], True), (["web"], True), (["db", "db"], True)])
 def test_partial_repair_is_one_warning_about_the_rest(jobs: list[str], is_missed: bool) -> None:
-    told = Told({"tickets": ["c1"]}, still_broken=["db"])
+    expected_messages = ExpectedMessages({"tickets": ["c1"]}, still_broken=["db"])
     updates = [sent(400, f"{job} is down", nomad_job=job) for job in jobs]
 
-    assert bool(find_misses(told, [sent(60), *updates, ended(700)._replace(title="[ENDED] db")], COURSE)) == is_missed
+    assert (
+        bool(find_misses(expected_messages, [sent(60), *updates, ended(700)._replace(title="[ENDED] db")], TIMES))
+        == is_missed
+    )
 
 
 @pytest.mark.parametrize(
-    ("told", "updates"),
+    ("expected_messages", "updates"),
     [
-        (Told({"tickets": []}, subject="db"), []),
-        (Told({"tickets": []}, still_broken=["db"]), [sent(400, "db", nomad_job="db")]),
+        (ExpectedMessages({"tickets": []}, subject="db"), []),
+        (ExpectedMessages({"tickets": []}, still_broken=["db"]), [sent(400, "db", nomad_job="db")]),
     ],
 )
-def test_all_clear_about_another_subject_is_a_miss(told: Told, updates: list[Notification]) -> None:
-    misses = find_misses(told, [sent(60, "db"), *updates, ended(700)], COURSE)
+def test_all_clear_about_another_subject_is_a_miss(
+    expected_messages: ExpectedMessages, updates: list[Notification]
+) -> None:
+    misses = find_misses(expected_messages, [sent(60, "db"), *updates, ended(700)], TIMES)
 
     assert misses == ["tickets must get a title with db (got [ENDED] c1)"]
 
@@ -256,7 +268,7 @@ def test_text_may_count_the_alerts_that_do_not_fit() -> None:
 def test_every_incident_that_notifies_is_repaired() -> None:
     incidents = [each for scenario in (*FAULT_SCENARIOS, *CHECK_SCENARIOS, WITHOUT_ACLS) for each in scenario.incidents]
 
-    assert [each.name for each in incidents if each.told.texts and not each.repair] == []
+    assert [each.name for each in incidents if each.expected_messages.texts and not each.repair] == []
 
 
 def test_every_notification_belongs_to_an_incident() -> None:
@@ -269,7 +281,7 @@ def test_every_notification_belongs_to_an_incident() -> None:
 
 def test_name_of_a_job_does_not_pass_for_its_cause() -> None:
     for incident in JOBS.incidents:
-        for name, cause in incident.told.texts.values():
+        for name, cause in incident.expected_messages.texts.values():
             assert not re.search(cause, f"Job default/{name} is down.")
 
 
@@ -297,7 +309,7 @@ def test_alertmanager_on_the_path_is_preferred_to_that_of_debian(monkeypatch, tm
 
 
 def test_table_has_each_message_and_the_repair_with_their_times() -> None:
-    result = Result("client-dies", COURSE._replace(began=10), [sent(105), ended(760)], misses=[])
+    result = Result("client-dies", TIMES._replace(began=10), [sent(105), ended(760)], misses=[])
 
     table = format_results("clients", [result], seconds=720, loads=[1.0])
 

@@ -20,7 +20,7 @@ from nomad_exporter.cluster.jobs.checks.source import Checks, read_checks
 from nomad_exporter.cluster.jobs.checks.summary import sum_checks
 from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
-from nomad_exporter.cluster.jobs.read import topics
+from nomad_exporter.cluster.jobs.read import fact_kinds
 from nomad_exporter.cluster.jobs.read.model import Jobs
 from nomad_exporter.cluster.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.cluster.jobs.report.selection import JobSelection
@@ -70,7 +70,7 @@ class Readers:
         assert isinstance(nodes, Nodes), nodes
         options = JobOptions(eligible_nodes=nodes.eligible_ids, version=self._version)
         # Each read refreshes the oldest counts. With a few jobs that would be all of them, and hide an outdated cache.
-        with patch.object(topics, "SCALE_REFRESHES", 0):
+        with patch.object(fact_kinds, "SCALE_REFRESHES", 0):
             jobs = read_jobs(self._session(), options, self._jobs)
         assert isinstance(jobs, Jobs), jobs
         self._jobs = jobs

@@ -8,7 +8,7 @@ from itertools import pairwise
 
 import pytest
 
-from nomad_exporter.schedule.schedule import MIN_BEAT_SECONDS
+from nomad_exporter.schedule.schedule import MIN_TICK_SECONDS
 from tests.support.recordings import situation
 from tests.support.simulated_exporter import SimulatedExporter
 
@@ -43,11 +43,11 @@ def pauses(exporter: SimulatedExporter, name: str, path: str) -> list[float]:
 def test_healthy_agents_are_polled_in_every_interval(exporter: SimulatedExporter, path: str) -> None:
     expected = [INTERVAL] * 24
     for name in HEALTHY:
-        assert pauses(exporter, name, path)[:24] == pytest.approx(expected, abs=MIN_BEAT_SECONDS), name
+        assert pauses(exporter, name, path)[:24] == pytest.approx(expected, abs=MIN_TICK_SECONDS), name
 
 
 @every_source
 def test_pauses_of_hanging_agents_grow_to_thirty_seconds(exporter: SimulatedExporter, path: str) -> None:
     expected = [20.0, 30.0, 30.0]
     for name in HANGING:
-        assert pauses(exporter, name, path)[:3] == pytest.approx(expected, abs=MIN_BEAT_SECONDS), name
+        assert pauses(exporter, name, path)[:3] == pytest.approx(expected, abs=MIN_TICK_SECONDS), name

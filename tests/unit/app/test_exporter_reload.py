@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from nomad_exporter.schedule.schedule import MIN_BEAT_SECONDS
+from nomad_exporter.schedule.schedule import MIN_TICK_SECONDS
 from tests.support.recordings import situation
 from tests.support.simulated_exporter import SimulatedExporter
 
@@ -69,7 +69,7 @@ def test_unchanged_agent_is_polled_at_its_usual_times(exporter: SimulatedExporte
     exporter.run(2 * HEALTH_INTERVAL)
 
     expected = [last_poll + HEALTH_INTERVAL, last_poll + 2 * HEALTH_INTERVAL]
-    assert exporter.request_times("c1", HEALTH_PATH) == pytest.approx(expected, abs=MIN_BEAT_SECONDS)
+    assert exporter.request_times("c1", HEALTH_PATH) == pytest.approx(expected, abs=MIN_TICK_SECONDS)
 
 
 def test_connections_of_a_removed_agent_are_closed(exporter: SimulatedExporter) -> None:

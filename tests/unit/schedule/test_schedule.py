@@ -1,4 +1,4 @@
-"""The schedule: a beat that starts the polls which are due, despite polls that fail or hang."""
+"""The schedule: a tick that starts the polls which are due, despite polls that fail or hang."""
 
 from __future__ import annotations
 

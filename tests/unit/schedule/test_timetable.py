@@ -59,10 +59,10 @@ class Simulation:
         self._ends: list[tuple[float, int, TimetableEntry]] = []
         self.timetable.replace(polls, self.now)
 
-    def run(self, seconds: float, beat: float = 0.05) -> Simulation:
-        """Let this time pass, with a beat of ``beat`` seconds."""
-        for _ in range(round(seconds / beat)):
-            self.now += beat
+    def run(self, seconds: float, tick: float = 0.05) -> Simulation:
+        """Let this time pass, with a tick of ``tick`` seconds."""
+        for _ in range(round(seconds / tick)):
+            self.now += tick
             self._end_runs()
             self._start_runs()
         return self
@@ -278,7 +278,7 @@ def test_thousand_hanging_agents_of_two_thousand_delay_nobody() -> None:
     sources = {"health": 5.0, "self": 15.0}
     polls = [new_poll(f"{number} {source}", sources[source]) for number in range(2000) for source in sources]
     simulation = Simulation(polls, lambda name: (4.0, HUNG) if int(name.split()[0]) % 2 else (0.01, COMPLETED))
-    simulation.run(120, beat=0.1)
+    simulation.run(120, tick=0.1)
 
     assert max(simulation.late.values()) <= 0.2
     assert max(gap for name in simulation.runs for gap in simulation.gaps(name)) <= MAX_BACKOFF_SECONDS + 4.1
@@ -333,9 +333,9 @@ def test_ramp_is_for_new_polls_only() -> None:
 @pytest.mark.parametrize(("before", "after"), [(5.0, 4.0), (4.0, 5.0), (60.0, 5.0), (5.0, 60.0)])
 @pytest.mark.slow
 def test_changed_interval_leaves_no_gap(number: int, before: float, after: float) -> None:
-    simulation = Simulation(new_polls(range(number), before)).run(2 * before + number / RAMP_PER_SECOND, beat=0.1)
+    simulation = Simulation(new_polls(range(number), before)).run(2 * before + number / RAMP_PER_SECOND, tick=0.1)
     simulation.timetable.replace(new_polls(range(number), after), simulation.now)
-    simulation.run(2 * after, beat=0.1)
+    simulation.run(2 * after, tick=0.1)
 
     assert max(gap for name in simulation.runs for gap in simulation.gaps(name)) <= max(before, after) + 0.1
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.cluster.jobs.read import topics
+from nomad_exporter.cluster.jobs.read import fact_kinds
 from tests.simulation.agreement.actions import ON_CLIENT, ON_JOBS
 from tests.simulation.agreement.generate import THEMES, generate
 from tests.simulation.agreement.play import JobsPlay
@@ -87,7 +87,7 @@ def test_readers_agree_in_a_random_history(number: int) -> None:
 
 
 def test_cache_that_trusts_the_indexes_breaks_the_agreement(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(topics, "_is_scale_unsettled", lambda *_: False)
+    monkeypatch.setattr(fact_kinds, "_is_scale_unsettled", lambda *_: False)
 
     violation = JobsPlay(PROMOTED_FIX).run().violation
 

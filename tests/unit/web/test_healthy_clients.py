@@ -53,7 +53,7 @@ class Checked:
         return sorted(lines) if path == "/metrics" else lines
 
     def assert_same_as_if_all_were_judged(self, path):
-        agents = {key: known._replace(likeness=None) for key, known in self.state.agents.items()}
+        agents = {key: known._replace(profile=None) for key, known in self.state.agents.items()}
         assert self.lines(path, self.state) == self.lines(path, replace(self.state, agents=agents))
 
 

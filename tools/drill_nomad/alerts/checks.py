@@ -16,7 +16,7 @@ from tools.drill_nomad.alerts.expectations import (
     probe,
 )
 from tools.drill_nomad.alerts.machines import freeze, power_off, power_on, reboot, thaw
-from tools.drill_nomad.alerts.notifications import TICKETS, Told
+from tools.drill_nomad.alerts.notifications import TICKETS, ExpectedMessages
 from tools.drill_nomad.alerts.scenario import AlertIncident, Scenario
 from tools.drill_nomad.consul import agent_of
 from tools.drill_nomad.specs import HTTP_PORT, SECOND, Spec, checked_app, group, job, service, update
@@ -51,7 +51,7 @@ def _fault(name: str, app: Spec, condition: str, failing: int) -> AlertIncident:
     """Return the incident in which so many of two allocations fail their check, until they are repaired."""
     return AlertIncident(
         name,
-        Told({TICKETS: (name, f"is {condition}", "check")}, subject=name, cause="check"),
+        ExpectedMessages({TICKETS: (name, f"is {condition}", "check")}, subject=name, cause="check"),
         before=deploy(_web(app)),
         steps=(break_job,),
         after=(
@@ -68,7 +68,7 @@ def _fault(name: str, app: Spec, condition: str, failing: int) -> AlertIncident:
 def _no_fault(name: str, spec: Spec, *steps: Step) -> AlertIncident:
     """Return the incident in which something happens to a service, which stays ok."""
     after = (_at(60), expect(probe, "^200 ok"), expect(check_jobs, "^exit 0 .*OK"))
-    return AlertIncident(name, Told(), before=deploy(spec), steps=steps, after=after, never=_FAILING)
+    return AlertIncident(name, ExpectedMessages(), before=deploy(spec), steps=steps, after=after, never=_FAILING)
 
 
 def _slow_jobs(provider: str, count: int, version: int) -> tuple[Step, ...]:
@@ -126,7 +126,7 @@ def _normal_work(provider: str) -> tuple[AlertIncident, ...]:
     def slow(name: str, count: int, *steps: Step) -> AlertIncident:
         before = (*_slow_jobs(provider, count, version=0), until_answering)
         after = (pause(30), expect(check_jobs, "^exit 2 .*starting: .*no allocation passes its checks yet"))
-        return AlertIncident(name, Told(), before=before, steps=steps, after=after, never=_FAILING)
+        return AlertIncident(name, ExpectedMessages(), before=before, steps=steps, after=after, never=_FAILING)
 
     return (
         slow("slow-deployment", 1, *_slow_jobs(provider, 1, version=1)),
@@ -147,7 +147,7 @@ def _around_outage(provider: str, client: str) -> tuple[AlertIncident, ...]:
     return (
         AlertIncident(
             "failed-before",
-            Told({TICKETS: ("failed-before", "is down", "check")}),
+            ExpectedMessages({TICKETS: ("failed-before", "is down", "check")}),
             before=web,
             steps=(break_job,),
             after=(_at(_OUTAGE_AT + 420), expect(probe, "^503 checks_failing")),
@@ -157,7 +157,7 @@ def _around_outage(provider: str, client: str) -> tuple[AlertIncident, ...]:
         ),
         AlertIncident(
             "passed-before",
-            Told(),
+            ExpectedMessages(),
             before=web,
             steps=(pause(_OUTAGE_AT),),
             after=(
@@ -176,7 +176,7 @@ def _around_outage(provider: str, client: str) -> tuple[AlertIncident, ...]:
 def _fails_later(name: str, provider: str, seconds: float) -> AlertIncident:
     return AlertIncident(
         name,
-        Told({TICKETS: (name, "is down", "check")}, subject=name, cause="check"),
+        ExpectedMessages({TICKETS: (name, "is down", "check")}, subject=name, cause="check"),
         before=deploy(_web(checked_app(provider))),
         steps=(pause(seconds), break_job),
         repair=(mend_job,),
@@ -185,7 +185,9 @@ def _fails_later(name: str, provider: str, seconds: float) -> AlertIncident:
 
 
 # The exporter is away for long enough to miss a scrape.
-_EXPORTER_RESTARTS = AlertIncident("exporter-restarts", Told(), (pause(_RESTART_AT),), after=(reboot("exporter", 35),))
+_EXPORTER_RESTARTS = AlertIncident(
+    "exporter-restarts", ExpectedMessages(), (pause(_RESTART_AT),), after=(reboot("exporter", 35),)
+)
 
 NOMAD_CHECKS = Scenario(
     "nomad-checks",
@@ -207,7 +209,7 @@ CONSUL_CHECKS = Scenario(
         *_faults("consul"),
         AlertIncident(
             "warning",
-            Told({TICKETS: ("warning", "is degraded")}),
+            ExpectedMessages({TICKETS: ("warning", "is degraded")}),
             before=deploy(_web(_WARNS)),
             steps=(break_job,),
             repair=(mend_job,),
@@ -225,7 +227,9 @@ FROZEN_CLIENT = Scenario(
     "frozen-client",
     (
         *_around_outage("nomad", "frozen"),
-        AlertIncident("client-freezes", Told(), (pause(_OUTAGE_AT), freeze("frozen")), repair=(thaw("frozen"),)),
+        AlertIncident(
+            "client-freezes", ExpectedMessages(), (pause(_OUTAGE_AT), freeze("frozen")), repair=(thaw("frozen"),)
+        ),
     ),
     minutes=10,
     flags=_FLAG,
@@ -242,7 +246,7 @@ DEAD_CONSUL = Scenario(
         _fails_later("fails-without-consul", "nomad", _CONSUL_FREEZES_AT + 5),
         AlertIncident(
             "consul-dies",
-            Told(),
+            ExpectedMessages(),
             before=deploy(_web(checked_app("consul"))),
             steps=(pause(_OUTAGE_AT), power_off(agent_of("lonely")), pause(_CONSUL_FREEZES_AT - _OUTAGE_AT)),
             after=(
@@ -269,7 +273,7 @@ CHECKS_OFF = Scenario(
     (
         AlertIncident(
             "not-monitored",
-            Told(),
+            ExpectedMessages(),
             before=deploy(_web(checked_app("nomad"))),
             steps=(break_job,),
             after=(

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterator
 
 from tools.drill_nomad.alerts.machines import reboot, until_servers_are_healthy
-from tools.drill_nomad.alerts.notifications import TEAM, Told
+from tools.drill_nomad.alerts.notifications import TEAM, ExpectedMessages
 from tools.drill_nomad.alerts.scenario import THREE_SERVERS, AlertIncident, Scenario
 from tools.drill_nomad.specs import (
     PRESTART,
@@ -54,7 +54,9 @@ def normal_work(minutes: float) -> Scenario:
         submit(parameterized(batch(task("sleep 20"))), "-on-demand"),
         _until_deployed,
     )
-    incident = AlertIncident("work", Told(), before=before, after=(work,), clients=_BUSY_CLIENTS, is_normal_work=True)
+    incident = AlertIncident(
+        "work", ExpectedMessages(), before=before, after=(work,), clients=_BUSY_CLIENTS, is_normal_work=True
+    )
     return Scenario(
         NORMAL_WORK,
         (incident,),

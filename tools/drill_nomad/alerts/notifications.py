@@ -59,7 +59,7 @@ class Notification(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Told:
+class ExpectedMessages:
     """Who must be told. Each receiver in ``texts`` gets one warning and one all-clear, and the others get nothing."""
 
     texts: Mapping[str, Sequence[str]] = field(default_factory=dict)
@@ -74,7 +74,7 @@ class Told:
     """The jobs that a partial repair leaves broken. If there are any, a second warning must be about just these."""
 
 
-class Course(NamedTuple):
+class FaultTimes(NamedTuple):
     """The times of a fault, on the monotonic clock."""
 
     began: float
@@ -116,44 +116,46 @@ def share_out(notifications: Sequence[Notification], subjects: Sequence[Collecti
     return shares
 
 
-def find_misses(told: Told, notifications: Sequence[Notification], course: Course) -> list[str]:
+def find_misses(expected: ExpectedMessages, notifications: Sequence[Notification], times: FaultTimes) -> list[str]:
     """Return how the notifications about a fault miss the expectation."""
     misses = []
-    if told.texts and course.seen_repaired is None:
+    if expected.texts and times.seen_repaired is None:
         misses.append("the exporter has not seen the repair")
-    for receiver in sorted({*told.texts, *(each.receiver for each in notifications)}):
+    for receiver in sorted({*expected.texts, *(each.receiver for each in notifications)}):
         received = [each for each in notifications if each.receiver == receiver]
-        misses += [f"{receiver} {miss}" for miss in _misses_of_receiver(told, receiver, received, course)]
+        misses += [f"{receiver} {miss}" for miss in _misses_of_receiver(expected, receiver, received, times)]
     return misses
 
 
-def _misses_of_receiver(told: Told, receiver: str, received: Sequence[Notification], course: Course) -> Iterator[str]:
+def _misses_of_receiver(
+    expected: ExpectedMessages, receiver: str, received: Sequence[Notification], times: FaultTimes
+) -> Iterator[str]:
     story = ", ".join("warning" if each.firing else "all-clear" for each in received) or "nothing"
-    if receiver not in told.texts:
+    if receiver not in expected.texts:
         yield f"must get nothing (got {story})"
         return
-    wanted = "warning, warning, all-clear" if told.still_broken else "warning, all-clear"
+    wanted = "warning, warning, all-clear" if expected.still_broken else "warning, all-clear"
     if story != wanted:
         yield f"must get {wanted} (got {story})"
 
     warnings = [each for each in received if each.firing]
     if warnings:
-        yield from _misses_of_first_warning(told, warnings[0], course)
-    if told.still_broken:
+        yield from _misses_of_first_warning(expected, warnings[0], times)
+    if expected.still_broken:
         for warning in warnings[1:]:
-            yield from _misses_of_update(told, warning)
+            yield from _misses_of_update(expected, warning)
     for notification in received:
         yield from _misses_of_form(notification)
-        yield from _misses_of_title(told, notification, is_first=notification is received[0])
+        yield from _misses_of_title(expected, notification, is_first=notification is received[0])
         if not notification.firing:
-            yield from _misses_of_all_clear(notification, course)
+            yield from _misses_of_all_clear(notification, times)
 
 
-def _misses_of_first_warning(told: Told, warning: Notification, course: Course) -> Iterator[str]:
-    delay = warning.at - course.began
-    if not 0 <= delay <= told.within:
-        yield f"must be notified within {told.within:.0f}s (got {delay:.0f}s)"
-    missing = [pattern for pattern in told.texts[warning.receiver] if not warning.says(pattern)]
+def _misses_of_first_warning(expected: ExpectedMessages, warning: Notification, times: FaultTimes) -> Iterator[str]:
+    delay = warning.at - times.began
+    if not 0 <= delay <= expected.within:
+        yield f"must be notified within {expected.within:.0f}s (got {delay:.0f}s)"
+    missing = [pattern for pattern in expected.texts[warning.receiver] if not warning.says(pattern)]
     if missing:
         yield f"was not told: {', '.join(missing)}"
     resolved = {alert.labels["alertname"] for alert in warning.alerts if not alert.is_firing}
@@ -161,24 +163,25 @@ def _misses_of_first_warning(told: Told, warning: Notification, course: Course) 
         yield f"was told that the lasting fault is resolved ({', '.join(sorted(resolved))})"
 
 
-def _misses_of_update(told: Told, warning: Notification) -> Iterator[str]:
+def _misses_of_update(expected: ExpectedMessages, warning: Notification) -> Iterator[str]:
     jobs = {alert.labels.get("nomad_job", "") for alert in warning.firing}
-    if jobs != set(told.still_broken) or not all(map(warning.says, told.still_broken)):
-        yield f"must be told that only {', '.join(told.still_broken)} is still broken (got {', '.join(sorted(jobs))})"
+    if jobs != set(expected.still_broken) or not all(map(warning.says, expected.still_broken)):
+        still_broken = ", ".join(expected.still_broken)
+        yield f"must be told that only {still_broken} is still broken (got {', '.join(sorted(jobs))})"
 
 
-def _misses_of_all_clear(all_clear: Notification, course: Course) -> Iterator[str]:
-    if course.repaired is None or all_clear.at < course.repaired:
+def _misses_of_all_clear(all_clear: Notification, times: FaultTimes) -> Iterator[str]:
+    if times.repaired is None or all_clear.at < times.repaired:
         yield "got an all-clear before the repair"
-    elif course.seen_repaired is not None:
-        delay = all_clear.at - course.seen_repaired
+    elif times.seen_repaired is not None:
+        delay = all_clear.at - times.seen_repaired
         if not 0 <= delay <= ALL_CLEAR_SECONDS:
             yield f"must get the all-clear within {ALL_CLEAR_SECONDS:.0f}s (got {delay:.0f}s)"
 
 
-def _misses_of_title(told: Told, notification: Notification, *, is_first: bool) -> Iterator[str]:
-    detail = told.cause if is_first else "|".join(told.still_broken)
-    for pattern in (told.subject, detail):
+def _misses_of_title(expected: ExpectedMessages, notification: Notification, *, is_first: bool) -> Iterator[str]:
+    detail = expected.cause if is_first else "|".join(expected.still_broken)
+    for pattern in (expected.subject, detail):
         if not re.search(pattern, notification.title):
             yield f"must get a title with {pattern} (got {notification.title})"
 

@@ -18,7 +18,7 @@ from typing import NamedTuple
 from tools.drill_nomad import leftovers
 from tools.drill_nomad.agents import Layout
 from tools.drill_nomad.alerts.monitoring import PROBE_IS_OK, SCRAPE_SECONDS, Monitoring, Programs
-from tools.drill_nomad.alerts.notifications import Course, Notification, find_misses, find_owners, share_out
+from tools.drill_nomad.alerts.notifications import FaultTimes, Notification, find_misses, find_owners, share_out
 from tools.drill_nomad.alerts.scenario import AFTER_REPAIR_SECONDS, AlertIncident, Scenario
 from tools.drill_nomad.alerts.servers import docker_daemon, inbox, serving
 from tools.drill_nomad.alerts.table import Result, format_results
@@ -234,8 +234,8 @@ def _take(steps: Sequence[Step], stage: Stage) -> None:
 
 
 def _judge(incident: AlertIncident, stage: Stage, notifications: Sequence[Notification], timeline: Timeline) -> Result:
-    course = Course(stage.began, stage.repaired, stage.seen_repaired)
-    misses = [*find_misses(incident.told, notifications, course), *stage.misses]
+    times = FaultTimes(stage.began, stage.repaired, stage.seen_repaired)
+    misses = [*find_misses(incident.expected_messages, notifications, times), *stage.misses]
     forbidden = {f"{job} {state}" for job in stage.subjects for state in incident.never}
     misses.extend(f"the exporter has reported {each}" for each in sorted(forbidden & timeline.ever["state"]))
     if incident.is_normal_work:
@@ -244,4 +244,4 @@ def _judge(incident: AlertIncident, stage: Stage, notifications: Sequence[Notifi
         )
     if SECRET in repr(notifications):
         misses.append("a notification shows the secret")
-    return Result(incident.name, course, notifications, misses, stage.seen)
+    return Result(incident.name, times, notifications, misses, stage.seen)

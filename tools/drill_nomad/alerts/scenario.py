@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from tools.drill_nomad.agents import Version
-from tools.drill_nomad.alerts.notifications import Told
+from tools.drill_nomad.alerts.notifications import ExpectedMessages
 from tools.drill_nomad.steps import Step
 
 THREE_SERVERS = ("server-1", "server-2", "server-3")
@@ -19,7 +19,7 @@ class AlertIncident:
     """Something that happens to a cluster, and who must be told."""
 
     name: str
-    told: Told
+    expected_messages: ExpectedMessages
     steps: tuple[Step, ...] = ()
     """The fault begins when the last of these steps is over."""
     before: tuple[Step, ...] = ()

@@ -8,7 +8,7 @@ from dataclasses import replace
 from tools.drill_nomad.agents import CLIENT_MEMORY_MB
 from tools.drill_nomad.alerts import machines
 from tools.drill_nomad.alerts.machines import power_off, power_on, reboot
-from tools.drill_nomad.alerts.notifications import PAGER, TEAM, TICKETS, Told
+from tools.drill_nomad.alerts.notifications import PAGER, TEAM, TICKETS, ExpectedMessages
 from tools.drill_nomad.alerts.scenario import THREE_SERVERS, AlertIncident, Scenario
 from tools.drill_nomad.incidents import INCIDENTS
 from tools.drill_nomad.specs import Spec, batch, group, job, parameterized, periodic, service, task, variable_template
@@ -53,7 +53,7 @@ def _of_job(
     incident = _INCIDENTS[name]
     return AlertIncident(
         name,
-        Told({TICKETS: (name, cause)}, within, subject=name, cause=cause),
+        ExpectedMessages({TICKETS: (name, cause)}, within, subject=name, cause=cause),
         steps=(*incident.steps, *until_fault),
         before=incident.before,
         repair=repair,
@@ -64,7 +64,7 @@ def _of_job(
 
 def _of_no_fault(name: str) -> AlertIncident:
     """Return an incident of the scenario ``reports`` that notifies nobody."""
-    return replace(_of_job(name, "", repair=()), told=Told())
+    return replace(_of_job(name, "", repair=()), expected_messages=ExpectedMessages())
 
 
 def _many(spec: Spec, count: int) -> tuple[Step, ...]:
@@ -77,11 +77,11 @@ def _many(spec: Spec, count: int) -> tuple[Step, ...]:
     return tuple(submit(each, suffix) for suffix, each in jobs.items())
 
 
-def _told_about_many(name: str, count: int, cause: str, within: float = 180.0) -> Told:
+def _told_about_many(name: str, count: int, cause: str, within: float = 180.0) -> ExpectedMessages:
     """Return that each receiver hears of its own jobs among ``_many``, and of their common cause."""
     others = (f"{name}-{number:02}" for number in range(1, count - 1))
     texts = {TICKETS: (cause, *others), PAGER: (cause, f"{name}-critical"), TEAM: (cause, f"{name}-team")}
-    return Told(texts, within)
+    return ExpectedMessages(texts, within)
 
 
 def _until_all_run(stage: Stage) -> None:
@@ -118,7 +118,7 @@ JOBS = Scenario(
         _of_job("typo-in-new-version", "driver could not start"),
         replace(
             _of_job("system-fails-on-one-node", _EXITS, repair=(submit(job("system", group())),)),
-            told=Told(
+            expected_messages=ExpectedMessages(
                 {TICKETS: ("system-fails-on-one-node", "second")}, subject="system-fails-on-one-node", cause=_EXITS
             ),
         ),
@@ -139,7 +139,7 @@ JOBS = Scenario(
         _of_job("dispatched-run-fails", _EXITS, repair=(submit(parameterized(_FIXED_BATCH)), dispatch)),
         AlertIncident(
             "critical-job-stopped",
-            Told({PAGER: ("critical-job-stopped", "has stopped it")}),
+            ExpectedMessages({PAGER: ("critical-job-stopped", "has stopped it")}),
             before=deploy(service()),
             steps=(nomad("job stop -detach {job}"),),
             repair=(submit(service()),),
@@ -218,7 +218,7 @@ BROKEN_DRIVER = Scenario(
 
 _IDLE_CLIENT_DIES = AlertIncident(
     "idle-client-dies",
-    Told({TICKETS: ("doomed",)}, REBOOT_OR_FAULT_SECONDS, subject="doomed"),
+    ExpectedMessages({TICKETS: ("doomed",)}, REBOOT_OR_FAULT_SECONDS, subject="doomed"),
     steps=(power_off("doomed"),),
     repair=(power_on("doomed"),),
     clients=("doomed",),
@@ -228,7 +228,7 @@ IDLE_CLIENT = Scenario("idle-client", (_IDLE_CLIENT_DIES,), other_clients=_SPARE
 
 _SERVER_DIES = AlertIncident(
     "server-dies",
-    Told({TICKETS: ("server-3", "no other server may stop")}, REBOOT_OR_FAULT_SECONDS, subject="server-3"),
+    ExpectedMessages({TICKETS: ("server-3", "no other server may stop")}, REBOOT_OR_FAULT_SECONDS, subject="server-3"),
     before=(machines.until_servers_are_healthy,),
     steps=(power_off("server-3"),),
     repair=(power_on("server-3"),),
@@ -251,14 +251,14 @@ NO_LEADER = Scenario(
         *_LASTING_FAULTS,
         AlertIncident(
             "two-servers-die",
-            Told({TICKETS: ("server-2", "server-3")}, REBOOT_OR_FAULT_SECONDS),
+            ExpectedMessages({TICKETS: ("server-2", "server-3")}, REBOOT_OR_FAULT_SECONDS),
             steps=(_UNTIL_JOBS_ARE_NOTIFIED, power_off("server-2", "server-3")),
             repair=(power_on("server-2", "server-3"),),
             lasts=_OUTAGE_SECONDS,
         ),
         AlertIncident(
             "quorum-lost",
-            Told({PAGER: ("no quorum",)}, subject="quorum"),
+            ExpectedMessages({PAGER: ("no quorum",)}, subject="quorum"),
             steps=(_UNTIL_JOBS_ARE_NOTIFIED,),
             repair=(machines.until_servers_are_healthy,),
             lasts=_OUTAGE_SECONDS,
@@ -277,7 +277,7 @@ RESTARTS = Scenario(
         replace(_SERVER_DIES, steps=(pause(_UNTIL_CLIENT_IS_MISSED), *_SERVER_DIES.steps)),
         AlertIncident(
             "monitoring-restarts",
-            Told(),
+            ExpectedMessages(),
             steps=(pause(_UNTIL_CLIENT_IS_MISSED + REBOOT_OR_FAULT_SECONDS),),
             # Each program is away for long enough to miss a scrape.
             after=(reboot("prometheus", 35), pause(150), reboot("exporter", 35)),
@@ -293,7 +293,7 @@ PAUSED_SCHEDULER = Scenario(
     (
         AlertIncident(
             "work-waits",
-            Told({TICKETS: ("waits for the scheduler",)}, REBOOT_OR_FAULT_SECONDS),
+            ExpectedMessages({TICKETS: ("waits for the scheduler",)}, REBOOT_OR_FAULT_SECONDS),
             before=deploy(service()),
             steps=(
                 nomad("operator scheduler set-config -pause-eval-broker=true"),
@@ -311,7 +311,7 @@ EXPORTER_OUTAGE = Scenario(
         *_LASTING_FAULTS,
         AlertIncident(
             "exporter-dies",
-            Told({PAGER: ("exporter",)}, OUTAGE_OR_RESTART_SECONDS, subject="exporter"),
+            ExpectedMessages({PAGER: ("exporter",)}, OUTAGE_OR_RESTART_SECONDS, subject="exporter"),
             steps=(_UNTIL_JOBS_ARE_NOTIFIED, power_off("exporter")),
             repair=(power_on("exporter"),),
             lasts=_OUTAGE_SECONDS,
@@ -325,7 +325,7 @@ PARTIAL_REPAIR = Scenario(
     (
         AlertIncident(
             "no-room",
-            Told(
+            ExpectedMessages(
                 {TICKETS: ("memory", "no-room-1", "no-room-2", "no-room-3", "no-room-4")}, still_broken=("no-room-4",)
             ),
             before=_FILL_CLIENT,
@@ -365,7 +365,9 @@ REDUNDANT = replace(
     incidents=(
         *_LASTING_FAULTS,
         _stranded(4),
-        AlertIncident("one-exporter-restarts", Told(), (_UNTIL_JOBS_ARE_NOTIFIED,), after=(reboot("exporter-2", 35),)),
+        AlertIncident(
+            "one-exporter-restarts", ExpectedMessages(), (_UNTIL_JOBS_ARE_NOTIFIED,), after=(reboot("exporter-2", 35),)
+        ),
     ),
     minutes=8,
     other_clients=_SPARE_CLIENTS[:2],

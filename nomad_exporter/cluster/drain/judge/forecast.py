@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count, format_list
 from nomad_exporter.cluster.drain.judge.arithmetic import Demand, count_places, find_shortages, must_fit
-from nomad_exporter.cluster.drain.judge.movers import Leaving, Move, Mover, find_move
+from nomad_exporter.cluster.drain.judge.moving_groups import Leaving, Move, MovingGroup, find_move
 from nomad_exporter.cluster.drain.judge.rooms import Resource
 from nomad_exporter.cluster.drain.read.layout import Layout
 from nomad_exporter.cluster.jobs.judge.texts import join_fragments
@@ -54,7 +54,7 @@ def forecast_drain(layout: Layout) -> list[Forecast]:
     unrest = find_unrest(layout)
     shortages = _shortages_by_demand(move)
     of_groups = [_not_judged(leaving, why) for leaving, why in move.unclear]
-    of_groups += [_judge(mover, move, unrest, shortages.get(mover.demand, "")) for mover in move.movers]
+    of_groups += [_judge(moving, move, unrest, shortages.get(moving.demand, "")) for moving in move.moving_groups]
     forecasts = [*_worst_of_each_job(of_groups), *_other_than_services(layout)]
     return sorted(forecasts, key=lambda forecast: (forecast.outcome.rank, forecast.job))
 
@@ -70,7 +70,7 @@ def find_unrest(layout: Layout) -> str:
 
 def _shortages_by_demand(move: Move) -> Mapping[Demand[Resource], str]:
     """Say for each task group that competes for too little of a resource what it competes for, and with whom."""
-    jobs = {mover.demand: str(mover.leaving.job) for mover in move.movers}
+    jobs = {moving.demand: str(moving.leaving.job) for moving in move.moving_groups}
     shortages = {}
     for resource, demands in find_shortages(list(jobs), move.rooms):
         names = format_list(list(dict.fromkeys(jobs[demand] for demand in demands)))
@@ -79,9 +79,9 @@ def _shortages_by_demand(move: Move) -> Mapping[Demand[Resource], str]:
     return shortages
 
 
-def _judge(mover: Mover, move: Move, unrest: str, shortage: str) -> Forecast:
-    leaving = mover.leaving
-    demand = mover.demand
+def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forecast:
+    leaving = moving.leaving
+    demand = moving.demand
     unknown = sum(len(each.here) for each, _ in move.unclear)
 
     def has_place(number: int) -> bool:
@@ -89,41 +89,41 @@ def _judge(mover: Mover, move: Move, unrest: str, shortage: str) -> Forecast:
 
     places = count_places(demand, move.rooms)
     if places < demand.count:
-        why = _describe_lack(mover, places)
+        why = _describe_lack(moving, places)
         if leaving.runs_elsewhere or has_place(1):
             return _about(leaving, Outcome.FEWER_ALLOCATIONS, f"will run with fewer allocations: {why}")
         return _about(leaving, Outcome.DOWN, f"{'may' if places else 'will'} be down: {why}")
-    is_complete = len(leaving.here) + len(leaving.elsewhere) == mover.group.count
+    is_complete = len(leaving.here) + len(leaving.elsewhere) == moving.group.count
     if is_complete and has_place(demand.count):
-        return _with_place(mover)
+        return _with_place(moving)
     if shortage:
         if leaving.runs_elsewhere or has_place(1):
             return _about(leaving, Outcome.FEWER_ALLOCATIONS, f"may run with fewer allocations: {shortage}")
         return _about(leaving, Outcome.DOWN, f"may be down: {shortage}")
     if not is_complete:
         return _not_judged(leaving, "it does not have as many allocations as its count")
-    return _not_judged(leaving, unrest or _describe_doubt(mover, move))
+    return _not_judged(leaving, unrest or _describe_doubt(moving, move))
 
 
 def _not_judged(leaving: Leaving, why: str) -> Forecast:
     return _about(leaving, Outcome.NOT_JUDGED, f"cannot be judged: {why}")
 
 
-def _with_place(mover: Mover) -> Forecast:
-    leaving = mover.leaving
+def _with_place(moving: MovingGroup) -> Forecast:
+    leaving = moving.leaving
     # A drain stops max_parallel allocations before it starts their replacements.
-    at_once = mover.group.migrate.max_parallel if mover.group.migrate else 0
-    remarks = list(_remarks(mover, at_once))
+    at_once = moving.group.migrate.max_parallel if moving.group.migrate else 0
+    remarks = list(_remarks(moving, at_once))
     if leaving.runs_elsewhere or 0 < at_once < leaving.working_here:
         return _about(leaving, Outcome.HAS_PLACE, join_fragments("has a place", *remarks))
     explanation = join_fragments("has a place, but is interrupted while it moves", *remarks)
     return _about(leaving, Outcome.INTERRUPTED, explanation)
 
 
-def _remarks(mover: Mover, at_once: int) -> Iterator[str]:
+def _remarks(moving: MovingGroup, at_once: int) -> Iterator[str]:
     """Yield what else the operator must know about a task group that has a place."""
-    group = mover.group
-    judged = sum(allocation.has_health for allocation in (*mover.leaving.here, *mover.leaving.elsewhere))
+    group = moving.group
+    judged = sum(allocation.has_health for allocation in (*moving.leaving.here, *moving.leaving.elsewhere))
     if at_once == 0:
         yield "it moves only at the drain's deadline, because its migrate block has max_parallel = 0"
     elif judged <= group.count - at_once:
@@ -135,19 +135,19 @@ def _remarks(mover: Mover, at_once: int) -> Iterator[str]:
         yield "the data on its sticky ephemeral disk do not move"
 
 
-def _describe_lack(mover: Mover, places: int) -> str:
-    obstacles = [f"{subject} ({format_count(number, 'client')})" for subject, number in mover.obstacles.most_common()]
+def _describe_lack(moving: MovingGroup, places: int) -> str:
+    obstacles = [f"{subject} ({format_count(number, 'client')})" for subject, number in moving.obstacles.most_common()]
     if places:
-        lack = f"the other clients can take at most {places} of the {mover.demand.count} allocations that must move"
+        lack = f"the other clients can take at most {places} of the {moving.demand.count} allocations that must move"
         return f"{lack}; clients are ruled out by {format_list(obstacles)}" if obstacles else lack
     if obstacles:
         return f"the other eligible clients are ruled out by {format_list(obstacles)}"
     return "no other client is eligible"
 
 
-def _describe_doubt(mover: Mover, move: Move) -> str:
-    if mover.doubts:
-        return f"the check cannot tell which clients suit it, because of {format_list(mover.doubts)}"
+def _describe_doubt(moving: MovingGroup, move: Move) -> str:
+    if moving.doubts:
+        return f"the check cannot tell which clients suit it, because of {format_list(moving.doubts)}"
     if move.unclear:
         jobs = list(dict.fromkeys(str(leaving.job) for leaving, _ in move.unclear))
         return f"it is not known how much room {format_list(jobs)} will take"

@@ -23,7 +23,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.checks.details import ConsulCheck
-from nomad_exporter.cluster.jobs.checks.results import Absence, FailedRun, Observation, Sighting, Target
+from nomad_exporter.cluster.jobs.checks.results import Absence, FailedRun, Observation, ReportedChecks, Target
 from nomad_exporter.cluster.jobs.read.endpoints.fields import escape, shown
 from nomad_exporter.cluster.jobs.read.endpoints.task_groups import OnUpdate
 from nomad_exporter.nomad.consul_failures import CONSUL_POLICY, consul_failure
@@ -120,7 +120,7 @@ def ask_consul(
         known_agent = None if is_long else before.passing.get(id_)
         agent = checks[0].node if checks else known_agent
         observation = _observe(target, agent, checks, listed, now)
-        is_passing = isinstance(observation, Sighting) and observation.passed_at is not None
+        is_passing = isinstance(observation, ReportedChecks) and observation.passed_at is not None
         if is_passing and not known_agent and _lacks_a_service(target, checks):
             observation = listed.absence
         elif is_passing and agent:
@@ -169,7 +169,7 @@ def _observe(
     if agent is None:
         return listed.absence
     if agent in listed.agents_in_maintenance:
-        return Sighting(is_in_maintenance=True)
+        return ReportedChecks(is_in_maintenance=True)
     if agent not in listed.live_agents:
         return _dead_agent(agent)
     if target.allocation.id in listed.not_passing:
@@ -177,11 +177,11 @@ def _observe(
         runs = (_failed_run(check, target, now) for check in checks if check.service_id not in in_maintenance)
         failed = tuple(run for run in runs if run)
         if failed or in_maintenance:
-            return Sighting(failed, is_in_maintenance=bool(in_maintenance))
+            return ReportedChecks(failed, is_in_maintenance=bool(in_maintenance))
     if agent in listed.critical_agents:
         return _critical_node(agent)
     # Consul does not say when a check has run.
-    return Sighting(passed_at=now.wall - target.definition.longest_consul_period)
+    return ReportedChecks(passed_at=now.wall - target.definition.longest_consul_period)
 
 
 def _dead_agent(agent: str) -> Failure:

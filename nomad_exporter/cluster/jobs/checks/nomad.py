@@ -19,9 +19,9 @@ from nomad_exporter.cluster.jobs.checks.results import (
     Absence,
     FailedRun,
     Observation,
+    ReportedChecks,
     Result,
     Results,
-    Sighting,
     Target,
     Targets,
 )
@@ -164,7 +164,7 @@ def _blame_client(failure: Failure, client: str) -> Failure:
     return failure
 
 
-def _request(target: Target) -> Request[Sighting | Failure | None]:
+def _request(target: Target) -> Request[ReportedChecks | Failure | None]:
     allocation = target.allocation
     path = f"/v1/client/allocation/{escape(allocation.id)}/checks?namespace={escape(allocation.namespace)}"
     return Request(path, partial(_decode, target.definition.ending_tasks), statuses=(200, 404))
@@ -182,8 +182,8 @@ class _NomadResult(Struct, gc=False, kw_only=True, rename="pascal"):
 _BODY = Decoder(dict[Name, _NomadResult] | None)
 
 
-def _decode(ending_tasks: frozenset[str], reply: Reply) -> Sighting | Failure | None:
-    """Return the sighting, or None if the client has no results."""
+def _decode(ending_tasks: frozenset[str], reply: Reply) -> ReportedChecks | Failure | None:
+    """Return the observation, or None if the client has no results."""
     if reply.status == 404:
         return _NOT_CONNECTED if b"No path to node" in reply.body else classify_status(reply)
     # Nomad gives the mode "readiness" to a check with on_update = "ignore", and goes on checking tasks that have ended.
@@ -192,10 +192,10 @@ def _decode(ending_tasks: frozenset[str], reply: Reply) -> Sighting | Failure | 
     if not checks:
         return None
     if all(check.status == "success" for check in checks.values()):
-        return Sighting(passed_at=min(check.timestamp for check in checks.values()))
+        return ReportedChecks(passed_at=min(check.timestamp for check in checks.values()))
     failed = [
         FailedRun(check_id=id_, service=shown(check.service), name=shown(check.check), time=check.timestamp)
         for id_, check in checks.items()
         if check.status == "failure"
     ]
-    return Sighting(tuple(failed))
+    return ReportedChecks(tuple(failed))

@@ -76,7 +76,7 @@ class FailedRun(Struct, frozen=True, kw_only=True, gc=False):
     is_warning: bool = False
 
 
-class Sighting(Struct, frozen=True, gc=False):
+class ReportedChecks(Struct, frozen=True, gc=False):
     """What a provider says about the checks of an allocation. Checks can be pending, and neither fail nor pass."""
 
     failed: tuple[FailedRun, ...] = ()
@@ -93,12 +93,12 @@ class Absence(Struct, frozen=True, gc=False):
     """Whether the provider can lose checks before any task shows a restart, as Consul does."""
 
 
-Observation = Sighting | Absence | Failure
+Observation = ReportedChecks | Absence | Failure
 """The outcome of an attempt to see the checks of an allocation."""
 
 
 class CheckStreak(Struct, frozen=True, kw_only=True, gc=False):
-    """A check that has failed in every sighting since it ``began``."""
+    """A check that has failed in every observation since it ``began``."""
 
     first: FailedRun
     newest: FailedRun
@@ -110,7 +110,7 @@ class CheckStreak(Struct, frozen=True, kw_only=True, gc=False):
         return self.newest.time - self.first.time > self.newest.period
 
 
-class Standing(Enum):
+class CheckOutcome(Enum):
     """What the checks of an allocation meant when they were last seen."""
 
     PASSING = auto()
@@ -129,7 +129,7 @@ class Result(Struct, frozen=True, kw_only=True, gc=False):
 
     asked: Instant
     answered: Instant | None = None
-    standing: Standing = Standing.UNDECIDED
+    outcome: CheckOutcome = CheckOutcome.UNDECIDED
     streaks: tuple[CheckStreak, ...] = ()
     passed_at: float = 0.0
     """The Unix time at which all checks were last known to pass. 0 if they were never seen passing."""
@@ -142,12 +142,12 @@ class Result(Struct, frozen=True, kw_only=True, gc=False):
     absent_since: Instant | None = None
     """Since when the provider has lacked checks of the allocation."""
     failure: Failure | None = None
-    """Why the newest attempt has given no sighting. The other fields are then those of an earlier sighting."""
+    """Why the newest attempt has given no observation. The other fields are then those of an earlier observation."""
 
     @property
     def is_plain(self) -> bool:
         """Whether the checks have passed in the newest attempt, and there is nothing else to say."""
-        return self.standing is Standing.PASSING and self.failure is None and not self.has_recovered
+        return self.outcome is CheckOutcome.PASSING and self.failure is None and not self.has_recovered
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -199,11 +199,11 @@ def next_result(
     target: Target, observation: Observation, previous: Result | None, details: AllocationDetails | None, now: Instant
 ) -> Result:
     """Return the result of an allocation after an attempt to see its checks. ``details`` must be current."""
-    if isinstance(observation, Sighting) and observation.passed_at is not None:
+    if isinstance(observation, ReportedChecks) and observation.passed_at is not None:
         return Result(
             asked=now,
             answered=now,
-            standing=Standing.PASSING,
+            outcome=CheckOutcome.PASSING,
             passed_at=observation.passed_at,
             first_passed_at=min(previous.first_passed_at, now.wall) if previous else now.wall,
             has_recovered=target.allocation.is_healthy is False,
@@ -217,16 +217,16 @@ def next_result(
     if observation.failed:
         streaks = _next_streaks(before, observation.failed, now)
         start, deadline = _find_start(target, before, details, now)
-        return replace(seen, standing=_standing(streaks, before, start), streaks=streaks, start_deadline=deadline)
-    has_not_served = before.standing not in (Standing.PASSING, Standing.EXCUSED) or target.awaits_health(now)
+        return replace(seen, outcome=_outcome(streaks, before, start), streaks=streaks, start_deadline=deadline)
+    has_not_served = before.outcome not in (CheckOutcome.PASSING, CheckOutcome.EXCUSED) or target.awaits_health(now)
     if has_not_served and target.has_changed_lately(now) and not observation.is_in_maintenance:
         return as_starting(seen)
-    return replace(seen, standing=Standing.EXCUSED, streaks=())
+    return replace(seen, outcome=CheckOutcome.EXCUSED, streaks=())
 
 
 def as_starting(result: Result) -> Result:
     """Return the result of an allocation that starts or restarts. That does not end a fault."""
-    return result if result.standing is Standing.FAILING else replace(result, standing=Standing.STARTING)
+    return result if result.outcome is CheckOutcome.FAILING else replace(result, outcome=CheckOutcome.STARTING)
 
 
 def _after_absence(
@@ -247,7 +247,7 @@ def _after_absence(
 def _next_streaks(before: Result, failed: Iterable[FailedRun], now: Instant) -> tuple[CheckStreak, ...]:
     # After a failed read, the check may have passed unseen. So failures are counted anew, unless the allocation was
     # already failing.
-    is_continued = before.failure is None or before.standing is Standing.FAILING
+    is_continued = before.failure is None or before.outcome is CheckOutcome.FAILING
     earlier = {streak.first.check_id: streak for streak in before.streaks} if is_continued else {}
     streaks = []
     for run in failed:
@@ -256,21 +256,21 @@ def _next_streaks(before: Result, failed: Iterable[FailedRun], now: Instant) -> 
     return tuple(streaks)
 
 
-def _standing(streaks: tuple[CheckStreak, ...], before: Result, start: _Start) -> Standing:
-    """Return the standing of an allocation in which a check has failed."""
+def _outcome(streaks: tuple[CheckStreak, ...], before: Result, start: _Start) -> CheckOutcome:
+    """Return the outcome of an allocation in which a check has failed."""
     is_repeated = any(streak.is_repeated for streak in streaks)
     # A restart does not end a fault, until the checks pass.
-    if is_repeated and (start is _Start.OVER or before.standing is Standing.FAILING):
-        return Standing.FAILING
-    if start is _Start.UNDER_WAY or before.standing is Standing.STARTING:
+    if is_repeated and (start is _Start.OVER or before.outcome is CheckOutcome.FAILING):
+        return CheckOutcome.FAILING
+    if start is _Start.UNDER_WAY or before.outcome is CheckOutcome.STARTING:
         gets_requests = all(streak.newest.is_warning for streak in streaks)
-        return Standing.EXCUSED if gets_requests else Standing.STARTING
-    return Standing.FAILED_ONCE if before.passed_at else Standing.UNDECIDED
+        return CheckOutcome.EXCUSED if gets_requests else CheckOutcome.STARTING
+    return CheckOutcome.FAILED_ONCE if before.passed_at else CheckOutcome.UNDECIDED
 
 
 def needs_details(target: Target, result: Result, now: Instant) -> bool:
     """Return whether only the details of an allocation can show if its failing or absent checks are part of a start."""
-    is_open = bool(result.streaks) and result.standing is not Standing.FAILING
+    is_open = bool(result.streaks) and result.outcome is not CheckOutcome.FAILING
     return result.absent_since is not None or (is_open and target.has_changed_lately(now))
 
 

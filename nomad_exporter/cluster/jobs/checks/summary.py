@@ -12,7 +12,7 @@ from msgspec import structs
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.checks.allocations import CheckedAllocation
-from nomad_exporter.cluster.jobs.checks.results import CheckStreak, Result, Standing, Targets
+from nomad_exporter.cluster.jobs.checks.results import CheckOutcome, CheckStreak, Result, Targets
 from nomad_exporter.cluster.jobs.checks.source import Checks
 from nomad_exporter.cluster.jobs.read.check_results import FailingCheck, GroupChecks, JobChecks, Provider, RegionChecks
 from nomad_exporter.cluster.jobs.read.model import JobKey
@@ -55,8 +55,8 @@ class _Seen(NamedTuple):
     is_unknown: bool
     failure: Failure | None = None
 
-    def has_standing(self, *standings: Standing) -> bool:
-        return self.result is not None and self.result.standing in standings
+    def has_outcome(self, *outcomes: CheckOutcome) -> bool:
+        return self.result is not None and self.result.outcome in outcomes
 
 
 class _CheckFault(NamedTuple):
@@ -172,7 +172,7 @@ def _judge_age(provider: Provider, result: Result | None, now: Instant) -> _Seen
     failure = result.failure
     if failure is None and _is_too_old(result, now):
         failure = _TOO_OLD
-    return _Seen(provider, result, failure is not None or result.standing is Standing.UNDECIDED, failure)
+    return _Seen(provider, result, failure is not None or result.outcome is CheckOutcome.UNDECIDED, failure)
 
 
 def _is_too_old(result: Result, now: Instant) -> bool:
@@ -181,7 +181,7 @@ def _is_too_old(result: Result, now: Instant) -> bool:
 
 def _find_faults(allocation: CheckedAllocation, seen: Sequence[_Seen]) -> Iterator[_CheckFault]:
     for provider, result, *_ in seen:
-        if provider and result and result.answered and result.standing is Standing.FAILING:
+        if provider and result and result.answered and result.outcome is CheckOutcome.FAILING:
             for streak in result.streaks:
                 if streak.is_repeated:
                     yield _CheckFault(allocation, provider, streak, result.answered.since(streak.began))
@@ -229,13 +229,13 @@ def _sum_group(name: str, members: Sequence[_Member]) -> GroupChecks:
 
 def _is_passing(member: _Member) -> bool:
     return bool(member.seen) and all(
-        each.has_standing(Standing.PASSING) and not each.is_unknown for each in member.seen
+        each.has_outcome(CheckOutcome.PASSING) and not each.is_unknown for each in member.seen
     )
 
 
 def _is_starting(member: _Member) -> bool:
     return not member.faults and any(
-        each.has_standing(Standing.STARTING) and not each.is_unknown for each in member.seen
+        each.has_outcome(CheckOutcome.STARTING) and not each.is_unknown for each in member.seen
     )
 
 
@@ -253,4 +253,4 @@ def _may_soon_be_down(members: Sequence[_Member]) -> bool:
 
 def _has_just_failed(seen: _Seen) -> bool:
     has_failed = seen.result is not None and bool(seen.result.streaks) and seen.failure is None
-    return has_failed and seen.has_standing(Standing.FAILED_ONCE, Standing.UNDECIDED)
+    return has_failed and seen.has_outcome(CheckOutcome.FAILED_ONCE, CheckOutcome.UNDECIDED)

@@ -12,7 +12,7 @@ from nomad_exporter.cluster.jobs.read.model import Group, PlacementReason
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, TaskError, Trouble
 
 
-class Look(Enum):
+class WhereToLook(Enum):
     """Where Nomad shows more about a cause."""
 
     LOGS = auto()
@@ -32,7 +32,7 @@ class CauseRow:
     """
     advice: str = ""
     """Replaces the advice of the job's state. It names no task, so that equal faults can share it."""
-    look: Look = Look.ALLOCATION
+    look: WhereToLook = WhereToLook.ALLOCATION
     """It applies if an allocation shows the cause. Otherwise the first look is at the job."""
 
 
@@ -45,9 +45,9 @@ SIGKILL_CODE = "137"
 SIGKILL_ADVICE = f"{_READ_LOGS} Code {SIGKILL_CODE} stands for signal 9, which {_KILLED_FOR_MEMORY}"
 
 CAUSES: Mapping[Cause, CauseRow] = {
-    Cause.EXITED: CauseRow("{task} exited with code {detail}", _READ_LOGS, Look.LOGS),
+    Cause.EXITED: CauseRow("{task} exited with code {detail}", _READ_LOGS, WhereToLook.LOGS),
     Cause.KILLED: CauseRow(
-        "{task} was ended by signal {detail}", f"{_READ_LOGS} Signal 9 {_KILLED_FOR_MEMORY}", Look.LOGS
+        "{task} was ended by signal {detail}", f"{_READ_LOGS} Signal 9 {_KILLED_FOR_MEMORY}", WhereToLook.LOGS
     ),
     Cause.OUT_OF_MEMORY: CauseRow(
         "{task} ran out of memory",
@@ -56,7 +56,7 @@ CAUSES: Mapping[Cause, CauseRow] = {
     Cause.CHECK_RESTART: CauseRow(
         "{task} was restarted because a check failed",
         f"{_READ_LOGS} If the task only starts slowly, raise the grace in its check_restart.",
-        Look.LOGS,
+        WhereToLook.LOGS,
     ),
     Cause.UNHEALTHY: CauseRow(
         "an allocation on {node} was not healthy in time",
@@ -66,7 +66,7 @@ CAUSES: Mapping[Cause, CauseRow] = {
     Cause.NOMAD_CHECK: CauseRow(
         "a service check that Nomad runs keeps failing",
         "Read the output of the check, and then the log of the task. Also check what the service depends on.",
-        Look.CHECKS,
+        WhereToLook.CHECKS,
     ),
     Cause.CONSUL_CHECK: CauseRow(
         "a service check that Consul runs keeps failing",
@@ -109,7 +109,7 @@ CAUSES: Mapping[Cause, CauseRow] = {
     Cause.PRESTART_WAITING: CauseRow(
         "the prestart {task} on {node} has not ended",
         "The main tasks start when the prestart task has ended. Read its log to see what it waits for.",
-        Look.LOGS,
+        WhereToLook.LOGS,
     ),
     Cause.PREVIOUS_ALLOCATION: CauseRow(
         "{task} of the previous allocation on {node} has not ended",
@@ -127,15 +127,17 @@ CAUSES: Mapping[Cause, CauseRow] = {
     Cause.STOPPED: CauseRow(
         "an allocation on {node} was stopped by a drain or by a user",
         "Check whether the client is still drained. Make it eligible again when it is ready, or add another client.",
-        Look.NODE,
+        WhereToLook.NODE,
     ),
     Cause.NODE_LOST: CauseRow(
-        "an allocation was lost with the client {node}", "Bring the client back, or add another client.", Look.NODE
+        "an allocation was lost with the client {node}",
+        "Bring the client back, or add another client.",
+        WhereToLook.NODE,
     ),
     Cause.NODE_DISCONNECTED: CauseRow(
         "the client {node} is disconnected",
         "The allocations may still run. Check the network of the client first.",
-        Look.NODE,
+        WhereToLook.NODE,
     ),
     Cause.NO_CPU: CauseRow(
         "no suitable client has enough free CPU", "Add or free a suitable client, or lower cpu or cores in the job."

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import NamedTuple
 
-from nomad_exporter.cluster.jobs.judge.causes import CAUSES, Look, advice_about
+from nomad_exporter.cluster.jobs.judge.causes import CAUSES, WhereToLook, advice_about
 from nomad_exporter.cluster.jobs.judge.states import JOB_STATES, JobState
 from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, VAULT_ERRORS, TaskError, Trouble
@@ -64,16 +64,16 @@ class JobRemedy(NamedTuple):
             return nomad_command("job status", self.key.id, region=region, options=options)
         allocation = trouble.origin.allocation_id[:SHORT_ID]
         match CAUSES[trouble.cause].look:
-            case Look.LOGS:
+            case WhereToLook.LOGS:
                 options["task"] = trouble.task
                 # Nomad prints only one of the two logs at a time, and many containers log to stdout.
                 logs = ("alloc logs -stderr", "alloc logs")
                 return "; ".join(nomad_command(each, allocation, region=region, options=options) for each in logs)
-            case Look.CHECKS:
+            case WhereToLook.CHECKS:
                 return nomad_command("alloc checks", allocation, region=region, options=options)
-            case Look.NODE:
+            case WhereToLook.NODE:
                 return nomad_command("node status", trouble.origin.node_id[:SHORT_ID], region=region)
-            case Look.ALLOCATION:
+            case WhereToLook.ALLOCATION:
                 return nomad_command("alloc status", allocation, region=region, options=options)
 
 
@@ -93,6 +93,6 @@ def _about_cause(trouble: Trouble) -> str:
     advice = advice_about(trouble)
     if trouble.origin.created and not trouble.origin.allocation_id:
         return f"{_COLLECTED} {advice}".rstrip()
-    if CAUSES[trouble.cause].look is Look.LOGS and trouble.last_failure:
+    if CAUSES[trouble.cause].look is WhereToLook.LOGS and trouble.last_failure:
         return f"{advice} {_LOGS_REMOVED}"
     return advice

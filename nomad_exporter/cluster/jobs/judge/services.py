@@ -63,7 +63,7 @@ _PROMOTION_ADVICE = "The canaries run, and can take the place of the missing all
 
 
 @dataclass(frozen=True, slots=True)
-class _Case:
+class _RuleInputs:
     """What the rules decide on."""
 
     job: Job
@@ -85,47 +85,47 @@ def judge_service(job: Job, now: float) -> JobVerdict:
 
     loops = crash_loops(job, now)
     starts = failed_starts(job, now)
-    case = _Case(job, measure_shortage(job, loops, starts), loops, starts, now)
-    diagnosis = _diagnose(case)
+    inputs = _RuleInputs(job, measure_shortage(job, loops, starts), loops, starts, now)
+    diagnosis = _diagnose(inputs)
     # A fault such as a failed deployment cannot be ok, so it has its mildest condition if no allocation is missing.
-    condition = case.shortage.condition
+    condition = inputs.shortage.condition
     verdict = build_verdict(
         job.key,
-        diagnosis.adding(_mention_version(case, diagnosis)),
-        case.shortage.finding,
+        diagnosis.adding(_mention_version(inputs, diagnosis)),
+        inputs.shortage.finding,
         condition=condition if condition in JOB_STATES[diagnosis.state].conditions else None,
         deployment_id=job.deployment.id if job.deployment else "",
         valid_until=min(deployments.next_change(job.deployment, now), next_change(job, now)),
     )
-    if _is_mended_by_promotion(case):
+    if _is_mended_by_promotion(inputs):
         return replace(verdict, next_step=JobRemedy(JobState.AWAITING_PROMOTION, job.key, _PROMOTION_ADVICE))
     return verdict
 
 
-def _diagnose(case: _Case) -> Diagnosis:
+def _diagnose(inputs: _RuleInputs) -> Diagnosis:
     for rule in _RULES:
-        diagnosis = rule(case)
+        diagnosis = rule(inputs)
         if diagnosis:
             return diagnosis
-    return _running(case.job)
+    return _running(inputs.job)
 
 
-def _given_up(case: _Case) -> Diagnosis | None:
-    job = case.job
+def _given_up(inputs: _RuleInputs) -> Diagnosis | None:
+    job = inputs.job
     is_anything_left = any(group.running or group.starting or group.disconnected for group in job.groups)
-    if job.status != "dead" or is_anything_left or is_replacement_near(job, case.loops, case.now):
+    if job.status != "dead" or is_anything_left or is_replacement_near(job, inputs.loops, inputs.now):
         return None
     trouble = most_telling(troubles_of(job, wanted_groups(job)))
     return Diagnosis(JobState.GIVEN_UP, join_fragments(describe_trouble(trouble), "Nomad has given up"), trouble)
 
 
-def _unplaceable(case: _Case) -> Diagnosis | None:
-    job = case.job
+def _unplaceable(inputs: _RuleInputs) -> Diagnosis | None:
+    job = inputs.job
     # Nomad's count of queued allocations can be stale, so it needs a second sign. Either allocations are missing, or a
     # deployment is trying to place new ones while the old ones still run.
     is_deploying = job.deployment is not None and job.deployment.status is DeploymentStatus.RUNNING
-    suspects = wanted_groups(job) if is_deploying else case.shortage.groups
-    queued = [group for group in suspects if group.queued]
+    candidates = wanted_groups(job) if is_deploying else inputs.shortage.groups
+    queued = [group for group in candidates if group.queued]
     if not queued:
         return None
     trouble = why_queued(job, queued)
@@ -133,34 +133,34 @@ def _unplaceable(case: _Case) -> Diagnosis | None:
     return Diagnosis(JobState.UNPLACEABLE, explanation, trouble)
 
 
-def _disconnected(case: _Case) -> Diagnosis | None:
-    groups = [group for group in case.shortage.groups if group.disconnected]
+def _disconnected(inputs: _RuleInputs) -> Diagnosis | None:
+    groups = [group for group in inputs.shortage.groups if group.disconnected]
     if not groups:
         return None
     trouble = why_disconnected(groups)
-    return Diagnosis(JobState.DISCONNECTED, describe_trouble(trouble) or _mention_disconnected(case.job), trouble)
+    return Diagnosis(JobState.DISCONNECTED, describe_trouble(trouble) or _mention_disconnected(inputs.job), trouble)
 
 
-def _crash_looping(case: _Case) -> Diagnosis | None:
-    if not case.loops:
+def _crash_looping(inputs: _RuleInputs) -> Diagnosis | None:
+    if not inputs.loops:
         return None
-    return diagnose_loops(case.loops).adding(_mention_missing_nodes(case.job))
+    return diagnose_loops(inputs.loops).adding(_mention_missing_nodes(inputs.job))
 
 
-def _broken_deployment(case: _Case) -> Diagnosis | None:
-    deployment = case.job.deployment
-    if deployment is None or (deployment.has_caught_up and case.shortage.is_being_replaced):
+def _broken_deployment(inputs: _RuleInputs) -> Diagnosis | None:
+    deployment = inputs.job.deployment
+    if deployment is None or (deployment.has_caught_up and inputs.shortage.is_being_replaced):
         return None
     if deployment.status is DeploymentStatus.FAILED:
-        return _with_cause(case, JobState.DEPLOYMENT_FAILED, _mention_missing_nodes(case.job))
-    if is_stuck(deployment, case.now):
-        return _with_cause(case, JobState.DEPLOYMENT_STUCK, _mention_missing_nodes(case.job))
+        return _with_cause(inputs, JobState.DEPLOYMENT_FAILED, _mention_missing_nodes(inputs.job))
+    if is_stuck(deployment, inputs.now):
+        return _with_cause(inputs, JobState.DEPLOYMENT_STUCK, _mention_missing_nodes(inputs.job))
     return None
 
 
-def _not_starting(case: _Case) -> Diagnosis | None:
-    troubles = case.failed_starts
-    if case.shortage.condition not in RUNS_NOWHERE and _is_rolling_update(case):
+def _not_starting(inputs: _RuleInputs) -> Diagnosis | None:
+    troubles = inputs.failed_starts
+    if inputs.shortage.condition not in RUNS_NOWHERE and _is_rolling_update(inputs):
         # In a rolling update, the job's own deadlines say how long a new allocation may take. A template that lacks a
         # secret is reported anyway, because waiting longer does not help.
         troubles = [trouble for trouble in troubles if trouble.cause is Cause.TEMPLATE_WAITING]
@@ -171,8 +171,8 @@ def _not_starting(case: _Case) -> Diagnosis | None:
     return Diagnosis(JobState.NOT_STARTING, explanation, trouble).adding(mention_restart(trouble))
 
 
-def _unhealthy(case: _Case) -> Diagnosis | None:
-    job = case.job
+def _unhealthy(inputs: _RuleInputs) -> Diagnosis | None:
+    job = inputs.job
     groups = [group for group in wanted_groups(job) if group.unhealthy]
     if job.deployment or not groups:
         return None
@@ -182,20 +182,20 @@ def _unhealthy(case: _Case) -> Diagnosis | None:
     return Diagnosis(JobState.UNHEALTHY, f"{allocations}{name_groups(job, groups)} did not become healthy", trouble)
 
 
-def _runs_nowhere(case: _Case) -> Diagnosis | None:
-    if case.shortage.condition is Condition.STARTING:
-        return _with_cause(case, JobState.STARTING, _mention_starting(case.shortage))
-    if case.shortage.condition is not Condition.DOWN:
+def _runs_nowhere(inputs: _RuleInputs) -> Diagnosis | None:
+    if inputs.shortage.condition is Condition.STARTING:
+        return _with_cause(inputs, JobState.STARTING, _mention_starting(inputs.shortage))
+    if inputs.shortage.condition is not Condition.DOWN:
         return None
-    if case.job.kind is JobKind.SERVICE:
-        return _with_cause(case, JobState.NOT_RUNNING, "no allocation is starting")
-    return _system_job_runs_nowhere(case)
+    if inputs.job.kind is JobKind.SERVICE:
+        return _with_cause(inputs, JobState.NOT_RUNNING, "no allocation is starting")
+    return _system_job_runs_nowhere(inputs)
 
 
-def _system_job_runs_nowhere(case: _Case) -> Diagnosis:
-    job = case.job
+def _system_job_runs_nowhere(inputs: _RuleInputs) -> Diagnosis:
+    job = inputs.job
     # A failure on a node that is still eligible says more than the drain or the loss of another node.
-    diagnosis = _missing_on_node(case) or _with_cause(case, JobState.NOT_RUNNING, "")
+    diagnosis = _missing_on_node(inputs) or _with_cause(inputs, JobState.NOT_RUNNING, "")
     diagnosis = diagnosis._replace(state=JobState.NOT_RUNNING)
     trouble = diagnosis.trouble
     if trouble and trouble.cause in EVICTIONS:
@@ -203,14 +203,14 @@ def _system_job_runs_nowhere(case: _Case) -> Diagnosis:
     if trouble and advice_about(trouble):
         return diagnosis._replace(advice=f"{advice_about(trouble)} {SYSTEM_JOB_SEQUEL}")
     if job.is_read and job.has_details and not job.has_failures and not job.missing_nodes:
-        no_match = Trouble(cause=Cause.NO_MATCH, group=case.shortage.groups[0].name)
+        no_match = Trouble(cause=Cause.NO_MATCH, group=inputs.shortage.groups[0].name)
         return Diagnosis(JobState.NOT_RUNNING, CAUSES[Cause.NO_MATCH].text, no_match)
     explanation = diagnosis.explanation or "no client matches the job, or its allocations have failed"
     return Diagnosis(JobState.NOT_RUNNING, explanation, trouble, _SYSTEM_JOB_ADVICE)
 
 
-def _missing_on_node(case: _Case) -> Diagnosis | None:
-    job = case.job
+def _missing_on_node(inputs: _RuleInputs) -> Diagnosis | None:
+    job = inputs.job
     if not job.missing_nodes:
         return None
     troubles = troubles_of(job, job.groups)
@@ -222,15 +222,17 @@ def _missing_on_node(case: _Case) -> Diagnosis | None:
     return Diagnosis(JobState.MISSING_ON_NODE, explanation, trouble, _STOPPED_ADVICE if stop else "")
 
 
-def _partly_running(case: _Case) -> Diagnosis | None:
-    has_only_canaries = any(not group.running for group in case.shortage.groups)
-    if case.shortage.condition is Condition.OK or (_is_rolling_update(case) and not has_only_canaries):
+def _partly_running(inputs: _RuleInputs) -> Diagnosis | None:
+    has_only_canaries = any(not group.running for group in inputs.shortage.groups)
+    if inputs.shortage.condition is Condition.OK or (_is_rolling_update(inputs) and not has_only_canaries):
         return None
-    state = JobState.REPLACING if case.shortage.is_being_replaced else JobState.PARTLY_RUNNING
-    return _with_cause(case, state, join_fragments(_mention_starting(case.shortage), _mention_canaries(case.shortage)))
+    state = JobState.REPLACING if inputs.shortage.is_being_replaced else JobState.PARTLY_RUNNING
+    return _with_cause(
+        inputs, state, join_fragments(_mention_starting(inputs.shortage), _mention_canaries(inputs.shortage))
+    )
 
 
-_RULES: tuple[Callable[[_Case], Diagnosis | None], ...] = (
+_RULES: tuple[Callable[[_RuleInputs], Diagnosis | None], ...] = (
     _given_up,
     _unplaceable,
     _disconnected,
@@ -254,9 +256,9 @@ def _running(job: Job) -> Diagnosis:
     return Diagnosis(state, explanation, trouble)
 
 
-def _with_cause(case: _Case, state: JobState, symptom: str) -> Diagnosis:
+def _with_cause(inputs: _RuleInputs, state: JobState, symptom: str) -> Diagnosis:
     """Return a state with the trouble that best explains it."""
-    troubles = troubles_of(case.job, case.shortage.groups or case.job.groups)
+    troubles = troubles_of(inputs.job, inputs.shortage.groups or inputs.job.groups)
     # A canary, or a task that has recovered from its loop, can spoil a deployment, but explains no missing allocation.
     if state not in (JobState.DEPLOYMENT_FAILED, JobState.DEPLOYMENT_STUCK):
         troubles = [trouble for trouble in troubles if trouble.phase is not Phase.RUNNING and not trouble.is_canary]
@@ -266,40 +268,40 @@ def _with_cause(case: _Case, state: JobState, symptom: str) -> Diagnosis:
     return Diagnosis(state, join_fragments(symptom, describe_trouble(trouble)), trouble)
 
 
-def _is_mended_by_promotion(case: _Case) -> bool:
+def _is_mended_by_promotion(inputs: _RuleInputs) -> bool:
     """Return whether healthy canaries wait to replace the allocations that are missing."""
-    deployment = case.job.deployment
+    deployment = inputs.job.deployment
     if deployment is None or deployment.status is not DeploymentStatus.AWAITING_PROMOTION:
         return False
-    groups = case.shortage.groups
+    groups = inputs.shortage.groups
     return bool(groups) and all(group.canaries and not group.running for group in groups)
 
 
-def _is_rolling_update(case: _Case) -> bool:
+def _is_rolling_update(inputs: _RuleInputs) -> bool:
     """Return whether the deployment explains why allocations are missing.
 
     A deployment that waits for somebody replaces nothing, and can wait for days. A rollback stays the job's deployment
     long after it is complete, so it explains only allocations that start soon after it.
     """
-    deployment = case.job.deployment
+    deployment = inputs.job.deployment
     if deployment is None:
         return False
     if deployment.status is DeploymentStatus.ROLLED_BACK:
-        return case.shortage.is_being_replaced and case.now < progress_expected_by(deployment)
+        return inputs.shortage.is_being_replaced and inputs.now < progress_expected_by(deployment)
     return deployment.status is DeploymentStatus.RUNNING
 
 
-def _mention_version(case: _Case, diagnosis: Diagnosis) -> str:
+def _mention_version(inputs: _RuleInputs, diagnosis: Diagnosis) -> str:
     """Describe the deployment of the job, or else a new version that came shortly before the fault."""
-    deployment = case.job.deployment
+    deployment = inputs.job.deployment
     trouble = diagnosis.trouble
     if deployment is None:
-        return mention_new_version(case.job, trouble)
+        return mention_new_version(inputs.job, trouble)
     # Nomad also opens a deployment to replace an evicted allocation. That deployment is not to blame.
     is_evicted = diagnosis.state is JobState.UNPLACEABLE and trouble is not None and trouble.cause in EVICTIONS
     if is_evicted and deployment.status is DeploymentStatus.RUNNING:
         return ""
-    return describe_deployment(deployment, is_stuck=is_stuck(deployment, case.now))
+    return describe_deployment(deployment, is_stuck=is_stuck(deployment, inputs.now))
 
 
 def _mention_failed_version(job: Job) -> str:

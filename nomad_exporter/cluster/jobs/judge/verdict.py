@@ -132,8 +132,8 @@ class Tally:
     """The jobs whose condition is not ``OK``, in the order of ``Condition`` and then of their keys."""
     with_deployment: tuple[JudgedJob, ...]
     """The jobs that should run, and have a deployment that has not succeeded."""
-    with_setbacks: tuple[Job, ...] = ()
-    """The jobs whose allocations have had setbacks on their clients."""
+    with_client_symptoms: tuple[Job, ...] = ()
+    """The jobs whose allocations have shown symptoms of a faulty client."""
     kinds_without_details: frozenset[JobKind]
     """The kinds of the jobs that should run, and were judged without the facts that need ``read-job``."""
     can_have_checks: bool = False
@@ -191,7 +191,7 @@ def tally_jobs(jobs: Collection[JudgedJob]) -> Tally:
         idle=len(jobs) - len(active),
         not_ok=tuple(not_ok),
         with_deployment=tuple(judged for judged in active if judged.job.deployment),
-        with_setbacks=tuple(judged.job for judged in active if judged.job.setbacks),
+        with_client_symptoms=tuple(judged.job for judged in active if judged.job.client_symptoms),
         kinds_without_details=frozenset(judged.job.kind for judged in active if not judged.job.has_details),
         can_have_checks=any(judged.job.kind in LASTING_KINDS for judged in active),
         with_unknown_checks=tuple(with_unknown_checks),

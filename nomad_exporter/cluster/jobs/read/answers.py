@@ -8,9 +8,9 @@ from nomad_exporter.cluster.jobs.read.details import RegionDetails
 from nomad_exporter.cluster.jobs.read.endpoints.allocations import Allocation
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import JobList, ListedJob
 from nomad_exporter.cluster.jobs.read.evidence import needs_specification
+from nomad_exporter.cluster.jobs.read.fact_kinds import JobFacts, to_examine
 from nomad_exporter.cluster.jobs.read.model import JobKind
 from nomad_exporter.cluster.jobs.read.run_lists import RunLists
-from nomad_exporter.cluster.jobs.read.topics import JobFacts, to_examine
 
 _NODES_LAG = 5.0
 """By how many seconds the list of nodes may be older than it seems, because servers and their clocks differ."""
@@ -37,8 +37,8 @@ class Answers:
             or self.facts.has_changed
             or self.eligible_nodes != old.eligible_nodes
             or self.details.deployments is not old.details.deployments
-            or self.details.restless.marks != old.details.restless.marks
-            or self.details.restless.is_current != old.details.restless.is_current
+            or self.details.unstable.marks != old.details.unstable.marks
+            or self.details.unstable.is_current != old.details.unstable.is_current
             or self.details.placement_reasons != old.details.placement_reasons
             or self.details.access.keys() != old.details.access.keys()
             or old.awaits_nodes
@@ -66,7 +66,7 @@ class Answers:
 
     def has_evidence(self, job: ListedJob) -> bool:
         """Return whether the allocations that the verdict about a job needs were read since the job last changed."""
-        if not self.details.restless.is_current:
+        if not self.details.unstable.is_current:
             return False
         return all(map(self._is_examined, to_examine(job, self.run_lists, self.details, self.facts.scales.of(job))))
 

@@ -12,9 +12,10 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from nomad_exporter.cluster.jobs.read.answers import Answers
+from nomad_exporter.cluster.jobs.read.client_symptoms import ClientSymptom, newest_client_symptoms
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.cluster.jobs.read.endpoints.starts import Starts
-from nomad_exporter.cluster.jobs.read.evidence import setbacks_of, with_outcome
+from nomad_exporter.cluster.jobs.read.evidence import client_symptoms_of, with_outcome
 from nomad_exporter.cluster.jobs.read.groups import (
     batch_groups,
     counted_groups,
@@ -25,7 +26,6 @@ from nomad_exporter.cluster.jobs.read.groups import (
 from nomad_exporter.cluster.jobs.read.model import Job, JobKey, JobKind, Runs
 from nomad_exporter.cluster.jobs.read.run_lists import KINDS_WITH_RUNS
 from nomad_exporter.cluster.jobs.read.runs import Earlier, ending_by_facts, sum_up_runs
-from nomad_exporter.cluster.jobs.read.setbacks import Setback, newest_setbacks
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,7 +75,7 @@ def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: floa
         # Until the access to its namespace is checked, the job may have a failed deployment that was not read.
         is_read=namespace in answers.details.access and not lacks_evidence,
         has_details=has_details,
-        setbacks=_setbacks(listed, answers),
+        client_symptoms=_client_symptoms(listed, answers),
     )
     match listed.kind:
         case JobKind.SERVICE | JobKind.SYSTEM:
@@ -88,14 +88,14 @@ def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: floa
             return _with_dispatched_runs(job, listed, answers, _earlier(listed, answers, before))
 
 
-def _setbacks(listed: ListedJob, answers: Answers) -> tuple[Setback, ...]:
+def _client_symptoms(listed: ListedJob, answers: Answers) -> tuple[ClientSymptom, ...]:
     facts = answers.facts
-    setbacks: list[Setback] = []
+    client_symptoms: list[ClientSymptom] = []
     for owner in answers.run_lists.of(listed) if listed.kind in KINDS_WITH_RUNS else (listed,):
         allocations = facts.allocations.last_known(owner)
         if allocations:
-            setbacks += setbacks_of(allocations, facts.specifications.of(owner))
-    return newest_setbacks(setbacks) if setbacks else ()
+            client_symptoms += client_symptoms_of(allocations, facts.specifications.of(owner))
+    return newest_client_symptoms(client_symptoms) if client_symptoms else ()
 
 
 def _is_scaled_to_zero(listed: ListedJob, answers: Answers) -> bool:

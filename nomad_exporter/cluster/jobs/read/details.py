@@ -1,4 +1,4 @@
-"""What ``read-job`` shows about a whole region: deployments, restless allocations, and evaluations."""
+"""What ``read-job`` shows about a whole region: deployments, unstable allocations, and evaluations."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from nomad_exporter.cluster.jobs.read.backlog import Queue, read_queue
 from nomad_exporter.cluster.jobs.read.endpoints.deployments import DEPLOYMENTS_INDEX, Deployments, deployments_request
 from nomad_exporter.cluster.jobs.read.endpoints.evaluations import PlacementReasons, placement_reasons_request
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
-from nomad_exporter.cluster.jobs.read.endpoints.restless import Restless, read_restless
+from nomad_exporter.cluster.jobs.read.endpoints.unstable import UnstableJobs, read_unstable
 from nomad_exporter.cluster.jobs.read.model import JobKind
 from nomad_exporter.cluster.jobs.read.run_lists import KINDS_WITH_RUNS, RunLists
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_token_at_fault
@@ -28,7 +28,7 @@ MAX_SAMPLES = 20
 """The maximum number of such runs, whose IDs are part of a URL."""
 
 _NO_DEPLOYMENTS = Deployments()
-_NO_RESTLESS = Restless()
+_NO_UNSTABLE = UnstableJobs()
 _NO_QUEUE = Queue()
 
 
@@ -39,7 +39,7 @@ class RegionDetails:
     access: Mapping[str, Access] = field(default_factory=dict)
     """The access by namespace. A namespace is missing until it has been checked."""
     deployments: Deployments = _NO_DEPLOYMENTS
-    restless: Restless = _NO_RESTLESS
+    unstable: UnstableJobs = _NO_UNSTABLE
     placement_reasons: PlacementReasons = field(default_factory=dict)
     placement_path: str = ""
     """The path of the request that has returned the ``placement_reasons``. Empty if there was none."""
@@ -77,7 +77,7 @@ def read_details(
     details = RegionDetails(
         access=access,
         deployments=deployments,
-        restless=_read_restless(session, granted, previous.restless),
+        unstable=_read_unstable(session, granted, previous.unstable),
         queue=read_queue(session, granted, run_lists.job_list.jobs, previous.queue),
         is_token_accepted=True,
     )
@@ -95,13 +95,13 @@ def _read_deployments(
     return session.get(deployments_request(namespaces, previous, now))
 
 
-def _read_restless(session: JobSession, namespaces: frozenset[str], previous: Restless) -> Restless:
-    """Return the restless allocations. After a failure, the earlier list still shows where faults were."""
-    restless = read_restless(session, namespaces, previous)
-    if isinstance(restless, Failure):
-        session.report(restless)
+def _read_unstable(session: JobSession, namespaces: frozenset[str], previous: UnstableJobs) -> UnstableJobs:
+    """Return the unstable allocations. After a failure, the earlier list still shows where faults were."""
+    unstable = read_unstable(session, namespaces, previous)
+    if isinstance(unstable, Failure):
+        session.report(unstable)
         return replace(previous, is_current=False)
-    return restless
+    return unstable
 
 
 def _with_placement_reasons(

@@ -7,11 +7,11 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
+from nomad_exporter.cluster.jobs.read.client_symptoms import ClientSymptom, Wait
 from nomad_exporter.cluster.jobs.read.endpoints.allocations import Allocation, Allocations, Task
 from nomad_exporter.cluster.jobs.read.endpoints.specification import Specification
 from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Lifecycle
 from nomad_exporter.cluster.jobs.read.model import Deployment, DeploymentStatus, Group, PlacementReason
-from nomad_exporter.cluster.jobs.read.setbacks import Setback, Wait
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Phase, TaskError, Trouble
 
 LOOP_FAILURES = 2
@@ -39,24 +39,24 @@ def needs_specification(allocations: Allocations) -> bool:
 
 def has_silent_wait(allocations: Allocations) -> bool:
     """Return whether an allocation waits for its start or its end, and only the specification can explain that."""
-    setbacks = (setback for allocation in allocations for setback in allocation.setbacks)
-    return any(setback.symptom in _SILENT_WAITS for setback in setbacks)
+    client_symptoms = (symptom for allocation in allocations for symptom in allocation.client_symptoms)
+    return any(symptom.kind in _SILENT_WAITS for symptom in client_symptoms)
 
 
-def setbacks_of(allocations: Allocations, specification: Specification | None) -> Iterator[Setback]:
-    """Yield the setbacks of the allocations of a job or a run, adjusted for the waits that its specification allows."""
+def client_symptoms_of(allocations: Allocations, specification: Specification | None) -> Iterator[ClientSymptom]:
+    """Yield the client symptoms of a job or a run, adjusted for the waits that its specification allows."""
     for allocation in allocations:
-        for setback in allocation.setbacks:
-            if setback.symptom not in _SILENT_WAITS:
-                yield setback
+        for symptom in allocation.client_symptoms:
+            if symptom.kind not in _SILENT_WAITS:
+                yield symptom
             elif specification:
-                yield _as_specified(setback, specification)
+                yield _as_specified(symptom, specification)
 
 
-def _as_specified(wait: Setback, specification: Specification) -> Setback:
-    if wait.symptom is Wait.STOP:
+def _as_specified(wait: ClientSymptom, specification: Specification) -> ClientSymptom:
+    if wait.kind is Wait.STOP:
         return replace(wait, time=wait.time + specification.longest_shutdown_delay)
-    return wait if wait.group in specification.self_contained else replace(wait, symptom=Wait.START_OR_OTHER)
+    return wait if wait.group in specification.self_contained else replace(wait, kind=Wait.START_OR_OTHER)
 
 
 def with_evidence(group: Group, allocations: Sequence[Allocation], specification: Specification | None) -> Group:
@@ -219,12 +219,12 @@ def _of_live_allocation(allocation: Allocation, specification: Specification | N
     for task in allocation.tasks:
         if task.waits_for and is_stalled:
             return _with_template(trouble, task)
-    suspects = [task for task in allocation.tasks if task.streak and not _has_healed(task, allocation)]
+    candidates = [task for task in allocation.tasks if task.streak and not _has_healed(task, allocation)]
     if not is_stalled:
         # A poststop task can inherit failures, and then has no chance to recover from them.
-        suspects = [task for task in suspects if task.state != "pending" or task.last_step]
-    if suspects:
-        return _with_failures(trouble, allocation, suspects, lifecycles)
+        candidates = [task for task in candidates if task.state != "pending" or task.last_step]
+    if candidates:
+        return _with_failures(trouble, allocation, candidates, lifecycles)
     if allocation.is_unhealthy:
         trouble = replace(trouble, cause=Cause.UNHEALTHY)
     elif not is_stalled:

@@ -1,8 +1,8 @@
 """The cache of the facts that take one request for each job. A fact is read again when its job changes.
 
 An answer is dropped as soon as the list shows that its job has changed. So if the new counts of a job cannot be read,
-the job has the state ``unread`` instead of outdated counts. A topic can keep such an answer aside, for the conclusions
-that an old answer still supports.
+the job has the state ``unread`` instead of outdated counts. A ``FactKind`` can keep such an answer aside, for the
+conclusions that an old answer still supports.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ def _never(_job: ListedJob, _value: Any, _seconds: float) -> bool:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Topic(Generic[T]):
+class FactKind(Generic[T]):
     """A kind of fact about a job, and when such a fact must be read again."""
 
     request: Callable[[ListedJob], JobRequest[T]]
@@ -63,7 +63,7 @@ class Fact(Struct, Generic[T], frozen=True, gc=False):
 
 @dataclass(frozen=True, slots=True)
 class Facts(Generic[T]):
-    """The facts of one topic. No fact is older than the list of jobs."""
+    """The facts of one kind. No fact is older than the list of jobs."""
 
     by_job: Mapping[JobKey, Fact[T]]
     denied: frozenset[str] = frozenset()
@@ -81,7 +81,7 @@ class Facts(Generic[T]):
         return fact.value if fact else None
 
     def last_known(self, job: ListedJob) -> T | None:
-        """Return the value for a job, or else the value for an earlier revision if the topic keeps such values."""
+        """Return the value for a job, or else the value for an earlier revision if such values are kept."""
         value = self.of(job)
         if value is None and job.key in self.outdated:
             return self.outdated[job.key].value
@@ -91,26 +91,28 @@ class Facts(Generic[T]):
 NO_FACTS: Facts[Any] = Facts({})
 
 
-def read_missing_facts(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob], previous: Facts[T]) -> Facts[T]:
+def read_missing_facts(
+    session: JobSession, kind: FactKind[T], jobs: Sequence[ListedJob], previous: Facts[T]
+) -> Facts[T]:
     """Return the facts about these jobs. Request those that ``previous`` lacks, as far as the session allows."""
     kept = {}
     outdated = {}
     missing = []
     for job in jobs:
         fact = previous.by_job.get(job.key)
-        if fact is not None and fact.revision == topic.revision(job):
+        if fact is not None and fact.revision == kind.revision(job):
             kept[job.key] = fact
             if fact.value is not None:
                 continue
         else:
             missing.append(job)
         last_answer = fact if fact is not None and fact.value is not None else previous.outdated.get(job.key)
-        if topic.keeps_outdated and last_answer is not None:
+        if kind.keeps_outdated and last_answer is not None:
             outdated[job.key] = last_answer
 
     def urgency(job: ListedJob) -> tuple[bool, bool, float]:
         is_running = any(summary.running > 0 for summary in job.summaries.values())
-        if not topic.keeps_outdated:
+        if not kind.keeps_outdated:
             # Jobs that have changed come before jobs that were never read, and broken jobs before jobs that run.
             return job.key not in previous.by_job, is_running, 0.0
         # A job in a crash loop changes all the time, so the oldest answer must come first.
@@ -118,10 +120,10 @@ def read_missing_facts(session: JobSession, topic: Topic[T], jobs: Sequence[List
         return old is not None, is_running and old is None, old.last_read.monotonic if old else -math.inf
 
     known = Facts(kept, has_changed=len(kept) != len(previous.by_job), outdated=outdated)
-    return _request(session, topic, sorted(missing, key=urgency), known)
+    return _request(session, kind, sorted(missing, key=urgency), known)
 
 
-def refresh_facts(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob], facts: Facts[T]) -> Facts[T]:
+def refresh_facts(session: JobSession, kind: FactKind[T], jobs: Sequence[ListedJob], facts: Facts[T]) -> Facts[T]:
     """Request again the oldest facts, the unsettled facts and those that have failed, as far as the session allows."""
 
     def last_read(job: ListedJob) -> float:
@@ -136,18 +138,18 @@ def refresh_facts(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob
             continue
         if fact.value is None:
             failed.append(job)
-        elif fact.is_settled or not topic.is_unsettled(job, fact.value, session.began.since(fact.first_read)):
+        elif fact.is_settled or not kind.is_unsettled(job, fact.value, session.began.since(fact.first_read)):
             settled.append(job)
         else:
             unsettled.append(job)
-    oldest = heapq.nsmallest(topic.refreshes, settled, key=last_read)
+    oldest = heapq.nsmallest(kind.refreshes, settled, key=last_read)
     oldest_unsettled = heapq.nsmallest(MAX_UNSETTLED, unsettled, key=last_read)
     # A request that has failed comes last, because it may hang again and use up the time of this read.
     in_order = [*oldest, *oldest_unsettled, *sorted(failed, key=last_read)]
-    return _request(session, topic, in_order, facts)
+    return _request(session, kind, in_order, facts)
 
 
-def _request(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob], known: Facts[T]) -> Facts[T]:
+def _request(session: JobSession, kind: FactKind[T], jobs: Sequence[ListedJob], known: Facts[T]) -> Facts[T]:
     """Return the ``known`` facts, updated with the answers about as many of the ``jobs`` as the session allows."""
     if not jobs:
         return known
@@ -161,12 +163,12 @@ def _request(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob], kn
         if job.key.namespace in denied:
             continue
         requested.add(job.key)
-        outcome = session.get_single(topic.request(job))
+        outcome = session.get_single(kind.request(job))
         if is_denied(outcome):
             denied.add(job.key.namespace)
             continue
         old = facts.get(job.key)
-        new = _after_request(topic, job, old, outcome, session.began)
+        new = _after_request(kind, job, old, outcome, session.began)
         facts[job.key] = new
         has_changed = has_changed or old is None or old.value != new.value
     allowed = facts
@@ -177,11 +179,13 @@ def _request(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob], kn
     return Facts(allowed, frozenset(denied), has_changed, frozenset(requested), outdated)
 
 
-def _after_request(topic: Topic[T], job: ListedJob, old: Fact[T] | None, outcome: T | Failure, now: Instant) -> Fact[T]:
+def _after_request(
+    kind: FactKind[T], job: ListedJob, old: Fact[T] | None, outcome: T | Failure, now: Instant
+) -> Fact[T]:
     """Return the fact after a request. A failure keeps the ``old`` value, which is about the same revision."""
-    revision = topic.revision(job)
+    revision = kind.revision(job)
     first_read = old.first_read if old else now
     if isinstance(outcome, Failure):
         return Fact(revision, old.value if old else None, first_read, now)
-    is_settled = not topic.is_unsettled(job, outcome, now.since(first_read))
+    is_settled = not kind.is_unsettled(job, outcome, now.since(first_read))
     return Fact(revision, outcome, first_read, now, is_settled)

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 from msgspec import Struct
 
 from nomad_exporter.cluster.jobs.read.check_results import Provider, RegionChecks
-from nomad_exporter.cluster.jobs.read.setbacks import Setback, StartsByNode
+from nomad_exporter.cluster.jobs.read.client_symptoms import ClientSymptom, StartsByNode
 from nomad_exporter.cluster.jobs.read.troubles import Trouble
 from nomad_exporter.nomad.failures import Failure
 
@@ -242,7 +242,7 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     runs: Runs | None = None
     """The runs of a periodic or parameterized job."""
     schedule: Schedule | None = None
-    setbacks: tuple[Setback, ...] = ()
+    client_symptoms: tuple[ClientSymptom, ...] = ()
     """What the allocations of the job or of its runs have met on their clients, even if they were replaced since."""
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from nomad_exporter.cluster.jobs.read.endpoints.dispatched import Page, active_runs_request, ended_runs_request
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import JobList, ListedJob
-from nomad_exporter.cluster.jobs.read.facts import NO_FACTS, Facts, Topic, read_missing_facts, refresh_facts
+from nomad_exporter.cluster.jobs.read.facts import NO_FACTS, FactKind, Facts, read_missing_facts, refresh_facts
 from nomad_exporter.cluster.jobs.read.model import JobKind
 from nomad_exporter.cluster.jobs.read.session import JobSession
 
@@ -65,14 +65,14 @@ def read_run_lists(
         has_copies = job.has_schedule or (active is not None and any(run.has_schedule for run in active.runs))
         return job_list.index if has_copies else job.summary_index
 
-    active_topic: Topic[Page] = Topic(
+    active_kind: FactKind[Page] = FactKind(
         request=lambda job: active_runs_request(job, before.active.last_known(job)),
         revision=revision,
         # The summary of an active run changes without that of its parent.
         is_unsettled=lambda _job, page, _seconds: bool(page.runs) or not page.is_usable,
         keeps_outdated=True,
     )
-    ended_topic: Topic[Page] = Topic(
+    ended_kind: FactKind[Page] = FactKind(
         request=lambda job: ended_runs_request(job, before.ended.last_known(job), can_reverse=can_reverse),
         revision=revision,
         is_unsettled=lambda _job, page, _seconds: not page.is_usable,
@@ -80,10 +80,10 @@ def read_run_lists(
     )
     with_runs = list(filter(_has_dispatched_runs, jobs))
     with_active = list(filter(_has_active_dispatched_runs, with_runs))
-    active = read_missing_facts(session, active_topic, with_active, before.active)
-    active = refresh_facts(session, active_topic, with_active, active)
-    ended = read_missing_facts(session, ended_topic, with_runs, before.ended)
-    ended = refresh_facts(session, ended_topic, with_runs, ended)
+    active = read_missing_facts(session, active_kind, with_active, before.active)
+    active = refresh_facts(session, active_kind, with_active, active)
+    ended = read_missing_facts(session, ended_kind, with_runs, before.ended)
+    ended = refresh_facts(session, ended_kind, with_runs, ended)
     return RunLists(job_list, active, ended)
 
 

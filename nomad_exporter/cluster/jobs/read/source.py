@@ -34,16 +34,16 @@ from dataclasses import replace
 
 from nomad_exporter.cluster.jobs.read.answers import Answers
 from nomad_exporter.cluster.jobs.read.assembly import Memory, assemble
+from nomad_exporter.cluster.jobs.read.client_symptoms import clients_with_failures
 from nomad_exporter.cluster.jobs.read.details import RegionDetails, read_details
 from nomad_exporter.cluster.jobs.read.endpoints.dispatched import REVERSE_VERSION
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import JobList, read_job_list
 from nomad_exporter.cluster.jobs.read.endpoints.starts import read_starts
+from nomad_exporter.cluster.jobs.read.fact_kinds import JobFacts, read_job_facts
 from nomad_exporter.cluster.jobs.read.model import Capability, Jobs, Obstacle
 from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.jobs.read.run_lists import RunLists, read_run_lists
 from nomad_exporter.cluster.jobs.read.session import JobSession, is_denied
-from nomad_exporter.cluster.jobs.read.setbacks import suspected_clients
-from nomad_exporter.cluster.jobs.read.topics import JobFacts, read_job_facts
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import RUN_INIT
 from nomad_exporter.nomad.session import Session
@@ -101,9 +101,10 @@ def read_jobs(session: Session, options: JobOptions, previous: Jobs | None) -> J
     if options.is_required and answers.facts.scales.denied:
         job_session.report(_SCALING_DENIED)
     jobs = assemble(answers, before, job_session.began.wall)
-    suspects = suspected_clients((job.setbacks for job in jobs.values() if job.setbacks), job_session.began.wall)
-    suspects = [node_id for node_id in suspects if node_id in (answers.eligible_nodes or ())]
-    starts = read_starts(job_session, suspects, answers.details.restless.index, before.starts)
+    symptoms = (job.client_symptoms for job in jobs.values() if job.client_symptoms)
+    candidates = clients_with_failures(symptoms, job_session.began.wall)
+    candidates = [node_id for node_id in candidates if node_id in (answers.eligible_nodes or ())]
+    starts = read_starts(job_session, candidates, answers.details.unstable.index, before.starts)
     return Jobs(
         by_key=jobs,
         namespaces=_denied_capabilities(answers),
@@ -161,7 +162,7 @@ def _is_at_rest(run_lists: RunLists, details: RegionDetails, before: Answers) ->
         run_lists.job_list is before.job_list
         and not run_lists.has_changed
         and details.deployments is before.details.deployments
-        and details.restless.marks == before.details.restless.marks
+        and details.unstable.marks == before.details.unstable.marks
     )
 
 

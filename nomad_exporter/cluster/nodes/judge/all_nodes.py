@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Container
 from dataclasses import replace
 
+from nomad_exporter.cluster.nodes.judge.backdating import backdate
 from nomad_exporter.cluster.nodes.judge.conditions import GONE, MISSING, NodeCondition, own_condition
 from nomad_exporter.cluster.nodes.judge.drivers import follow_drivers
-from nomad_exporter.cluster.nodes.judge.recall import recall
 from nomad_exporter.cluster.nodes.judge.replacement import find_successors
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.cluster.nodes.read.model import Nodes
@@ -30,7 +30,7 @@ def judge_nodes(nodes: Nodes, previous: JudgedNodes | None, now: float) -> Judge
 
     earlier_pairs = previous.successors if previous else {}
     if has_new_history:
-        judged_alone = [recall(judged, nodes.history.found.get(judged.node.id)) for judged in judged_alone]
+        judged_alone = [backdate(judged, nodes.history.found.get(judged.node.id)) for judged in judged_alone]
         earlier_pairs = {}  # These pairs were chosen without the times.
 
     successors = find_successors(nodes, judged_alone, earlier_pairs, now)

@@ -191,7 +191,7 @@ def test_allocation_works_only_if_its_main_tasks_and_sidecars_run(server, lifecy
     assert verdict_of(server).state == state
 
 
-def test_job_with_a_restless_allocation_is_asked_for_only_when_it_changes(server):
+def test_job_with_a_unstable_allocation_is_asked_for_only_when_it_changes(server):
     server.put("web")
     server.stir("web", allocation("running", TaskStates={"app": running_since(25, *crash(0, 10))}))
     server.read()
@@ -205,7 +205,7 @@ def test_job_with_a_restless_allocation_is_asked_for_only_when_it_changes(server
     assert not server.paths_with("/web/allocations")
 
 
-def test_job_is_not_ok_while_the_restless_allocations_cannot_be_read(server):
+def test_job_is_not_ok_while_the_unstable_allocations_cannot_be_read(server):
     server.put("web")
     server.faults["/v1/allocations"] = Reply(500, b"rpc error")
 

@@ -84,9 +84,9 @@ def test_agents_without_acls_are_a_problem_only_beside_one_with_acls(have_server
     fleet |= {name: with_acls(client(name), is_enabled=False) for name in ("c1", "c2")}
 
     state = next_state(FleetState(), list(fleet.values()), {"default"}, AT, THRESHOLDS)
-    suspects = {snapshot.agent.name: snapshot for snapshot in state.suspects.snapshots}
+    to_inspect = {snapshot.agent.name: snapshot for snapshot in state.to_inspect.snapshots}
 
-    assert [problem.name for problem in problems_of(suspects)] == names
+    assert [problem.name for problem in problems_of(to_inspect)] == names
 
 
 @pytest.mark.parametrize(
@@ -97,9 +97,9 @@ def test_agents_without_acls_are_a_problem_only_beside_one_with_acls(have_server
         {"token": token(1, HOUR)},
     ],
 )
-def test_healthy_client_with_an_expiring_credential_is_a_suspect(fields):
+def test_healthy_client_with_an_expiring_credential_is_inspected(fields):
     fleet = [client("c1"), client("c2"), structs.replace(client("c3"), **fields)]
 
-    suspects = next_state(FleetState(), fleet, {"default"}, AT, THRESHOLDS).suspects
+    to_inspect = next_state(FleetState(), fleet, {"default"}, AT, THRESHOLDS).to_inspect
 
-    assert {snapshot.agent.name for snapshot in suspects.snapshots} == {"c1", "c3"}
+    assert {snapshot.agent.name for snapshot in to_inspect.snapshots} == {"c1", "c3"}

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from nomad_exporter.cluster.jobs.judge.clients import LONG_WAIT
-from nomad_exporter.cluster.jobs.read.setbacks import FAILURE_SECONDS, RETRY_SECONDS
+from nomad_exporter.cluster.jobs.read.client_symptoms import FAILURE_SECONDS, RETRY_SECONDS
 from nomad_exporter.cluster.nodes.judge.drivers import MEMORY_SECONDS
 from nomad_exporter.cluster.nodes.read.node import Driver
 from nomad_exporter.cluster.nodes.subject import NODES

@@ -158,7 +158,7 @@ def test_job_is_the_effect_only_of_a_driver_that_it_uses():
     )
 
 
-def test_problem_without_a_start_is_dated_by_its_first_sighting():
+def test_problem_without_a_start_is_dated_by_its_first_observation():
     problems = problems_of(nodes={REGION: judged(with_docker_down("c1"))})
     record = first_record(NOW)
 

@@ -258,7 +258,7 @@ def test_memory_of_absent_problems_is_limited(monkeypatch):
 
     recording.run(STEP, *(problem(name=f"c{number}") for number in range(10))).run(STEP)
 
-    assert len(recording.record.courses) == 3
+    assert len(recording.record.histories) == 3
     assert [each.name for each in recording.record.problems] == ["s1"]
 
 

@@ -12,6 +12,7 @@ from msgspec import Struct
 from msgspec.json import Decoder
 from msgspec.structs import replace
 
+from nomad_exporter.cluster.jobs.read.client_symptoms import ClientSymptom, Wait, newest_client_symptoms
 from nomad_exporter.cluster.jobs.read.endpoints.allocation_lists import AllocationEntry
 from nomad_exporter.cluster.jobs.read.endpoints.fields import (
     Name,
@@ -37,7 +38,6 @@ from nomad_exporter.cluster.jobs.read.endpoints.task_events import (
 )
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
-from nomad_exporter.cluster.jobs.read.setbacks import Setback, Wait, newest_setbacks
 from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, Origin, TaskError
 from nomad_exporter.nomad.reply import Reply
 
@@ -102,8 +102,8 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     """The newest earlier allocation in the same place that did not become healthy. It can explain a rollback."""
     blocker: Blocker | None = None
     """The earlier allocation in the same place for whose end this allocation waits."""
-    setbacks: tuple[Setback, ...] = ()
-    """The setbacks of this allocation and of the earlier allocations in the same place."""
+    client_symptoms: tuple[ClientSymptom, ...] = ()
+    """The client symptoms of this allocation and of the earlier allocations in the same place."""
 
     @property
     def is_live(self) -> bool:
@@ -206,20 +206,22 @@ def _current(chain: Sequence[_EntryWithTasks], context: _Context) -> Iterator[Al
     previous_version = None
     unhealthy = None
     blocker: Blocker | None = None
-    setbacks: tuple[Setback, ...] = ()
+    client_symptoms: tuple[ClientSymptom, ...] = ()
     free_since = 0.0
     for entry in chain:
         # A new version may be the fix, so it starts without a past.
         inherited: Mapping[str, FailureStreak] = failed_tasks if entry.job_version == previous_version else {}
         allocation = _allocation(entry, inherited, context)
-        own_setbacks = list(_failures(allocation, is_last=entry is last))
+        own_client_symptoms = list(_failures(allocation, is_last=entry is last))
         if context.has_tasks:
-            own_setbacks += _waits(entry, free_since)
-        if own_setbacks:
-            setbacks = newest_setbacks([*setbacks, *own_setbacks])
+            own_client_symptoms += _waits(entry, free_since)
+        if own_client_symptoms:
+            client_symptoms = newest_client_symptoms([*client_symptoms, *own_client_symptoms])
         if allocation.is_live or entry is last:
             own_blocker = blocker if entry.is_untouched else None
-            yield replace(allocation, unhealthy_predecessor=unhealthy, blocker=own_blocker, setbacks=setbacks)
+            yield replace(
+                allocation, unhealthy_predecessor=unhealthy, blocker=own_blocker, client_symptoms=client_symptoms
+            )
         free_since = max(free_since, allocation.changed if entry.has_ended else math.inf)
         blocker = _as_blocker(allocation) or blocker
         if allocation.is_unhealthy:
@@ -231,7 +233,7 @@ def _current(chain: Sequence[_EntryWithTasks], context: _Context) -> Iterator[Al
             failed_tasks = {task.name: task.streak for task in allocation.tasks if task.streak}
 
 
-def _failures(allocation: Allocation, *, is_last: bool) -> Iterator[Setback]:
+def _failures(allocation: Allocation, *, is_last: bool) -> Iterator[ClientSymptom]:
     """Yield the failures of an allocation whose errors point to its client."""
     origin = allocation.origin
     streaks = [task.streak for task in allocation.tasks if task.streak and task.streak.origin == origin]
@@ -240,10 +242,10 @@ def _failures(allocation: Allocation, *, is_last: bool) -> Iterator[Setback]:
     is_retried = is_last and allocation.status == "failed" and allocation.is_replacement_planned
     for error, time in [*failures, (allocation.error, origin.created)]:
         if error and error in CLIENT_ERRORS:
-            yield Setback(symptom=error, group=allocation.group, origin=origin, time=time, is_retried=is_retried)
+            yield ClientSymptom(kind=error, group=allocation.group, origin=origin, time=time, is_retried=is_retried)
 
 
-def _waits(entry: _EntryWithTasks, free_since: float) -> Iterator[Setback]:
+def _waits(entry: _EntryWithTasks, free_since: float) -> Iterator[ClientSymptom]:
     """Yield what an allocation waits for. ``free_since`` is when the earlier allocations in its place had all ended."""
     if entry.client_status not in ("pending", "running"):
         return
@@ -254,7 +256,7 @@ def _waits(entry: _EntryWithTasks, free_since: float) -> Iterator[Setback]:
     for wait, since in waits:
         # The client's clock may be behind. The servers' clock dates the allocation, and the order to stop it.
         earliest = to_seconds(entry.modify_time) if wait is Wait.STOP else origin.created
-        yield Setback(symptom=wait, group=shown(entry.task_group), origin=origin, time=max(since, earliest))
+        yield ClientSymptom(kind=wait, group=shown(entry.task_group), origin=origin, time=max(since, earliest))
 
 
 def _as_blocker(allocation: Allocation) -> Blocker | None:

@@ -12,12 +12,12 @@ from dataclasses import dataclass, field
 from msgspec import Struct
 from msgspec.json import Decoder
 
+from nomad_exporter.cluster.jobs.read.client_symptoms import LastStarts, StartsByNode
 from nomad_exporter.cluster.jobs.read.endpoints.allocation_lists import AllocationEntry
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, escape, filter_text, to_seconds
 from nomad_exporter.cluster.jobs.read.endpoints.task_events import TaskState, first_start
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
-from nomad_exporter.cluster.jobs.read.setbacks import LastStarts, StartsByNode
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 
@@ -36,12 +36,12 @@ class Starts:
     """The Raft index of the allocations before that request."""
 
 
-def read_starts(session: JobSession, suspects: Sequence[str], index: int | None, previous: Starts) -> Starts:
+def read_starts(session: JobSession, candidates: Sequence[str], index: int | None, previous: Starts) -> Starts:
     """Return the last starts on the nodes with these IDs.
 
     Return ``previous`` if no allocation has changed, if the read has no time left, or if the request fails.
     """
-    node_ids = frozenset(suspects[:MAX_CLIENTS])
+    node_ids = frozenset(candidates[:MAX_CLIENTS])
     if not node_ids:
         return Starts()
     is_known = index is not None and (node_ids, index) == (previous.node_ids, previous.index)

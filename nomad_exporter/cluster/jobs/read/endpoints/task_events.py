@@ -17,9 +17,9 @@ from typing import Annotated, NamedTuple
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from nomad_exporter.cluster.jobs.read.client_symptoms import Wait
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Name, Nanoseconds, to_seconds
 from nomad_exporter.cluster.jobs.read.endpoints.task_errors import Classified, classify_error
-from nomad_exporter.cluster.jobs.read.setbacks import Wait
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, TaskError
 
 EVENTS_LIMIT = 100

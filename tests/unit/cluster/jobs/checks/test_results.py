@@ -42,7 +42,7 @@ def test_single_failures_of_different_checks_are_no_fault(server, provider):
         assert server.counts(**EVERY_READ) == (0, 0, 0)
 
 
-def test_failure_at_the_first_sighting_is_unknown_until_the_check_runs_again(server, provider):
+def test_failure_at_the_first_observation_is_unknown_until_the_check_runs_again(server, provider):
     [only] = server.run(count=1, provider=provider)
     only.fail()
     job = server.read_job()
@@ -97,7 +97,7 @@ def test_start_is_over_when_nomad_has_judged_it_by_its_checks(server, provider, 
     assert server.counts(3) == (0, failing, 0)
 
 
-def test_allocation_that_is_healthy_before_it_answers_is_not_unknown_at_its_first_sighting(server, provider):
+def test_allocation_that_is_healthy_before_it_answers_is_not_unknown_at_its_first_observation(server, provider):
     update = {"HealthCheck": "task_states"}
     server.run(count=1, provider=provider, update=update)
     server.read()

@@ -5,8 +5,8 @@ import pytest
 from nomad_exporter.cluster.jobs.read import facts, session
 from nomad_exporter.cluster.jobs.read.access import RECHECK_SECONDS
 from nomad_exporter.cluster.jobs.read.endpoints import job_list
+from nomad_exporter.cluster.jobs.read.fact_kinds import HEALTH_SECONDS, SCALE_REFRESHES
 from nomad_exporter.cluster.jobs.read.model import JobKey, Obstacle
-from nomad_exporter.cluster.jobs.read.topics import HEALTH_SECONDS, SCALE_REFRESHES
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sources import HEALTH

@@ -1,6 +1,6 @@
-"""Setbacks: what has kept allocations from starting or stopping, as far as it says something about their clients.
+"""The symptoms of a faulty client: failures and waits that have kept allocations from starting or stopping on it.
 
-A trouble explains a job's present state. A setback also stays known after the job has recovered on another client.
+Unlike a ``Trouble``, a symptom stays known after the job has recovered on another client.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ RETRY_SECONDS = 3900.0
 """For how long it counts while Nomad plans to try again. By default, Nomad waits for up to an hour."""
 
 SEVERAL_JOBS = 2
-"""The setbacks of fewer jobs never blame a client, because they may be the job's own fault."""
+"""The symptoms of fewer jobs never blame a client, because they may be the job's own fault."""
 
 
 class Wait(Enum):
@@ -36,10 +36,10 @@ class Wait(Enum):
     """A task downloads its image."""
 
 
-class Setback(Struct, frozen=True, kw_only=True, gc=False):
+class ClientSymptom(Struct, frozen=True, kw_only=True, gc=False):
     """A failure of an allocation whose error points to the client, or a wait that still lasts."""
 
-    symptom: TaskError | Wait
+    kind: TaskError | Wait
     group: str
     origin: Origin
     time: float
@@ -50,29 +50,29 @@ class Setback(Struct, frozen=True, kw_only=True, gc=False):
     def is_recent_failure(self, now: float) -> bool:
         """Return whether this is a failure that still counts at the Unix time ``now``."""
         seconds = RETRY_SECONDS if self.is_retried else FAILURE_SECONDS
-        return isinstance(self.symptom, TaskError) and now - self.time < seconds
+        return isinstance(self.kind, TaskError) and now - self.time < seconds
 
 
-def newest_setbacks(setbacks: Iterable[Setback]) -> tuple[Setback, ...]:
-    """Return one setback for each client and symptom: the last failure, or the longest wait."""
-    alike: dict[tuple[str, TaskError | Wait], list[Setback]] = defaultdict(list)
-    for setback in setbacks:
-        alike[setback.origin.node_id, setback.symptom].append(setback)
+def newest_client_symptoms(symptoms: Iterable[ClientSymptom]) -> tuple[ClientSymptom, ...]:
+    """Return one symptom of each kind for each client: the last failure, or the longest wait."""
+    alike: dict[tuple[str, TaskError | Wait], list[ClientSymptom]] = defaultdict(list)
+    for symptom in symptoms:
+        alike[symptom.origin.node_id, symptom.kind].append(symptom)
     return tuple(max(group, key=_weight) for group in alike.values())
 
 
-def _weight(setback: Setback) -> float:
-    return -setback.time if isinstance(setback.symptom, Wait) else setback.time
+def _weight(symptom: ClientSymptom) -> float:
+    return -symptom.time if isinstance(symptom.kind, Wait) else symptom.time
 
 
-def suspected_clients(setbacks_of_jobs: Iterable[Iterable[Setback]], now: float) -> list[str]:
+def clients_with_failures(symptoms_of_jobs: Iterable[Iterable[ClientSymptom]], now: float) -> list[str]:
     """Return the IDs of the nodes on which several jobs have failed recently, beginning with the most jobs."""
     jobs: dict[str, int] = defaultdict(int)
-    for setbacks in setbacks_of_jobs:
-        for node_id in {setback.origin.node_id for setback in setbacks if setback.is_recent_failure(now)}:
+    for symptoms in symptoms_of_jobs:
+        for node_id in {symptom.origin.node_id for symptom in symptoms if symptom.is_recent_failure(now)}:
             jobs[node_id] += 1
-    suspects = [node_id for node_id, number in jobs.items() if number >= SEVERAL_JOBS]
-    return sorted(suspects, key=lambda node_id: (-jobs[node_id], node_id))
+    candidates = [node_id for node_id, number in jobs.items() if number >= SEVERAL_JOBS]
+    return sorted(candidates, key=lambda node_id: (-jobs[node_id], node_id))
 
 
 class LastStarts(Struct, frozen=True, gc=False):

@@ -12,7 +12,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.job_list import JobList, ListedJ
 from nomad_exporter.cluster.jobs.read.endpoints.scale import Scale, scale_request
 from nomad_exporter.cluster.jobs.read.endpoints.specification import Specification, specification_request
 from nomad_exporter.cluster.jobs.read.evidence import has_silent_wait, needs_specification
-from nomad_exporter.cluster.jobs.read.facts import NO_FACTS, Facts, Topic, read_missing_facts, refresh_facts
+from nomad_exporter.cluster.jobs.read.facts import NO_FACTS, FactKind, Facts, read_missing_facts, refresh_facts
 from nomad_exporter.cluster.jobs.read.model import JobKind, PlacementReason
 from nomad_exporter.cluster.jobs.read.outcomes import has_mixed_results, launch_time
 from nomad_exporter.cluster.jobs.read.run_lists import KINDS_WITH_RUNS, RunLists
@@ -38,7 +38,7 @@ _COUNTED_KINDS = (JobKind.SERVICE, JobKind.SYSTEM)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JobFacts:
-    """The facts of all topics."""
+    """The facts of all kinds."""
 
     scales: Facts[Scale] = NO_FACTS
     schedules: Facts[Specification] = NO_FACTS
@@ -60,7 +60,7 @@ def _any_change(job: ListedJob) -> Hashable:
 
 
 def _is_restarting(details: RegionDetails, job: ListedJob) -> bool:
-    return job.key in details.restless.marks and any(summary.starting > 0 for summary in job.summaries.values())
+    return job.key in details.unstable.marks and any(summary.starting > 0 for summary in job.summaries.values())
 
 
 def _scale_revision(details: RegionDetails, job: ListedJob) -> Hashable:
@@ -95,10 +95,10 @@ def _allocations_revision(details: RegionDetails, scales: Facts[Scale], job: Lis
     scale = scales.of(job)
     counts = tuple(scale.groups.values()) if scale else ()
     # An old Nomad calls a job dead until it has planned a replacement, and only the status shows that it has.
-    return _any_change(job), job.status, details.restless.marks.get(job.key), counts
+    return _any_change(job), job.status, details.unstable.marks.get(job.key), counts
 
 
-_SPECIFICATIONS: Topic[Specification] = Topic(request=specification_request, revision=lambda job: job.spec_index)
+_SPECIFICATIONS: FactKind[Specification] = FactKind(request=specification_request, revision=lambda job: job.spec_index)
 
 
 def read_job_facts(
@@ -117,13 +117,13 @@ def read_job_facts(
     their runs and the details are those of the previous read.
     """
     counted = [job for job in jobs if job.kind in _COUNTED_KINDS]
-    scales_topic: Topic[Scale] = Topic(
+    scales_kind: FactKind[Scale] = FactKind(
         request=scale_request,
         revision=partial(_scale_revision, details),
         is_unsettled=partial(_is_scale_unsettled, details),
         refreshes=SCALE_REFRESHES,
     )
-    scales = read_missing_facts(session, scales_topic, counted, previous.scales)
+    scales = read_missing_facts(session, scales_kind, counted, previous.scales)
 
     detailed = [job for job in jobs if details.covers(job.key.namespace) and not job.is_stopped]
     # Schedules come before allocations, because many crash loops can use up every read.
@@ -134,13 +134,13 @@ def read_job_facts(
     # A refresh can have changed the previous counts after that read had chosen its jobs.
     if not is_at_rest or scales.has_changed or previous.scales.has_changed:
         examined = [each for job in detailed for each in to_examine(job, run_lists, details, scales.of(job))]
-    allocations_topic: Topic[Allocations] = Topic(
+    allocations_kind: FactKind[Allocations] = FactKind(
         request=allocations_request,
         revision=partial(_allocations_revision, details, scales),
         is_unsettled=_are_allocations_unsettled,
         keeps_outdated=True,
     )
-    allocations = read_missing_facts(session, allocations_topic, examined, previous.allocations)
+    allocations = read_missing_facts(session, allocations_kind, examined, previous.allocations)
 
     without_driver = {key for (key, _), reason in details.placement_reasons.items() if reason is PlacementReason.DRIVER}
     specified = [job for job in examined if job.key in without_driver or _needs_more(job, scales, allocations)]
@@ -153,9 +153,9 @@ def read_job_facts(
 
     # Refreshes come last, so that no job stays unread in a busy region.
     return JobFacts(
-        scales=refresh_facts(session, scales_topic, counted, scales),
+        scales=refresh_facts(session, scales_kind, counted, scales),
         schedules=refresh_facts(session, _SPECIFICATIONS, periodic, schedules),
-        allocations=refresh_facts(session, allocations_topic, examined, allocations),
+        allocations=refresh_facts(session, allocations_kind, examined, allocations),
         specifications=refresh_facts(session, _SPECIFICATIONS, specified, specifications),
         examined=examined,
     )
@@ -209,7 +209,7 @@ def _shows_trouble(job: ListedJob, details: RegionDetails) -> bool:
         # Nomad does not replace the allocation of a system job that somebody has stopped.
         if summary.complete > 0 and job.kind is JobKind.SYSTEM:
             return True
-    return job.key in details.restless.marks
+    return job.key in details.unstable.marks
 
 
 def _runs_to_examine(runs: Sequence[ListedJob], details: RegionDetails) -> Iterator[ListedJob]:

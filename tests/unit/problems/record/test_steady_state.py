@@ -1,4 +1,4 @@
-"""Standstill: a step that is skipped would have changed nothing."""
+"""Steady state: a step that is skipped would have changed nothing."""
 
 import random
 from dataclasses import fields, replace
@@ -29,7 +29,7 @@ class Twins:
         self.computed_steps = 0
         self.expected = first_record(NOW)
         self.recorder = Recorder(lambda: None, lambda: self.now, lambda _: None)
-        monkeypatch.setattr(recorder, "situation_of_suspects", lambda *_: None)
+        monkeypatch.setattr(recorder, "reduced_situation", lambda *_: None)
         monkeypatch.setattr(recorder, "find_problems", lambda *_: self.found)
         monkeypatch.setattr(recorder, "next_step", self._count)
 
@@ -67,7 +67,7 @@ def test_lasting_problems_need_no_further_steps(monkeypatch):
     assert twins.computed_steps == computed_steps
 
 
-def test_first_look_ends_during_a_standstill(monkeypatch):
+def test_first_look_ends_during_a_steady_state(monkeypatch):
     twins = Twins(monkeypatch)
 
     twins.run(70, [DOWN, UNREAD])
@@ -76,7 +76,7 @@ def test_first_look_ends_during_a_standstill(monkeypatch):
     assert twins.computed_steps < 10
 
 
-def test_ended_problem_is_forgotten_during_a_standstill(monkeypatch):
+def test_ended_problem_is_forgotten_during_a_steady_state(monkeypatch):
     twins = Twins(monkeypatch)
     twins.run(3, [DOWN])
 
@@ -85,7 +85,7 @@ def test_ended_problem_is_forgotten_during_a_standstill(monkeypatch):
     assert twins.expected.ended == []
 
 
-def test_problems_get_new_starts_if_the_clock_is_set_during_a_standstill(monkeypatch):
+def test_problems_get_new_starts_if_the_clock_is_set_during_a_steady_state(monkeypatch):
     twins = Twins(monkeypatch)
     twins.run(30, [SILENT])
 

@@ -1,7 +1,7 @@
-"""Standstill: the time in which the same problems lead to the same record, so that no step needs to be computed.
+"""Steady state: the time in which the same problems lead to the same record, so that no step needs to be computed.
 
 A thousand jobs can stay broken for days. If you add a rule that changes the record as time passes, also change this
-module, so that a standstill ends when that rule is due.
+module, so that a steady state ends when that rule is due.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ CLOCK_TOLERANCE = 0.5
 """If the wall clock is set by more seconds than this, the problems get new starts."""
 
 
-class Standstill(NamedTuple):
+class SteadyState(NamedTuple):
     """For so many ``seconds`` after it ``began``, the record stays the same if the same problems are ``found``."""
 
     found: Sequence[Problem]
@@ -32,21 +32,21 @@ class Standstill(NamedTuple):
         return passed < self.seconds - CLOCK_TOLERANCE and not was_clock_set and found == self.found
 
 
-def find_standstill(before: Record, found: Sequence[Problem], after: Record) -> Standstill:
-    """Return the standstill that follows a step. It lasts for 0 seconds unless that step has changed nothing."""
+def find_steady_state(before: Record, found: Sequence[Problem], after: Record) -> SteadyState:
+    """Return the steady state that follows a step. It lasts for 0 seconds unless that step has changed nothing."""
     if after.problems != before.problems or _follows_the_past(after):
-        return Standstill(found, after.at, 0.0)
+        return SteadyState(found, after.at, 0.0)
     deadlines = [_seconds_until_confirmed(problem, after.at) for problem in after.problems if not problem.is_confirmed]
     deadlines += [KEEP_SECONDS - after.at.since(oldest.ended) for oldest in after.ended[:1]]
     if after.first_look_began:
         deadlines.append(FIRST_LOOK_SECONDS - after.at.since(after.first_look_began))
-    return Standstill(found, after.at, min(deadlines, default=math.inf))
+    return SteadyState(found, after.at, min(deadlines, default=math.inf))
 
 
 def _follows_the_past(record: Record) -> bool:
     """Return whether the record still waits for the return of a problem, or for an all-clear."""
-    may_return = any(course.spell.ended or course.earlier for course in record.courses.values())
-    return may_return or any(not told.is_listed for told in record.told.values())
+    may_return = any(history.newest.ended or history.earlier for history in record.histories.values())
+    return may_return or any(not pending.is_listed for pending in record.all_clears.values())
 
 
 def _seconds_until_confirmed(problem: Problem, now: Instant) -> float:

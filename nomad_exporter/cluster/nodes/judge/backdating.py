@@ -1,4 +1,4 @@
-"""Recall: the times that the exporter would have seen itself if it had been started earlier."""
+"""Backdating: the times that the exporter would have seen itself if it had been started earlier."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
 from nomad_exporter.cluster.nodes.read.history import NodeHistory
 
 
-def recall(judged: JudgedNode, history: NodeHistory | None) -> JudgedNode:
+def backdate(judged: JudgedNode, history: NodeHistory | None) -> JudgedNode:
     """Return a node with the times of its ``history`` in place of the time of the exporter's first list.
 
     A time after that list is ignored, because it comes from a server whose clock is wrong.

@@ -1,4 +1,4 @@
-"""Suspects: the few agents of a fleet in which problems can be found, so that the healthy clients cost nothing."""
+"""Groups the healthy clients that are alike, so that the search for problems inspects only one client of each group."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from nomad_exporter.nomad.token_excess import Excess
 from nomad_exporter.problems.situation.expiry import expiring_certificate, expiring_token
 
 
-class Likeness(NamedTuple):
+class ClientProfile(NamedTuple):
     """All that the finders of problems can read from a healthy client. One client stands for all that are alike."""
 
     region: RegionKey
@@ -28,7 +28,7 @@ class Likeness(NamedTuple):
     """When the exporter's certificate expires, if that is soon."""
 
 
-class Suspects(NamedTuple):
+class AgentsToInspect(NamedTuple):
     """The servers, the clients with any sign of trouble, and one of each group of healthy clients that are alike."""
 
     snapshots: Sequence[Snapshot] = ()
@@ -36,8 +36,8 @@ class Suspects(NamedTuple):
     """The number of the other clients in each region."""
 
 
-def likeness_of(evaluation: Evaluation, now: Instant) -> Likeness | None:
-    """Return the likeness of a healthy client, or None for an agent that can have a problem of its own."""
+def profile_of(evaluation: Evaluation, now: Instant) -> ClientProfile | None:
+    """Return the profile of a healthy client, or None for an agent that can have a problem of its own."""
     snapshot = evaluation.snapshot
     if snapshot.roles != {Role.CLIENT} or evaluation.state is not AgentState.READY:
         return None
@@ -48,7 +48,7 @@ def likeness_of(evaluation: Evaluation, now: Instant) -> Likeness | None:
         return None
     if expiring_certificate(snapshot.certificates.peer, now) is not None:
         return None
-    return Likeness(
+    return ClientProfile(
         RegionKey(snapshot.agent.cluster, snapshot.known_region),
         snapshot.acl_enabled,
         snapshot.token_excess,
@@ -57,18 +57,18 @@ def likeness_of(evaluation: Evaluation, now: Instant) -> Likeness | None:
     )
 
 
-def find_suspects(groups: Mapping[Likeness | None, Sequence[Snapshot]]) -> Suspects:
-    """Return the suspects, given all agents by their likeness."""
+def select_agents_to_inspect(groups: Mapping[ClientProfile | None, Sequence[Snapshot]]) -> AgentsToInspect:
+    """Return the agents to inspect, given all agents by their profile."""
     snapshots = list(groups.get(None, ()))
     left_out: Counter[RegionKey] = Counter()
     with_acls = {snapshot.agent.cluster for snapshot in snapshots if snapshot.acl_enabled}
-    with_acls.update(likeness.region.cluster for likeness in groups if likeness and likeness.acl_enabled)
-    for likeness, clients in groups.items():
-        if likeness is None:
+    with_acls.update(profile.region.cluster for profile in groups if profile and profile.acl_enabled)
+    for profile, clients in groups.items():
+        if profile is None:
             continue
-        if likeness.acl_enabled is False and likeness.region.cluster in with_acls:
+        if profile.acl_enabled is False and profile.region.cluster in with_acls:
             snapshots += clients  # Each of them has a problem.
         else:
             snapshots.append(clients[0])
-            left_out[likeness.region] += len(clients) - 1
-    return Suspects(snapshots, left_out)
+            left_out[profile.region] += len(clients) - 1
+    return AgentsToInspect(snapshots, left_out)

@@ -1,4 +1,4 @@
-"""The *movers*: the task groups of services that must leave the client, each with the clients that could take it."""
+"""The task groups of services that must leave the client, each with the clients that could take it."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class Leaving(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Mover:
+class MovingGroup:
     """A task group whose needs are known."""
 
     leaving: Leaving
@@ -51,11 +51,11 @@ class Mover:
 class Move:
     """Everything that a drain would move, and the room for it."""
 
-    movers: Sequence[Mover]
+    moving_groups: Sequence[MovingGroup]
     unclear: Sequence[tuple[Leaving, str]]
     """The task groups whose needs are not known, each with the reason."""
     demands: Sequence[Demand[Resource]]
-    """The demands of the movers, and those of batch work, which some versions of Nomad also move."""
+    """The demands of the moving groups, and those of batch work, which some versions of Nomad also move."""
     rooms: Rooms[Resource]
 
 
@@ -70,12 +70,12 @@ def find_move(layout: Layout) -> Move:
         else:
             clear.append((leaving, group, need_of_service(leaving.here[0], leaving.service, group)))
     rooms = _find_rooms(layout, {resource for _, _, need in clear for resource in need})
-    movers = [_mover(leaving, group, need, layout.others, rooms) for leaving, group, need in clear]
+    moving_groups = [_moving_group(leaving, group, need, layout.others, rooms) for leaving, group, need in clear]
     everywhere = frozenset(rooms)
     batch = (each for each in layout.on_drained if each.job_type == "batch")
     batch_demands = [Demand(1, need_of_batch(each), frozenset(), everywhere) for each in batch]
-    demands = [*(mover.demand for mover in movers), *batch_demands]
-    return Move(movers=movers, unclear=unclear, demands=demands, rooms=rooms)
+    demands = [*(moving.demand for moving in moving_groups), *batch_demands]
+    return Move(moving_groups=moving_groups, unclear=unclear, demands=demands, rooms=rooms)
 
 
 def _find_leaving(layout: Layout) -> list[Leaving]:
@@ -117,9 +117,9 @@ def _find_rooms(layout: Layout, resources: set[Resource]) -> Rooms[Resource]:
     }
 
 
-def _mover(
+def _moving_group(
     leaving: Leaving, group: Group, need: Mapping[Resource, Span], clients: Sequence[Client], rooms: Rooms[Resource]
-) -> Mover:
+) -> MovingGroup:
     requirements = requirements_of(leaving.service, group)
     obstacles: Counter[str] = Counter()
     doubts: set[str] = set()
@@ -135,7 +135,7 @@ def _mover(
         if not own_doubts:
             sure.add(client.id)
     demand = Demand(len(leaving.here), need, frozenset(sure), frozenset(possible))
-    return Mover(leaving=leaving, group=group, demand=demand, obstacles=obstacles, doubts=sorted(doubts))
+    return MovingGroup(leaving=leaving, group=group, demand=demand, obstacles=obstacles, doubts=sorted(doubts))
 
 
 def _examine(
