@@ -26,6 +26,9 @@ FAST_LOADER: Callable[[str], Any] | None = getattr(yaml, "CSafeLoader", None)
 _INDENTATION_OR_TAB = re.compile(r"^([ \t]++)(?=[^#\r\n])|\t", re.MULTILINE)
 """Matches the indentation of a line as group 1, or a tab anywhere else."""
 
+_HEADER_OR_BLANK_LINE = re.compile(r"\A.*|^[ \t\r]++$", re.MULTILINE)
+"""Matches the lines of a block of text that have no content."""
+
 _NO_BREAK_SPACE = re.compile(r"^[ -]*+(\w++:)?\xa0", re.MULTILINE)
 """Matches a no-break space where YAML needs a space. Text that was copied from a web page or a chat often has one."""
 
@@ -36,21 +39,6 @@ _TOO_DEEP = "nested too deeply"
 
 class InvalidYaml(Exception):
     """A text that is not valid. The message is the line number, counted from 1, and what the user can change."""
-
-
-class _PythonLoader(yaml.SafeLoader):
-    """PyYAML's own parser, corrected so that a tab outside the indentation separates like a space, as YAML defines."""
-
-    def __init__(self, text: str) -> None:
-        self._text_without_tabs = _INDENTATION_OR_TAB.sub(lambda match: match[1] or " ", text) + "\0"
-        super().__init__(text)
-
-    def peek(self, index: int = 0) -> str:
-        """Return an upcoming character, with a space in place of a tab outside the indentation.
-
-        PyYAML calls this method only to find where tokens begin and end. Tabs inside values are therefore kept.
-        """
-        return self._text_without_tabs[int(self.index) + index]
 
 
 def compose(text: str) -> yaml.Node | None:
@@ -65,12 +53,40 @@ def compose(text: str) -> yaml.Node | None:
     except yaml.YAMLError:
         pass  # PyYAML's own parser describes the error in more detail.
     try:
-        return _build_tree(_PythonLoader(text))
+        return _compose_in_python(text)
     except yaml.reader.ReaderError as error:
         line = _line_at(text, error.position)
         raise InvalidYaml(f"{line}: not valid YAML: control characters are not allowed") from None
     except yaml.MarkedYAMLError as error:
         raise InvalidYaml(_describe(error)) from None
+
+
+def _compose_in_python(text: str) -> yaml.Node | None:
+    """Compose ``text`` with PyYAML's own parser, which does not know that a tab can separate like a space."""
+    with_spaces = _INDENTATION_OR_TAB.sub(lambda match: match[1] or " ", text)
+    root = _build_tree(yaml.SafeLoader(with_spaces))
+    if with_spaces == text:
+        return root
+    return _build_tree(yaml.SafeLoader(_restore_tabs_in_values(text, with_spaces)))
+
+
+def _restore_tabs_in_values(text: str, with_spaces: str) -> str:
+    """Return ``with_spaces``, but with the tabs that ``text`` has inside its keys and values."""
+    pieces = []
+    position = 0
+    for token in yaml.scan(with_spaces, Loader=yaml.SafeLoader):
+        start = token.start_mark.index
+        end = token.end_mark.index
+        value = text[start:end]
+        if not isinstance(token, yaml.ScalarToken) or "\t" not in value:
+            continue
+        if token.plain:  # The parser accepts a tab only in quotes or in a block of text.
+            value = "'" + value.replace("'", "''") + "'"
+        elif token.style in ("|", ">"):
+            value = _HEADER_OR_BLANK_LINE.sub(lambda match: match[0].replace("\t", " "), value)
+        pieces += [with_spaces[position:start], value]
+        position = end
+    return "".join([*pieces, with_spaces[position:]])
 
 
 def _line_at(text: str, position: int) -> int:

@@ -14,8 +14,6 @@ import yaml
 
 from nomad_exporter.cli.init.yaml_text import format_yaml
 
-_ALIAS_TAG = "alias"
-
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 """The loader with libyaml's parser, which is several times as fast, unless PyYAML was built without libyaml."""
 
@@ -36,18 +34,6 @@ class _Edit:
     text: str
 
 
-class _Composer(yaml.SafeLoader):
-    """Gives an alias a node of its own. PyYAML would return the node of the anchor, which is elsewhere in the text."""
-
-    def compose_node(self, parent: yaml.Node | None, index: int) -> yaml.Node | None:
-        is_alias = self.check_event(yaml.AliasEvent)
-        event = self.peek_event()  # type: ignore[no-untyped-call]  # PyYAML's parser has no types.
-        node = super().compose_node(parent, index)
-        if is_alias:
-            return yaml.ScalarNode(_ALIAS_TAG, event.anchor, event.start_mark, event.end_mark)
-        return node
-
-
 def parse_yaml(text: str) -> Any:
     """Return the value of a YAML text."""
     return yaml.load(text, Loader=_LOADER)  # noqa: S506  # Both loaders are safe.
@@ -62,7 +48,7 @@ def edit_yaml(text: str, new: Mapping[str, Any]) -> str:
     old = parse_yaml(text)
     if new == old:
         return text
-    root: Any = yaml.compose(text, Loader=_Composer)
+    root: Any = yaml.compose(_aliases_as_words(text), Loader=yaml.SafeLoader)
     pieces = []
     position = 0
     for edit in _edit_mapping(text, root, old, new):
@@ -71,12 +57,24 @@ def edit_yaml(text: str, new: Mapping[str, Any]) -> str:
     return "".join([*pieces, text[position:]])
 
 
+def _aliases_as_words(text: str) -> str:
+    """Return ``text`` with a word of the same length in the place of each alias, so that each gets a node of its own.
+
+    For an alias, PyYAML would return the node of the anchor, which is elsewhere in the text.
+    """
+    characters = list(text)
+    for token in yaml.scan(text, Loader=yaml.SafeLoader):
+        if isinstance(token, yaml.AliasToken):
+            characters[token.start_mark.index] = "_"
+    return "".join(characters)
+
+
 def _edit_mapping(text: str, node: yaml.Node, old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[_Edit]:
     for key_node, value_node in node.value:
         key = key_node.value
         if _can_edit_parts(value_node, new[key]):
             yield from _edit_parts(text, value_node, old[key], new[key])
-        elif new[key] != old[key] or _has_alias(value_node):
+        elif new[key] != old[key] or _has_alias(text, value_node):
             yield _replace(text, key_node, value_node, {key: new[key]})
     added = {key: value for key, value in new.items() if key not in old}
     if added:
@@ -93,7 +91,7 @@ def _edit_list(text: str, node: yaml.Node, old: Sequence[Any], new: Sequence[Any
             yield _Edit(dash, _find_end(text, item), f"# {new_value.comment}")
         elif _can_edit_parts(item, new_value):
             yield from _edit_parts(text, item, old_value, new_value)
-        elif new_value != old_value or _has_alias(item):
+        elif new_value != old_value or _has_alias(text, item):
             yield _replace(text, item, item, new_value)
 
 
@@ -135,8 +133,8 @@ def _list_values(node: yaml.Node) -> Sequence[yaml.Node]:
     return []
 
 
-def _has_alias(node: yaml.Node) -> bool:
-    return node.tag == _ALIAS_TAG or any(map(_has_alias, _list_values(node)))
+def _has_alias(text: str, node: yaml.Node) -> bool:
+    return text.startswith("*", node.start_mark.index) or any(_has_alias(text, each) for each in _list_values(node))
 
 
 def _find_end(text: str, node: yaml.Node) -> int:

@@ -64,7 +64,7 @@ def test_tab_outside_the_indentation_is_a_space(text: str, is_fast: bool, monkey
     assert result(text, monkeypatch, is_fast=is_fast) == result(text.replace("\t", " "), monkeypatch, is_fast=True)
 
 
-@pytest.mark.parametrize("text", ["a\tb", "'a\tb'"], ids=ascii)
+@pytest.mark.parametrize("text", ["a\tb", "'a\tb'", "|-\t# c\n  a\tb\n\t\n"], ids=ascii)
 def test_tab_in_a_value_stays(text: str, monkeypatch: pytest.MonkeyPatch) -> None:
     assert result(text, monkeypatch, is_fast=False) == (yaml.ScalarNode, "a\tb")
 
