@@ -42,13 +42,15 @@ def command() -> click.Command:
 class _DemoCommand(click.Command):
     """A command whose help groups the options and lists the incidents."""
 
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+    def make_context(
+        self, info_name: str | None, args: list[str], parent: click.Context | None = None, **extra: Any
+    ) -> click.Context:
         """Parse the arguments. Raises UsageError for ``-tls``, as Go programs write it: click reads ``-t -l -s``."""
-        known = {option for parameter in self.get_params(ctx) for option in parameter.opts}
+        known = {"--help", *(flag for parameter in self.params for flag in parameter.opts)}
         for name in (text.partition("=")[0] for text in args):
             if not name.startswith("--") and f"-{name}" in known:
-                raise click.UsageError(f"No such option '{name}'. Did you mean -{name}?", ctx)
-        return super().parse_args(ctx, args)
+                raise click.UsageError(f"No such option '{name}'. Did you mean -{name}?")
+        return super().make_context(info_name, args, parent, **extra)
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         help_option = self.get_help_option(ctx)

@@ -6,6 +6,7 @@ import click
 import pytest
 
 from nomad_exporter.cli.entry import command
+from nomad_exporter.cli.errors import print_error
 
 
 @pytest.mark.parametrize(
@@ -47,3 +48,24 @@ def test_exporter_explains_a_stray_argument(line: str, expected: str) -> None:
 def test_check_explains_a_stray_argument(line: str, expected: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert command().main(line.split(), standalone_mode=False) == 3
     assert expected in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    "before", ["", "check", "check ready live", "init setup", "demo", "demo --tls", "demo --host="]
+)
+@pytest.mark.parametrize("secret", ["s3cret", "it's-s3cret", "--s3cret"])
+def test_stray_secret_is_masked(before, secret, capsys):
+    try:
+        command().main([*before.split(), secret], standalone_mode=False)
+    except click.UsageError as error:
+        print_error(error)
+
+    errors = capsys.readouterr().err
+    assert "********" in errors
+    assert "s3cret" not in errors
+
+
+@pytest.mark.parametrize("line", ["check fleet.yml -h", "--nomad.cluster a --nomad.cluster b --help"])
+def test_help_is_shown_despite_a_mistake(line, capsys):
+    assert command().main(line.split(), standalone_mode=False) == 0
+    assert capsys.readouterr().out.startswith("Usage: ")
