@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
+from typing import cast
 
 import uvicorn
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
@@ -60,7 +61,8 @@ class Listener:
         max_connections: int = 100,
         refusal: bytes = TOO_MANY_CONNECTIONS,
     ) -> None:
-        self._config = _uvicorn_config(_ignore_cancellation(application))
+        self._application = application
+        self._config = _uvicorn_config(_serve_on_its_connection)
         self._address = address
         self._tls = tls
         self._max_connections = max_connections
@@ -103,7 +105,8 @@ class Listener:
     async def _serve_connection(self, connection: socket.socket, host: str) -> None:
         """Serve a connection until it ends."""
         with self._count(host) as number, contextlib.suppress(OSError):
-            client = _Connection(self._config, self._refusal if 0 < self._max_connections < number else None)
+            refusal = self._refusal if 0 < self._max_connections < number else None
+            client = _Connection(self._application, self._config, refusal)
             try:
                 await self._connect(connection, client)
                 await client.closed.wait()
@@ -130,74 +133,101 @@ class Listener:
             await loop.connect_accepted_socket(lambda: client, connection, ssl=self._tls)
 
 
-class _Connection(HttpToolsProtocol):
-    """The protocol of one connection."""
+class _Connection(asyncio.Protocol):
+    """One connection. It limits the size and the duration of the headers, and leaves HTTP to uvicorn's protocol."""
 
-    def __init__(self, config: uvicorn.Config, refusal: bytes | None) -> None:
-        # With its own ServerState, `tasks` are the requests of this connection only.
-        super().__init__(config, ServerState(), {})
+    _transport: asyncio.Transport
+
+    def __init__(self, application: Application, config: uvicorn.Config, refusal: bytes | None) -> None:
         self.closed = asyncio.Event()
+        self._application = application
+        self._http: asyncio.Protocol = HttpToolsProtocol(
+            config=config, server_state=ServerState(), app_state={"connection": self}
+        )
         self._refusal = refusal
+        self._is_open = False
+        self._requests: set[asyncio.Task[None]] = set()
         self._timer: asyncio.TimerHandle | None = None
-        self._head_bytes = 0
+        self._unread_bytes = 0  # The bytes that have arrived since the application last got a part of a request.
 
-    def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # as uvicorn has it
-        super().connection_made(transport)
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+        self._is_open = True
+        self._http.connection_made(transport)
         self._start_timer()
         if self._refusal is not None:
-            transport.write(self._refusal)
-            transport.close()
+            self._close_with(self._refusal)
 
     def data_received(self, data: bytes) -> None:
-        self._head_bytes += len(data)
-        super().data_received(data)
-        if self._head_bytes > MAX_HEAD_BYTES and not self.transport.is_closing():
-            self.transport.write(HEAD_TOO_LARGE)
-            self.transport.close()
+        if not self._requests and self._timer is None:
+            self._start_timer()
+        self._unread_bytes += len(data)
+        if self._unread_bytes <= MAX_HEAD_BYTES:
+            self._http.data_received(data)
+        elif not self._transport.is_closing():
+            self._close_with(HEAD_TOO_LARGE)
 
-    def on_message_begin(self) -> None:
-        super().on_message_begin()
-        self._start_timer()
+    def pause_writing(self) -> None:
+        self._http.pause_writing()
 
-    def on_body(self, body: bytes) -> None:
-        self._head_bytes = 0
-        super().on_body(body)
-
-    def on_headers_complete(self) -> None:
-        self._stop_timer()
-        self._head_bytes = 0
-        super().on_headers_complete()
+    def resume_writing(self) -> None:
+        self._http.resume_writing()
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._stop_timer()
-        if not self.closed.is_set():
-            super().connection_lost(exc)
-            for task in self.tasks:
-                task.cancel()
-            self.closed.set()
+        if self._is_open:
+            self._is_open = False
+            self._http.connection_lost(exc)
+            for request in self._requests:
+                request.cancel()
+        self.closed.set()
+
+    async def serve(self, scope: Message, receive: Receive, send: Send) -> None:
+        """Let the application answer a request of this connection. The end of the connection cancels the request."""
+
+        async def receive_body() -> Message:
+            self._unread_bytes = 0
+            return await receive()
+
+        if not self._is_open:
+            return
+        self._stop_timer()
+        self._unread_bytes = 0
+        request = cast(asyncio.Task[None], asyncio.current_task())
+        self._requests.add(request)
+        try:
+            await self._application(scope, receive_body, send)
+        except asyncio.CancelledError:
+            pass  # The request has lost its client; uvicorn would log a traceback.
+        finally:
+            self._requests.discard(request)
 
     async def abort(self) -> None:
         """Abort the connection, if it is open, and wait until its requests have ended."""
-        if self.transport is not None and not self.closed.is_set():
-            self.transport.abort()
+        if self._is_open:
+            self._transport.abort()
             self.connection_lost(None)  # uvloop does not call it if the connection was cancelled during its setup.
-        if self.tasks:
-            await asyncio.wait(self.tasks)
+        if self._requests:
+            await asyncio.wait(self._requests)
+
+    def _close_with(self, response: bytes) -> None:
+        self._transport.write(response)
+        self._transport.close()
 
     def _start_timer(self) -> None:
-        self._stop_timer()
-        self._timer = self.loop.call_later(HEADER_SECONDS, self.transport.abort)
+        self._timer = asyncio.get_running_loop().call_later(HEADER_SECONDS, self._transport.abort)
 
     def _stop_timer(self) -> None:
         if self._timer:
             self._timer.cancel()
+            self._timer = None
 
 
 def _uvicorn_config(application: Application) -> uvicorn.Config:
     """Return a configuration that adds no header to the application's own, and logs nothing."""
     return uvicorn.Config(
         application,
-        http=_Connection,
+        http="httptools",
         ws="none",
         lifespan="off",
         log_config=None,
@@ -208,15 +238,8 @@ def _uvicorn_config(application: Application) -> uvicorn.Config:
     )
 
 
-def _ignore_cancellation(application: Application) -> Application:
-    """Return an application whose cancelled requests end without an error."""
-
-    # A cancelled request has lost its client; uvicorn would log a traceback.
-    async def respond(scope: Message, receive: Receive, send: Send) -> None:
-        with contextlib.suppress(asyncio.CancelledError):
-            await application(scope, receive, send)
-
-    return respond
+async def _serve_on_its_connection(scope: Message, receive: Receive, send: Send) -> None:
+    await scope["state"]["connection"].serve(scope, receive, send)
 
 
 async def _accept(listener: socket.socket) -> tuple[socket.socket, str]:
