@@ -32,6 +32,7 @@ TESTS = (
     "tests/unit/http_server",
     "tests/unit/nomad_sim/test_listener.py",
     "tests/contract/process/test_stop.py",
+    "tests/contract/http_server/test_hostile_clients.py",
     "tests/contract/http_server/test_web_config.py",
     # apscheduler
     "tests/unit/schedule",
@@ -52,7 +53,7 @@ TESTS = (
 
 
 def read_libraries() -> list[str]:
-    """Return the requirements of the exporter and its demo, such as ``click>=8.4.1,<8.6``."""
+    """Return the requirements of the exporter and its demo, such as ``click>=8.4.1,<9``."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     return [*project["dependencies"], *project["optional-dependencies"]["demo"]]
 

@@ -38,8 +38,8 @@ from nomad_exporter.cluster.regions.store import RegionStore
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.reload import reject_unsafe_reload
+from nomad_exporter.http_server.server import CallSoon
 from nomad_exporter.http_server.systemd import ALIVE, READY, STOPPING, Notify, reloading
-from nomad_exporter.http_server.uvicorn import CallSoon
 from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network

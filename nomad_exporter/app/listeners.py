@@ -17,8 +17,8 @@ from nomad_exporter.config.web_current import CurrentWebConfig
 from nomad_exporter.http_server.asgi import request_response
 from nomad_exporter.http_server.guard import Guard
 from nomad_exporter.http_server.listen import CannotListen, Listen, address_of, inherited, listen
-from nomad_exporter.http_server.protocol import limited_protocol
-from nomad_exporter.http_server.uvicorn import Listener
+from nomad_exporter.http_server.protocol import ConnectionLimits
+from nomad_exporter.http_server.server import Listener
 from nomad_exporter.web.middleware import with_limit, with_metrics, with_prefix, without_details
 from nomad_exporter.web.responder import responder
 from nomad_exporter.web.routes import PROBE_ROUTES, build_routes
@@ -64,7 +64,7 @@ def _open_main(config: ServerConfig, web: CurrentWebConfig, get_site: GetSite, m
     return Listener(
         sockets=_main_sockets(config),
         application=request_response(respond),
-        protocol=limited_protocol(max_connections),
+        limits=ConnectionLimits(max_connections),
         get_context=lambda: web.value.context,
     )
 
@@ -79,7 +79,7 @@ def _open_probes(config: ServerConfig, get_site: GetSite, max_connections: int) 
     return Listener(
         sockets=_listen("probe_listen", config.probe_listen, config.socket_mode),
         application=request_response(respond),
-        protocol=limited_protocol(max_connections),
+        limits=ConnectionLimits(max_connections),
     )
 
 

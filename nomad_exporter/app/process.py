@@ -20,8 +20,8 @@ from nomad_exporter.config.model import Config
 from nomad_exporter.config.watch import WATCH_SECONDS, FileWatch
 from nomad_exporter.config.web_current import WEB_WATCH_SECONDS, CurrentWebConfig
 from nomad_exporter.http_server.guard import WebConfig
+from nomad_exporter.http_server.server import CallSoon, Listener, serve
 from nomad_exporter.http_server.systemd import alive_interval, notifier
-from nomad_exporter.http_server.uvicorn import CallSoon, Listener, serve
 
 _log = logs.get_logger(__name__)
 

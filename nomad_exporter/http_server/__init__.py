@@ -5,11 +5,12 @@ A request passes these modules, from its first byte to the response:
 - ``listen``: opens the listening sockets
 - ``accept``: accepts the connection and performs the handshake, with the context that ``tls`` builds
 - ``connection_limit``: chooses a connection to close if there are too many
-- ``protocol``: limits the size and the duration of each request and response
+- ``protocol``: limits the duration of each request and response, and has ``request_limits`` check the sizes
+- ``uvicorn``: reads the request, and later writes the response to ``transport``
 - ``asgi``: turns the request into an ``http.Request``, and sends the ``http.Response``
 - ``guard``: applies the rate limit, and has ``passwords`` verify the password
 - ``lanes``: runs slow handlers in threads
 
-``uvicorn`` starts and stops the server, ``tasks`` starts its background tasks, and ``systemd`` reports to the service
+``server`` starts and stops the server, ``tasks`` starts its background tasks, and ``systemd`` reports to the service
 manager.
 """

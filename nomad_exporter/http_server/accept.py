@@ -13,7 +13,7 @@ import ssl
 from collections.abc import Callable, Iterator
 from functools import partial
 
-from nomad_exporter.http_server.protocol import Protocol
+from nomad_exporter.http_server.protocol import Connection, ConnectionGroup
 from nomad_exporter.http_server.tasks import start_task
 from nomad_exporter.http_server.tls import CLIENT_HOST
 
@@ -27,7 +27,7 @@ GetContext = Callable[[], ssl.SSLContext | None]
 """Returns the TLS context for new connections, or None for plain HTTP."""
 
 
-async def accept(listening: socket.socket, new_protocol: Callable[[], Protocol], get_context: GetContext) -> None:
+async def accept(listening: socket.socket, group: ConnectionGroup, get_context: GetContext) -> None:
     """Accept the connections of a socket until the task is cancelled."""
     loop = asyncio.get_running_loop()
     listening.setblocking(False)
@@ -40,9 +40,9 @@ async def accept(listening: socket.socket, new_protocol: Callable[[], Protocol],
             continue
         for client, address in (first, *_accept_waiting(listening)):
             context = get_context()
-            protocol = new_protocol()
-            protocol.begin(client, _host_of(address), partial(_is_current, get_context, context))
-            task = start_task(_connect(client, protocol, context), "connection")
+            connection = Connection(group, client, _host_of(address), partial(_is_current, get_context, context))
+            group.add(connection)
+            task = start_task(_connect(client, connection, group, context), "connection")
             tasks.add(task)
             task.add_done_callback(tasks.discard)
 
@@ -68,16 +68,19 @@ def _is_current(get_context: GetContext, context: ssl.SSLContext | None) -> bool
     return get_context() is context
 
 
-async def _connect(client: socket.socket, protocol: Protocol, context: ssl.SSLContext | None) -> None:
-    """Hand the socket of a client to its protocol, after the TLS handshake if there is a ``context``."""
-    CLIENT_HOST.set(protocol.host)
+async def _connect(
+    client: socket.socket, connection: Connection, group: ConnectionGroup, context: ssl.SSLContext | None
+) -> None:
+    """Hand the socket of a client to its ``connection``, after the TLS handshake if there is a ``context``."""
+    CLIENT_HOST.set(connection.host)
     loop = asyncio.get_running_loop()
     timeouts = {}
     if context:
-        timeouts = {"ssl_handshake_timeout": protocol.header_seconds, "ssl_shutdown_timeout": protocol.write_seconds}
+        limits = group.limits
+        timeouts = {"ssl_handshake_timeout": limits.header_seconds, "ssl_shutdown_timeout": limits.write_seconds}
     try:
         with contextlib.suppress(OSError):  # The handshake failed.
-            await loop.connect_accepted_socket(lambda: protocol, client, ssl=context, **timeouts)
+            await loop.connect_accepted_socket(lambda: connection, client, ssl=context, **timeouts)
     finally:
-        if not protocol.transport:  # The connection was never made, so uvicorn will not remove it.
-            protocol.connections.discard(protocol)
+        if not connection.is_established:  # The event loop will not call connection_lost.
+            group.connections.discard(connection)

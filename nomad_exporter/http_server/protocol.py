@@ -1,7 +1,7 @@
-"""uvicorn's HTTP protocol, with limits on the memory and the time that one connection can take.
+"""The limits on the time and the memory that the connection of a client can take.
 
-The *head* of a request is its request line and its headers. ``Protocol`` overrides undocumented methods of uvicorn, so
-pyproject.toml allows only the versions of uvicorn that were tested.
+``Connection`` stands between the event loop and uvicorn, and speaks only asyncio's ``Protocol`` with both. Each request
+passes it once more on the way from uvicorn to the application, which shows when a response is complete.
 """
 
 from __future__ import annotations
@@ -9,27 +9,17 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
-import sys
-from collections.abc import Callable, Collection
-from http import HTTPStatus
-from typing import cast
+from collections.abc import Callable
+from typing import NamedTuple, cast
 
-from uvicorn.protocols.http.flow_control import FlowControl
-from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
-
-from nomad_exporter.base import logs, stacks
+from nomad_exporter.http_server.asgi import Application, Message, Receive, Send
 from nomad_exporter.http_server.connection_limit import MAX_CONNECTIONS, find_surplus
-from nomad_exporter.http_server.http import Response, serialize_last, text
+from nomad_exporter.http_server.http import Response, serialize_last
+from nomad_exporter.http_server.request_limits import RefusedRequest, RequestChecker
+from nomad_exporter.http_server.tasks import start_task
 from nomad_exporter.http_server.tls import has_allowed_name
-
-MAX_HEAD_BYTES = 64 * 1024
-"""The maximum size of the URL and the headers of a request. Prometheus sends less than 1 kB."""
-
-MAX_HEADERS = 100
-"""The maximum number of headers of a request. A browser behind proxies sends about thirty."""
-
-MAX_PIPELINED = 16
-"""The maximum number of requests that wait behind an unanswered request. No known client pipelines requests."""
+from nomad_exporter.http_server.transport import BatchingTransport
+from nomad_exporter.http_server.uvicorn import KEEP_ALIVE_SECONDS, http_protocols
 
 MAX_UNREAD = 16
 """The maximum number of large responses that wait for their clients to read them. Each can have megabytes."""
@@ -40,281 +30,228 @@ LINGER_SECONDS = 1.0
 If the connection were closed at once, the client would get a reset instead of the response.
 """
 
-_INVALID = text(HTTPStatus.BAD_REQUEST, "not a valid HTTP request")
-
-_TOO_LARGE = text(
-    HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE,
-    f"request must have at most {MAX_HEADERS} headers and {MAX_HEAD_BYTES // 1024} KiB before its body",
-)
-
-_log = logs.get_logger(__name__)
+_BODY_HEADERS = frozenset({b"content-length", b"transfer-encoding"})
 
 
-class _RefusedRequest(Exception):
-    """Raised in a callback of the parser to stop parsing. uvicorn then calls ``send_400_response``."""
+class ConnectionLimits(NamedTuple):
+    """The limits for the clients of one listener."""
 
+    max_connections: int = MAX_CONNECTIONS
 
-class _ResponseTransport:
-    """The transport of one response. It sends the headers and the first part of the body in one packet."""
-
-    def __init__(self, transport: asyncio.Transport) -> None:
-        self._transport = transport
-        self._held_back: bytes | None = None
-        self.close = transport.close
-        self.is_closing = transport.is_closing
-
-    def write(self, data: bytes) -> None:
-        """Hold back the data of the first call, which are the headers, until the second call."""
-        if self._held_back is None:
-            self._held_back = data
-        else:
-            self._transport.writelines((self._held_back, data))
-            self._held_back = b""
-
-
-class Protocol(HttpToolsProtocol):
-    """One connection of a client. A subclass can override the timeouts and ``max_connections``."""
-
-    header_seconds = 10.0
+    header_seconds: float = 10.0
     """How long a client may take to send the head of a request, after it connects or sends the first byte."""
 
-    write_seconds = 60.0
+    write_seconds: float = 60.0
     """How long a client may take to read a response. The last 64 KiB fit into the write buffer, and do not count."""
 
-    max_connections = MAX_CONNECTIONS
 
-    host = ""
-    """The IP address of the client. It is empty for a Unix socket."""
+class ConnectionGroup:
+    """The open connections of one listener, and what they share."""
 
-    began = 0.0
-    """When the connection was accepted, by the clock of the event loop."""
+    def __init__(self, application: Application, limits: ConnectionLimits) -> None:
+        self.application = application
+        self.limits = limits
+        self.new_http = http_protocols(_serve_on_its_connection)
+        self.connections: set[Connection] = set()
 
-    _socket: socket.socket
-    _has_current_tls: Callable[[], bool]
-    _read_timer: asyncio.TimerHandle | None = None
-    """Aborts the connection if a head takes too long, or ``LINGER_SECONDS`` after input began to be discarded."""
-    _write_timer: asyncio.TimerHandle | None = None
-    """Aborts the connection if the client reads its response too slowly."""
-    _refusal: Response | None = _INVALID
-    """The response to send if parsing stops. With None, the connection is closed without a response."""
-    _is_discarding_input = False
-    _is_awaiting_head = True
-    _received_bytes = 0
-    """The bytes received since the current head began, or since the previous head ended."""
-    _head_bytes = 0
-    """The bytes of the current head that the parser has passed to its callbacks."""
+    def add(self, connection: Connection) -> None:
+        """Count a connection that was just accepted, before its TLS handshake. Close one if there are too many."""
+        self.connections.add(connection)
+        surplus = find_surplus(self.connections, connection, self.limits.max_connections)
+        if surplus:
+            surplus.abort()
 
-    def begin(self, client: socket.socket, host: str, has_current_tls: Callable[[], bool]) -> None:
-        """Count a connection that was just accepted, before its TLS handshake. Close one if there are too many.
+    def limit_unread_responses(self) -> None:
+        """If too many responses are unread, abort the connection that has waited longest."""
+        unread = [connection for connection in self.connections if connection.write_deadline]
+        if len(unread) > MAX_UNREAD:
+            oldest = min(unread, key=lambda connection: connection.write_deadline)
+            oldest.abort()
 
-        ``has_current_tls`` returns False once the TLS settings have changed. The connection then ends after its next
-        response.
-        """
+
+class Connection(asyncio.Protocol):
+    """One connection of a client. ``host`` is its IP address, and empty for a Unix socket.
+
+    ``has_current_tls`` returns False once the TLS settings have changed. The connection then ends after its next
+    response.
+    """
+
+    # These exist once the handshake is over.
+    _transport: asyncio.Transport
+    _output: BatchingTransport
+    _checker: RequestChecker
+    _http: asyncio.Protocol
+
+    def __init__(
+        self, group: ConnectionGroup, client: socket.socket, host: str, has_current_tls: Callable[[], bool]
+    ) -> None:
+        loop = asyncio.get_running_loop()
+        self.host = host
+        self.began = loop.time()
+        self.is_established = False
+        self.closed: asyncio.Future[None] = loop.create_future()
+        self._group = group
         self._socket = client
         self._has_current_tls = has_current_tls
-        self.host = host
-        self.began = self.loop.time()
-        self.app_state["closed"] = self.loop.create_future()  # This becomes Request.closed.
-        self.connections.add(self)
-        surplus = find_surplus(self._all_connections, self, self.max_connections)
-        if surplus:
-            surplus.end()
-
-    def end(self) -> None:
-        """Close the connection at once, and stop counting it."""
-        self.connections.discard(self)
-        if self.transport:
-            self.transport.abort()
-        else:  # The handshake is still going on.
-            with contextlib.suppress(OSError):  # The client has already closed the connection.
-                self._socket.shutdown(socket.SHUT_RDWR)
+        self._read_timer = _Timer()
+        self._write_timer = _Timer()
+        self._is_discarding_input = False
+        self._is_stopping = False
 
     @property
     def is_idle(self) -> bool:
         """Whether no request is waiting for its response."""
-        return self.cycle is None or self.cycle.response_complete
+        return not self.is_established or not self._checker.unanswered
 
     @property
     def write_deadline(self) -> float:
         """When the client must have read its response, or 0 if no response waits for the client."""
-        if self._write_timer is None:
-            return 0.0
-        return self._write_timer.when()
+        return self._write_timer.deadline
 
-    @property
-    def _all_connections(self) -> Collection[Protocol]:
-        return cast("Collection[Protocol]", self.connections)
+    def abort(self) -> None:
+        """Close the connection at once, and stop counting it."""
+        self._group.connections.discard(self)
+        self._is_discarding_input = True  # TLS may still deliver a request that has arrived already.
+        if self.is_established:
+            self._transport.abort()
+        else:
+            with contextlib.suppress(OSError):  # The client has already closed the connection.
+                self._socket.shutdown(socket.SHUT_RDWR)
+
+    def stop(self) -> None:
+        """Close the connection after the current response, because the server stops."""
+        self._is_stopping = True
+        if not self.is_idle:
+            return
+        if self.is_established and self._transport.get_write_buffer_size():
+            self._transport.close()
+        else:
+            self.abort()  # An orderly end of TLS would wait for the client.
 
     # Called by the event loop.
 
-    def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # the signature of uvicorn
-        # uvicorn's own method asks the system for the addresses of both ends. After each such call, the event loop must
-        # wait for the interpreter lock, so many short connections would delay all other clients.
-        self.transport = transport
-        self.flow = FlowControl(transport)
-        self.client = (self.host, 0)
-        self._start_read_timer(self.header_seconds)
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+        self._output = BatchingTransport(self._transport, self.host)
+        self._checker = RequestChecker()
+        self._http = self._group.new_http({"connection": self, "closed": self.closed})
+        self._http.connection_made(self._output)
+        self.is_established = True
+        self._read_timer.start(self._group.limits.header_seconds, self.abort)
         tls_connection = transport.get_extra_info("ssl_object")
         if tls_connection and not has_allowed_name(tls_connection):
-            self._is_discarding_input = True  # A request may have arrived together with the end of the handshake.
-            transport.abort()
+            self.abort()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._stop_read_timer()
-        self._stop_write_timer()
-        self.app_state["closed"].set_result(None)
-        super().connection_lost(exc)
+        self._group.connections.discard(self)
+        self._read_timer.stop()
+        self._write_timer.stop()
+        self.closed.set_result(None)
+        self._checker.close()
+        self._http.connection_lost(exc)
+        self._http = asyncio.Protocol()  # uvicorn's protocol refers back to this object, which would leave a cycle.
 
     def data_received(self, data: bytes) -> None:
         if self._is_discarding_input:
             return
-        # The parser's callbacks see neither an unfinished header nor empty lines before a request, so the raw bytes are
-        # limited here. The limit is doubled to leave room for separators, which the callbacks do not count.
-        if self._is_awaiting_head and self._received_bytes > 2 * MAX_HEAD_BYTES:
-            self._refusal = _TOO_LARGE
-            self._send_refusal()
+        was_in_head = self._checker.is_in_head
+        unanswered_before = self._checker.unanswered
+        try:
+            self._checker.check(data)
+        except RefusedRequest as refused:
+            self._refuse(refused.response)
             return
-        if self._is_awaiting_head and self._read_timer is None:
-            self._start_read_timer(self.header_seconds)
-        self._received_bytes += len(data)
-        super().data_received(data)
+        is_same_head = was_in_head and self._checker.unanswered == unanswered_before
+        if not self._checker.is_in_head:
+            self._read_timer.stop()
+        elif not is_same_head:
+            self._read_timer.start(self._group.limits.header_seconds, self.abort)
+        self._http.data_received(data)
 
     def pause_writing(self) -> None:
-        """Start the write timer. If too many responses are unread, abort the connection that has waited longest."""
-        super().pause_writing()
-        self._stop_write_timer()
-        self._write_timer = self.loop.call_later(self.write_seconds, self.transport.abort)
-        unread = [connection for connection in self._all_connections if connection.write_deadline]
-        if len(unread) > MAX_UNREAD:
-            oldest = min(unread, key=lambda connection: connection.write_deadline)
-            oldest._stop_write_timer()  # The abort takes effect later, and the response must not count until then.
-            oldest.transport.abort()
+        self._http.pause_writing()
+        self._write_timer.start(self._group.limits.write_seconds, self.abort)
+        self._group.limit_unread_responses()
 
     def resume_writing(self) -> None:
-        self._stop_write_timer()
-        super().resume_writing()
+        self._write_timer.stop()
+        self._http.resume_writing()
 
-    # Called by the parser.
+    # Responses.
 
-    def on_message_begin(self) -> None:
-        super().on_message_begin()
-        self._received_bytes = 0
-        self._head_bytes = 0
-        self._start_read_timer(self.header_seconds)
+    async def serve(self, scope: Message, receive: Receive, send: Send) -> None:
+        """Let the application answer a request of this connection. The body of the request is discarded."""
 
-    def on_url(self, url: bytes) -> None:
-        self._count_head_bytes(len(url))
-        super().on_url(url)
+        async def send_and_announce_close(message: Message) -> None:
+            if message["type"] == "http.response.start" and (self._is_stopping or not self._has_current_tls()):
+                # uvicorn closes the connection after a response with this header.
+                message = {**message, "headers": [*message["headers"], (b"connection", b"close")]}
+            await send(message)
 
-    def on_header(self, name: bytes, value: bytes) -> None:
-        self._count_head_bytes(len(name) + len(value))
-        if len(self.headers) >= MAX_HEADERS:
-            self._stop_parser(_TOO_LARGE)
-        super().on_header(name, value)
+        discarding = None
+        if any(name in _BODY_HEADERS for name, _ in scope["headers"]):
+            discarding = start_task(_discard_body(receive), "request body")
+        try:
+            await self._group.application(scope, receive, send_and_announce_close)
+        finally:
+            if discarding:
+                discarding.cancel()
+            self._end_response()
 
-    def on_headers_complete(self) -> None:
-        self._stop_read_timer()
-        self._is_awaiting_head = False
-        self._received_bytes = 0
-        self.expect_100_continue = False  # No handler reads the body of a request.
-        super().on_headers_complete()
-        if self.scope["method"] != "HEAD":  # For HEAD, uvicorn writes only the headers, which must not be held back.
-            self.cycle.transport = cast(asyncio.Transport, _ResponseTransport(self.transport))
-        if not self._has_current_tls():
-            # uvicorn closes the connection after a response with this header. If only keep_alive were cleared, older
-            # versions would not tell the client, which would send its next request into a closed connection.
-            self.cycle.default_headers = [*self.cycle.default_headers, (b"connection", b"close")]
-        if len(self.pipeline) > MAX_PIPELINED:
-            self._stop_parser(None)
-
-    def on_body(self, _: bytes) -> None:
-        """Discard the body. uvicorn would buffer it and stop reading, and so not notice when the client leaves."""
-
-    def on_message_complete(self) -> None:
-        self._is_awaiting_head = True
-        super().on_message_complete()
-
-    # Called by uvicorn.
-
-    def on_response_complete(self) -> None:
-        super().on_response_complete()
-        if self.is_idle and not self._is_awaiting_head:
-            # The client is still sending the body of its request, which may never end.
-            self._is_discarding_input = True
-            self._start_read_timer(LINGER_SECONDS)
-
-    def timeout_keep_alive_handler(self) -> None:
-        """Close an idle connection, even if the client has not read the last response."""
-        self.transport.abort()
-
-    def send_400_response(self, _: str) -> None:
-        """Refuse the request that could not be parsed. uvicorn calls this while it handles the parser's exception."""
-        _log_bug_in_callback(sys.exception())
-        self._send_refusal()
-
-    def shutdown(self) -> None:
-        """Close the connection after the current response, because the server stops."""
-        if not self.transport or (self.is_idle and not self.transport.get_write_buffer_size()):
-            self.end()  # An orderly end of TLS would wait for the client.
-        else:
-            super().shutdown()
-
-    # Refusals and timers.
-
-    def _count_head_bytes(self, size: int) -> None:
-        self._head_bytes += size
-        if self._head_bytes > MAX_HEAD_BYTES:
-            self._stop_parser(_TOO_LARGE)
-
-    def _stop_parser(self, refusal: Response | None) -> None:
-        """Raise an exception that stops the parser. The connection then ends with ``refusal``, if there is one."""
-        self._refusal = refusal
-        raise _RefusedRequest
-
-    def _send_refusal(self) -> None:
-        """Send the response to a refused request, and close the connection once the client had time to read it."""
-        self._is_discarding_input = True
-        # The refusal must not overtake the response to an earlier request.
-        if self._refusal is None or not self.is_idle:
-            self.transport.abort()
+    def _end_response(self) -> None:
+        self._output.flush()
+        self._checker.unanswered -= 1
+        if self.closed.done() or not self.is_idle:
             return
-        self.transport.write(serialize_last(self._refusal))
-        if self.transport.can_write_eof():  # TLS has no half-closed connections.
-            self.transport.write_eof()
-        self._start_read_timer(LINGER_SECONDS)
+        if self._is_stopping:
+            self._transport.close()
+        elif self._checker.is_in_body:  # The client is still sending the body of its request, which may never end.
+            self._linger()
+        elif not self._checker.is_in_head:
+            # uvicorn also closes an idle connection, but would wait for ever until the client has read the response.
+            self._read_timer.start(KEEP_ALIVE_SECONDS, self.abort)
 
-    def _start_read_timer(self, seconds: float) -> None:
-        self._stop_read_timer()
-        self._read_timer = self.loop.call_later(seconds, self.transport.abort)
+    def _refuse(self, response: Response | None) -> None:
+        """Send the response to a refused request, and end the connection."""
+        # The refusal must not overtake the response to an earlier request.
+        if response is None or not self.is_idle:
+            self.abort()
+            return
+        self._transport.write(serialize_last(response))
+        if self._transport.can_write_eof():  # TLS has no half-closed connections.
+            self._transport.write_eof()
+        self._linger()
 
-    def _stop_read_timer(self) -> None:
-        if self._read_timer:
-            self._read_timer.cancel()
-            self._read_timer = None
-
-    def _stop_write_timer(self) -> None:
-        if self._write_timer:
-            self._write_timer.cancel()
-            self._write_timer = None
-
-
-def limited_protocol(connections: int) -> type[Protocol]:
-    """Return a subclass of ``Protocol`` that allows this number of connections."""
-
-    class LimitedProtocol(Protocol):
-        max_connections = connections
-
-    return LimitedProtocol
+    def _linger(self) -> None:
+        self._is_discarding_input = True
+        self._read_timer.start(LINGER_SECONDS, self.abort)
 
 
-def _log_bug_in_callback(parser_error: BaseException | None) -> None:
-    """Log the exception behind ``parser_error`` if one of our parser callbacks raised it by mistake.
+class _Timer:
+    """A timer of the event loop that can be started again."""
 
-    uvicorn treats every exception of a callback as an invalid request, and its own callbacks raise for invalid URLs.
-    """
-    error = parser_error.__context__ if parser_error else None
-    if error is None or isinstance(error, _RefusedRequest):
-        return
-    frames = stacks.list_frames(error)
-    if frames and frames[0].is_in_exporter:
-        _log.internal_error(error, during="parsing of a request")
+    _handle: asyncio.TimerHandle | None = None
+
+    @property
+    def deadline(self) -> float:
+        """When the timer expires, or 0 if it is stopped."""
+        return self._handle.when() if self._handle else 0.0
+
+    def start(self, seconds: float, on_expiry: Callable[[], None]) -> None:
+        self.stop()
+        self._handle = asyncio.get_running_loop().call_later(seconds, on_expiry)
+
+    def stop(self) -> None:
+        if self._handle:
+            self._handle.cancel()
+            self._handle = None
+
+
+async def _serve_on_its_connection(scope: Message, receive: Receive, send: Send) -> None:
+    await scope["state"]["connection"].serve(scope, receive, send)
+
+
+async def _discard_body(receive: Receive) -> None:
+    """Read the body of a request. Otherwise uvicorn would stop reading, and so not notice when the client leaves."""
+    while (await receive())["type"] != "http.disconnect":
+        pass

@@ -28,13 +28,8 @@ PROGRAM = """
 import asyncio, pathlib, sys
 from nomad_exporter.config.web_current import load_web_config
 from nomad_exporter.http_server.listen import Listen, listen
-from nomad_exporter.http_server.protocol import Protocol
-from nomad_exporter.http_server.uvicorn import Listener, serve
-
-class ConfiguredProtocol(Protocol):
-    header_seconds = float(sys.argv[2])
-    write_seconds = float(sys.argv[3])
-    max_connections = 30
+from nomad_exporter.http_server.protocol import ConnectionLimits
+from nomad_exporter.http_server.server import Listener, serve
 
 async def application(scope, receive, send):
     await send({"type": "http.response.start", "status": 200, "headers": []})
@@ -58,7 +53,7 @@ print(sockets[0].getsockname()[1], flush=True)
 listener = Listener(
     sockets=sockets,
     application=application,
-    protocol=ConfiguredProtocol,
+    limits=ConnectionLimits(max_connections=30, header_seconds=float(sys.argv[2]), write_seconds=float(sys.argv[3])),
     get_context=lambda: load_web_config(pathlib.Path(sys.argv[4]) if sys.argv[4:] else None).context,
 )
 serve(

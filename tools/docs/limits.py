@@ -24,7 +24,7 @@ from nomad_exporter.cluster.nodes.read import source as nodes
 from nomad_exporter.cluster.nodes.read.decoding import DRIVERS_LIMIT
 from nomad_exporter.cluster.nodes.read.history import HISTORIES_LIMIT
 from nomad_exporter.config import load, yaml
-from nomad_exporter.http_server import connection_limit, protocol
+from nomad_exporter.http_server import connection_limit, protocol, request_limits
 from nomad_exporter.nomad import raft_configuration, stats
 from nomad_exporter.nomad.client import ages, credentials, exchange, resolver, sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
@@ -211,25 +211,27 @@ INTERNAL_LIMITS = (
     ),
     Limit(
         "size of the URL and headers of a request to the exporter",
-        format_size(protocol.MAX_HEAD_BYTES),
+        format_size(request_limits.MAX_HEAD_BYTES),
         "the exporter answers 431, and closes the connection",
     ),
     Limit(
         "number of headers in a request to the exporter",
-        str(protocol.MAX_HEADERS),
+        str(request_limits.MAX_HEADERS),
         "the exporter answers 431, and closes the connection",
     ),
     Limit(
         "time that an HTTP client has for its TLS handshake, and for sending its headers",
-        durations.text(protocol.Protocol.header_seconds),
+        durations.text(protocol.ConnectionLimits().header_seconds),
         "the connection is closed",
     ),
     Limit(
-        "pipelined requests on one connection to the exporter", str(protocol.MAX_PIPELINED), "the connection is closed"
+        "pipelined requests on one connection to the exporter",
+        str(request_limits.MAX_PIPELINED),
+        "the connection is closed",
     ),
     Limit(
         "time that an HTTP client has to read a response",
-        durations.text(protocol.Protocol.write_seconds),
+        durations.text(protocol.ConnectionLimits().write_seconds),
         "the connection is closed, unless at most 64 KiB are left",
     ),
     Limit(

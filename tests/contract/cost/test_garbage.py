@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
 import gc
+import socket
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+import uvloop
 
+from nomad_exporter.http_server.asgi import request_response
+from nomad_exporter.http_server.http import text
+from nomad_exporter.http_server.protocol import Connection, ConnectionGroup, ConnectionLimits
 from nomad_exporter.nomad.agent import Address, Credentials, Scheme, Tls
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.web.routes import ROUTES
@@ -84,3 +90,29 @@ def test_failed_request_leaves_nothing(script: Script, scheme: Scheme) -> None:
 )
 def test_failure_without_a_request_leaves_nothing(settings: dict[str, Any]) -> None:
     assert poll(**{"address": Address("http", LOOPBACK, free_port()), **settings}) < REPETITIONS
+
+
+@pytest.mark.parametrize(
+    "sent",
+    [b"GET / HTTP/1.0\r\n\r\n", b"POST / HTTP/1.0\r\nContent-Length: 1\r\n\r\nx", b"CONNECT x:1 HTTP/1.1\r\n\r\n"],
+    ids=["request", "request with a body", "refused request"],
+)
+def test_connection_of_a_client_leaves_nothing(sent):
+    async def respond(_):
+        return text(200, "ok")
+
+    group = ConnectionGroup(request_response(respond), ConnectionLimits())
+
+    async def connect():
+        loop = asyncio.get_running_loop()
+        accepted, client = socket.socketpair()
+        connection = Connection(group, accepted, "", lambda: True)
+        await loop.connect_accepted_socket(lambda: connection, accepted)
+        with client:
+            client.sendall(sent)
+            client.setblocking(False)
+            assert await loop.sock_recv(client, 1000)
+        await connection.closed
+
+    with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+        assert garbage_of(lambda: [runner.run(connect()) for _ in range(REPETITIONS)]) < REPETITIONS

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.http_server.protocol import MAX_HEAD_BYTES, MAX_HEADERS, MAX_PIPELINED, MAX_UNREAD
+from nomad_exporter.http_server.protocol import MAX_UNREAD
+from nomad_exporter.http_server.request_limits import MAX_HEAD_BYTES, MAX_HEADERS, MAX_PIPELINED
 from tests.support.hostile_clients import CLOSED, read_status
 from tests.support.server import MAX_CONNECTIONS, RunningServer, running_server
 from tests.support.waiting import PATIENCE, SHORTEST_DEADLINE, eventually
