@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import cast
 
+import httptools
 import uvicorn
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 from uvicorn.server import ServerState
@@ -148,7 +149,8 @@ class _Connection(asyncio.Protocol):
         self._is_open = False
         self._requests: set[asyncio.Task[None]] = set()
         self._timer: asyncio.TimerHandle | None = None
-        self._unread_bytes = 0  # The bytes that have arrived since the application last got a part of a request.
+        self._parser = httptools.HttpRequestParser(self)  # It only finds where the headers begin and end.
+        self._head_bytes = 0
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
@@ -159,13 +161,22 @@ class _Connection(asyncio.Protocol):
             self._close_with(self._refusal)
 
     def data_received(self, data: bytes) -> None:
-        if not self._requests and self._timer is None:
-            self._start_timer()
-        self._unread_bytes += len(data)
-        if self._unread_bytes <= MAX_HEAD_BYTES:
-            self._http.data_received(data)
-        elif not self._transport.is_closing():
+        self._head_bytes += len(data)
+        with contextlib.suppress(httptools.HttpParserError, httptools.HttpParserUpgrade):  # uvicorn handles both.
+            self._parser.feed_data(data)
+        self._http.data_received(data)
+        if self._head_bytes > MAX_HEAD_BYTES and not self._transport.is_closing():
             self._close_with(HEAD_TOO_LARGE)
+
+    def on_message_begin(self) -> None:
+        self._start_timer()
+
+    def on_headers_complete(self) -> None:
+        self._stop_timer()
+        self._head_bytes = 0
+
+    def on_body(self, _: bytes) -> None:
+        self._head_bytes = 0
 
     def pause_writing(self) -> None:
         self._http.pause_writing()
@@ -184,19 +195,12 @@ class _Connection(asyncio.Protocol):
 
     async def serve(self, scope: Message, receive: Receive, send: Send) -> None:
         """Let the application answer a request of this connection. The end of the connection cancels the request."""
-
-        async def receive_body() -> Message:
-            self._unread_bytes = 0
-            return await receive()
-
         if not self._is_open:
             return
-        self._stop_timer()
-        self._unread_bytes = 0
         request = cast(asyncio.Task[None], asyncio.current_task())
         self._requests.add(request)
         try:
-            await self._application(scope, receive_body, send)
+            await self._application(scope, receive, send)
         except asyncio.CancelledError:
             pass  # The request has lost its client; uvicorn would log a traceback.
         finally:
@@ -215,12 +219,12 @@ class _Connection(asyncio.Protocol):
         self._transport.close()
 
     def _start_timer(self) -> None:
+        self._stop_timer()
         self._timer = asyncio.get_running_loop().call_later(HEADER_SECONDS, self._transport.abort)
 
     def _stop_timer(self) -> None:
         if self._timer:
             self._timer.cancel()
-            self._timer = None
 
 
 def _uvicorn_config(application: Application) -> uvicorn.Config:

@@ -30,8 +30,6 @@ LINGER_SECONDS = 1.0
 If the connection were closed at once, the client would get a reset instead of the response.
 """
 
-_BODY_HEADERS = frozenset({b"content-length", b"transfer-encoding"})
-
 
 class ConnectionLimits(NamedTuple):
     """The limits for the clients of one listener."""
@@ -119,7 +117,7 @@ class Connection(asyncio.Protocol):
                 self._socket.shutdown(socket.SHUT_RDWR)
 
     def stop(self) -> None:
-        """Close the connection after the current response, because the server stops."""
+        """Close the connection after its pending responses, because the server stops."""
         self._is_stopping = True
         if not self.is_idle:
             return
@@ -142,13 +140,14 @@ class Connection(asyncio.Protocol):
         if tls_connection and not has_allowed_name(tls_connection):
             self.abort()
 
-    def connection_lost(self, exc: Exception | None) -> None:
+    def connection_lost(self, _: Exception | None) -> None:
         self._group.connections.discard(self)
         self._read_timer.stop()
         self._write_timer.stop()
         self.closed.set_result(None)
         self._checker.close()
-        self._http.connection_lost(exc)
+        # If it is told of an error, uvicorn leaves its keep-alive timer running, which holds on to the last request.
+        self._http.connection_lost(None)
         self._http = asyncio.Protocol()  # uvicorn's protocol refers back to this object, which would leave a cycle.
 
     def data_received(self, data: bytes) -> None:
@@ -183,13 +182,13 @@ class Connection(asyncio.Protocol):
         """Let the application answer a request of this connection. The body of the request is discarded."""
 
         async def send_and_announce_close(message: Message) -> None:
-            if message["type"] == "http.response.start" and (self._is_stopping or not self._has_current_tls()):
+            if message["type"] == "http.response.start" and self._is_last_response():
                 # uvicorn closes the connection after a response with this header.
                 message = {**message, "headers": [*message["headers"], (b"connection", b"close")]}
             await send(message)
 
         discarding = None
-        if any(name in _BODY_HEADERS for name, _ in scope["headers"]):
+        if _is_sending_body(scope):
             discarding = start_task(_discard_body(receive), "request body")
         try:
             await self._group.application(scope, receive, send_and_announce_close)
@@ -197,6 +196,11 @@ class Connection(asyncio.Protocol):
             if discarding:
                 discarding.cancel()
             self._end_response()
+
+    def _is_last_response(self) -> bool:
+        if self._is_stopping and self._checker.unanswered == 1:
+            return True
+        return not self._has_current_tls()
 
     def _end_response(self) -> None:
         self._output.flush()
@@ -249,6 +253,13 @@ class _Timer:
 
 async def _serve_on_its_connection(scope: Message, receive: Receive, send: Send) -> None:
     await scope["state"]["connection"].serve(scope, receive, send)
+
+
+def _is_sending_body(scope: Message) -> bool:
+    """Return whether the client sends a body without waiting for ``100 Continue``."""
+    names = {name for name, _ in scope["headers"]}
+    has_body = b"content-length" in names or b"transfer-encoding" in names
+    return has_body and b"expect" not in names
 
 
 async def _discard_body(receive: Receive) -> None:
