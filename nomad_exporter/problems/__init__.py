@@ -1,4 +1,4 @@
-"""The problems, which answer the question "what is wrong?". They are made in three steps.
+"""The problems, which answer the question "what is wrong?". The exporter arrives at them in three steps.
 
 1. ``situation/`` collects the verdicts about agents, nodes and jobs at one instant.
 2. ``finders/`` finds the problems in that situation.

@@ -1,4 +1,4 @@
-"""The core from end to end: three endpoints of an agent are polled, and become gauges and the health bridge."""
+"""The core: three endpoints of an agent are polled, and become gauges and the health bridge."""
 
 import json
 
@@ -32,7 +32,7 @@ HEALTHY = {"client": {"ok": True, "message": "ok"}, "server": {"ok": True, "mess
 
 @pytest.fixture
 def nomad():
-    """Yield a healthy agent that is both server and client. It takes the place of our adapter for requests."""
+    """Mock the sending of requests, with the answers of a healthy agent that is both server and client."""
     with responses.RequestsMock(target="nomad_exporter.nomad.client.connections.Connections.send") as mock:
         mock.get(f"{API}/self", json={"config": {}, "member": MEMBER, "stats": STATS})
         mock.get(f"{API}/members", json={"Members": [MEMBER]})
@@ -87,7 +87,7 @@ def test_bridge_repeats_the_health_without_asking_the_agent(nomad, store):
     assert len(nomad.calls) == 0
 
 
-def test_unhealthy_agent_is_up_but_fails_the_bridge(nomad, store):
+def test_unhealthy_agent_is_up_and_the_bridge_repeats_its_500(nomad, store):
     unhealthy = HEALTHY | {"server": {"ok": False, "message": "no leader"}}
     nomad.replace("GET", f"{API}/health", status=500, json=unhealthy)
     poll_all(store)
@@ -108,7 +108,7 @@ def test_refused_token_is_reported_and_the_bridge_still_works(nomad, store):
     assert ask_bridge(store) == (200, HEALTHY)
 
 
-def test_timeout_makes_the_health_unknown_but_keeps_the_indexes(nomad, store):
+def test_timeout_makes_the_health_unknown_but_keeps_the_last_raft_index(nomad, store):
     poll_all(store)
     for endpoint in ("self", "members", "health"):
         nomad.replace("GET", f"{API}/{endpoint}", body=TimeoutError())
