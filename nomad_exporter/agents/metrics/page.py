@@ -23,10 +23,12 @@ from nomad_exporter.output.metrics.family import Family, Header, Lifetime, Sampl
 from nomad_exporter.output.metrics.formats import (
     Chunks,
     Format,
+    Section,
     format_header,
     format_label,
     format_value,
     render_family,
+    render_sections,
 )
 
 UNKNOWN_LIMIT = 200
@@ -38,9 +40,6 @@ _HEADERS: Mapping[Format, Mapping[str, bytes]] = {
     for form in Format
 }
 """The header of each family of the catalogue, by its name."""
-
-_Section = tuple[bytes, Iterable[bytes]]
-"""The header of a family, and its sample lines in chunks."""
 
 
 class _Group(NamedTuple):
@@ -66,18 +65,10 @@ def render_page(
         _Group(AgentAtScrape(evaluation, now, max_age), [entry.rendered for entry in entries])
         for evaluation, entries in groups
     ]
-    return _texts(_sections(at_scrape, clusters, format))
+    return render_sections(_sections(at_scrape, clusters, format))
 
 
-def _texts(sections: Iterable[_Section]) -> Iterator[bytes]:
-    """Yield the text of each section that has samples."""
-    for header, chunks in sections:
-        text = b"".join([header, *filter(None, chunks)])
-        if len(text) > len(header):
-            yield text
-
-
-def _sections(groups: Sequence[_Group], clusters: Sequence[ClusterState], format: Format) -> Iterator[_Section]:
+def _sections(groups: Sequence[_Group], clusters: Sequence[ClusterState], format: Format) -> Iterator[Section]:
     headers = _HEADERS[format]
     rendered = [lines for group in groups for lines in group.members]
     yield headers[AGENT_INFO.name], [lines.agent_info for lines in rendered]
@@ -117,7 +108,7 @@ def _format_ending(label_names: tuple[str, ...], sample: Sample) -> str:
     return f"{labels}}} {format_value(value)}\n"
 
 
-def _answer_sections(source: Source[Any], groups: Sequence[_Group], format: Format) -> Iterator[_Section]:
+def _answer_sections(source: Source[Any], groups: Sequence[_Group], format: Format) -> Iterator[Section]:
     """Yield the sections of the families that the answers of ``source`` fill."""
     exported = _answers_by_lifetime(source, groups)
     if not exported[Lifetime.CONFIGURED]:
@@ -156,13 +147,13 @@ def _answers_by_lifetime(source: Source[Any], groups: Sequence[_Group]) -> Mappi
 
 def _table_sections(
     table: Sequence[Family[Any]], rows: Sequence[Chunks], headers: Mapping[str, bytes]
-) -> Iterator[_Section]:
+) -> Iterator[Section]:
     """Yield a section for each family of ``table``. Each of the ``rows`` has one chunk for each family."""
     for index, family in enumerate(table):
         yield headers[family.name], map(itemgetter(index), rows)
 
 
-def _unknown_sections(agents: Sequence[Mapping[str, tuple[Header, bytes]]], format: Format) -> Iterator[_Section]:
+def _unknown_sections(agents: Sequence[Mapping[str, tuple[Header, bytes]]], format: Format) -> Iterator[Section]:
     """Yield the sections of the unknown stats of all agents, up to ``UNKNOWN_LIMIT`` families."""
     headers: dict[str, Header] = {}
     chunks: dict[str, list[bytes]] = {}

@@ -13,7 +13,7 @@ from nomad_exporter.cluster.discovery.trust import Refusal
 from nomad_exporter.cluster.nodes.read.node import DOWN
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.output.metrics.family import Family, Samples, counts, one
-from nomad_exporter.output.metrics.formats import Format, format_header, render_family
+from nomad_exporter.output.metrics.formats import Format, Section, format_header, render_family, render_sections
 
 DISCOVERED_STATES = ("polled", "filtered", "refused", "retired")
 """The values of the label ``state``."""
@@ -143,9 +143,10 @@ OMITTED_TARGETS: Family[Sequence[Snapshot]] = Family(
 
 def render_discovery(discoveries: Sequence[Discovery], fleet: Sequence[Snapshot], format: Format) -> bytes:
     """Render the series about discovery. ``fleet`` must have all agents."""
-    sections = []
+    sections: list[Section] = []
     for family in DISCOVERY:
-        lines = b"".join(render_family(family, discovery, "") for discovery in discoveries)
-        sections.append((family.header, lines))
-    sections.append((OMITTED_TARGETS.header, render_family(OMITTED_TARGETS, fleet, "")))
-    return b"".join(format_header(header, format) + lines for header, lines in sections if lines)
+        chunks = [render_family(family, discovery, "") for discovery in discoveries]
+        sections.append((format_header(family.header, format), chunks))
+    omitted_targets = render_family(OMITTED_TARGETS, fleet, "")
+    sections.append((format_header(OMITTED_TARGETS.header, format), [omitted_targets]))
+    return b"".join(render_sections(sections))

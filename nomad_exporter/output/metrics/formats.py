@@ -6,7 +6,7 @@ Text 0.0.4 and OpenMetrics 1.0 have the same sample lines. They differ in the he
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from enum import StrEnum
 from functools import lru_cache
 
@@ -130,3 +130,15 @@ def format_header(header: Header, format: Format) -> bytes:
     name = name_in(format, header)
     text = _escape(header.help) if format is Format.OPENMETRICS else header.help.translate(_HELP_ESCAPES)
     return f"# HELP {name} {text}\n# TYPE {name} {header.type}\n".encode()
+
+
+Section = tuple[bytes, Iterable[bytes]]
+"""The header of a family, and its sample lines in chunks."""
+
+
+def render_sections(sections: Iterable[Section]) -> Iterator[bytes]:
+    """Yield the text of each section that has samples."""
+    for header, chunks in sections:
+        text = b"".join([header, *filter(None, chunks)])
+        if len(text) > len(header):
+            yield text
