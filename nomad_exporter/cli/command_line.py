@@ -55,7 +55,8 @@ def _collecting(option: click.Option) -> click.Option:
 def reject_extra_arguments(arguments: Sequence[str]) -> None:
     """Raise UsageError if there are any ``arguments``.
 
-    click's own error would quote them, but they can be a secret after a space, as in ``--nomad.token-file= SECRET``.
+    A space typed by mistake can turn a secret into an argument, as in ``--nomad.token-file= SECRET``.
+    click's own error would print that secret.
     """
     if arguments:
         noun = "argument" if len(arguments) == 1 else "arguments"

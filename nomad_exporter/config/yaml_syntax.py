@@ -27,7 +27,7 @@ _INDENTATION_OR_TAB = re.compile(r"^([ \t]++)(?=[^#\r\n])|\t", re.MULTILINE)
 """Matches the indentation of a line as group 1, or a tab anywhere else."""
 
 _HEADER_OR_BLANK_LINE = re.compile(r"\A.*|^[ \t\r]++$", re.MULTILINE)
-"""Matches the lines of a block of text that have no content."""
+"""Matches the header and the blank lines of a block scalar, which is a value that begins with | or >."""
 
 _NO_BREAK_SPACE = re.compile(r"^[ -]*+(\w++:)?\xa0", re.MULTILINE)
 """Matches a no-break space where YAML needs a space. Text that was copied from a web page or a chat often has one."""

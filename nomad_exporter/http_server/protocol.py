@@ -1,7 +1,7 @@
 """The limits on the time and the memory that the connection of a client can take.
 
-``Connection`` stands between the event loop and uvicorn, and speaks only asyncio's ``Protocol`` with both. Each request
-passes it once more on the way from uvicorn to the application, which shows when a response is complete.
+``Connection`` stands between the event loop and uvicorn, and speaks only asyncio's ``Protocol`` with both.
+uvicorn calls the application through ``Connection.serve``, so the connection knows when a response is complete.
 """
 
 from __future__ import annotations
@@ -146,7 +146,7 @@ class Connection(asyncio.Protocol):
         self._write_timer.stop()
         self.closed.set_result(None)
         self._checker.close()
-        # If it is told of an error, uvicorn leaves its keep-alive timer running, which holds on to the last request.
+        # Pass no error. After an error, uvicorn's keep-alive timer would keep the last request in memory.
         self._http.connection_lost(None)
         self._http = asyncio.Protocol()  # uvicorn's protocol refers back to this object, which would leave a cycle.
 

@@ -1,6 +1,6 @@
-"""The transport that uvicorn gets, which saves calls of the system.
+"""The transport to which uvicorn writes its responses. It makes as few system calls as possible.
 
-After each such call, the event loop must wait for the interpreter lock, which delays all clients while polls compute.
+After each system call, the event loop must wait for the interpreter lock, which delays clients while polls compute.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """uvicorn, which speaks HTTP on each connection, as a plain ``asyncio.Protocol``.
 
 ``uvicorn.Server`` is not used. It would wake ten times a second, keep its first TLS context after a reload, and not
-count a connection before its handshake. The constructor of the protocol is the only part here that uvicorn's manual
-does not describe, so ``make libraries`` tests it with the oldest and the newest version.
+count a connection before its handshake. uvicorn's manual does not describe ``HttpToolsProtocol`` and ``ServerState``,
+so ``make libraries`` tests our two calls of their constructors with the oldest and the newest version.
 """
 
 from __future__ import annotations
