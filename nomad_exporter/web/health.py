@@ -25,7 +25,7 @@ from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.output.reports.report import to_dict
 from nomad_exporter.problems.situation.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.web.resting_clients import without_outdated
-from nomad_exporter.web.selection import find_selection_gap, require_clusters, select_agents
+from nomad_exporter.web.selection import find_name_gap, find_selection_gap, require_clusters, select_agents
 from nomad_exporter.web.site import Site
 
 MAX_FAILING = 20
@@ -37,7 +37,7 @@ def verdict(question: Question, site: Site, request: Request, now: Instant) -> R
 
     If discovery may not have found the selected agents yet, report this gap instead of verdicts about agents.
     """
-    gap = find_selection_gap(question, site, request)
+    gap = find_selection_gap(question, site, request) or find_name_gap(question, site, request)
     entries = () if gap else select_agents(site, request, now)
     clusters = request.query_params.get("cluster")
     if clusters and "agent" not in request.query_params:

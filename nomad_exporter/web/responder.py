@@ -8,12 +8,13 @@ from dataclasses import replace
 from functools import partial
 from urllib.parse import quote
 
-from nomad_exporter.base.clock import Clock
+from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.http_server.http import HTTPError, Request, Respond, Response
 from nomad_exporter.http_server.lanes import Lane
 from nomad_exporter.web.resting_clients import end_rests
-from nomad_exporter.web.route import Handler, HandlerResult, Route
+from nomad_exporter.web.route import HandlerResult, Route
 from nomad_exporter.web.routes import ROUTES
+from nomad_exporter.web.selection import with_agent_labels
 from nomad_exporter.web.site import Site
 
 AGENT_ALIASES = frozenset({"agent", "agents", "instance", "name", "node", "server", "target"})
@@ -39,16 +40,17 @@ def responder(get_site: Callable[[], Site], clock: Clock, routes: Sequence[Route
             if route.is_probe and route.has_default_agent and site.own_agent:
                 request = _with_default_agent(request, site.own_agent)
             if route.ends_rests and site.pacer:
+                request = with_agent_labels(site, request, clock())
                 await end_rests(site.pacer, site, request, clock())
             if route.lane and route.is_slow(site, request):
                 # On the event loop, a slow handler would delay the health probes.
-                call = partial(_call_handler, route.handler, get_site, request, clock)
+                call = partial(_handle_in_lane, route, get_site, request, clock)
                 # The lane alternates between an HTTP client's requests with and without ?agent.
                 # Otherwise, many scrapes of single agents would delay the scrape of all agents.
                 has_agent = "agent" in request.query
                 result = await lanes[route.lane].run(request, route.key(request), call, turn=has_agent)
             else:
-                result = route.handler(site, request, clock())
+                result = _handle(route, site, request, clock())
             if isinstance(result, Response):
                 return result
             return await result
@@ -58,11 +60,17 @@ def responder(get_site: Callable[[], Site], clock: Clock, routes: Sequence[Route
     return respond
 
 
-def _call_handler(handler: Handler, get_site: Callable[[], Site], request: Request, clock: Clock) -> HandlerResult:
+def _handle(route: Route, site: Site, request: Request, now: Instant) -> HandlerResult:
+    if route.takes_agent:
+        request = with_agent_labels(site, request, now)
+    return route.handler(site, request, now)
+
+
+def _handle_in_lane(route: Route, get_site: Callable[[], Site], request: Request, clock: Clock) -> HandlerResult:
     """Call a handler in the thread of a lane, and turn its HTTPError into a response."""
     # If the exception left the thread, its traceback would keep the whole fleet in memory.
     try:
-        return handler(get_site(), request, clock())
+        return _handle(route, get_site(), request, clock())
     except HTTPError as error:
         return error.to_response()
 

@@ -34,8 +34,10 @@ class Route:
     """Whether to reject a query that tries to select an agent with a wrong parameter, such as ``?target``."""
     title: str = ""
     """The text of the route's link at the foot of the status page. If empty, there is no such link."""
+    takes_agent: bool = False
+    """Whether the route takes ``?agent``. Its handler then gets an agent's label in place of its name in Nomad."""
     is_per_agent: bool = False
-    """Whether the route takes ``?agent``, so that the page of a machine links to it."""
+    """Whether the page of a machine links to the route with ``?agent``."""
     needs_one_agent: bool = False
     """Whether the route answers only for one agent. The status page links to it only where that agent is clear."""
     is_probe: bool = False

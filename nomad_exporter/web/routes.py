@@ -43,13 +43,14 @@ _METRICS = Route(
     key=scrape_key,
     has_strict_query=True,
     title="Metrics",
+    takes_agent=True,
     is_per_agent=True,
 )
 
 # HAProxy's "option httpchk PATH" sends OPTIONS.
 _probe = partial(Route, is_probe=True, methods=("GET", "HEAD", "OPTIONS"))
-_verdict = partial(_probe, is_per_agent=True, lane=VERDICTS)
-_bridge = partial(_probe, handler=bridge, summary=_BRIDGE_SUMMARY, ends_rests=True)
+_verdict = partial(_probe, takes_agent=True, is_per_agent=True, lane=VERDICTS)
+_bridge = partial(_probe, handler=bridge, summary=_BRIDGE_SUMMARY, takes_agent=True, ends_rests=True)
 
 _LINKED = (
     _bridge(path="/health", title="Health bridge", is_per_agent=True, needs_one_agent=True),
@@ -89,6 +90,7 @@ _LINKED = (
         handler=problems,
         summary="all problems, with 503 if one is confirmed; ?severity, ?agent and those of /health/jobs select",
         title="Problems",
+        takes_agent=True,
         lane=VERDICTS,
         has_default_agent=False,
     ),
@@ -144,7 +146,7 @@ def build_routes(metrics_path: str = _METRICS.path) -> tuple[Route, ...]:
     """
     linked = (replace(_METRICS, path=metrics_path), *_LINKED)
     pages = [
-        Route(path=path, handler=partial(handler, linked), summary=summary, lane=PAGES)
+        Route(path=path, handler=partial(handler, linked), summary=summary, lane=PAGES, takes_agent=handler is status)
         for path, (handler, summary) in _PAGES.items()
         if metrics_path not in ("/", path)
     ]

@@ -6,17 +6,22 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from enum import StrEnum
 from typing import TypeVar
+from urllib.parse import urlencode
 
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.metrics.render import Rendered
+from nomad_exporter.agents.nomad_names import find_by_nomad_name, nomad_name
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
 from nomad_exporter.cluster.discovery.gaps import find_gap
 from nomad_exporter.cluster.nodes.judge.texts import describe_node, node_remedy
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
 from nomad_exporter.http_server.http import HTTPError, Request
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.situation.silent_clients import node_id_of
 from nomad_exporter.web.site import Entries, Site
 
 _E = TypeVar("_E", bound=StrEnum)
@@ -30,6 +35,28 @@ def has_several_agents(site: Site, _: Request) -> bool:
 def is_about_several_agents(site: Site, request: Request) -> bool:
     """Return whether a request may select several agents: several are monitored, and it does not name exactly one."""
     return site.store.size > 1 and len(request.query_params.get("agent", ())) != 1
+
+
+def with_agent_labels(site: Site, request: Request, now: Instant) -> Request:
+    """Return the request with an agent's label in place of each ``?agent`` that is only that agent's name in Nomad."""
+    names = request.query_params.get("agent", ())
+    clusters = request.query_params.get("cluster", ())
+    unknown = {name for name in names if not _find_agents(site, name, clusters)}
+    if not unknown:
+        return request
+    fleet = [
+        entry.snapshot for entry in site.store.entries() if not clusters or entry.snapshot.agent.cluster in clusters
+    ]
+    found = find_by_nomad_name(unknown, fleet)
+    if not found:
+        return request
+    labels = {name: snapshot.agent.name for name, snapshot in found.items()}
+    for _, judged in _nodes_of(site, clusters, now):
+        node = judged.node
+        if node.name in found and node.id != node_id_of(found[node.name]):
+            labels.pop(node.name, None)  # A client that is not polled has this name, too.
+    parameters = {**request.query_params, "agent": [labels.get(name, name) for name in names]}
+    return replace(request, query=urlencode(parameters, doseq=True, errors="replace"))
 
 
 def select_agents(site: Site, request: Request, now: Instant, names: Collection[str] = ()) -> Entries:
@@ -79,13 +106,16 @@ def _require_agent(site: Site, name: str, clusters: Collection[str], now: Instan
 
 def _describe_unpolled_node(site: Site, name: str, clusters: Collection[str], now: Instant) -> str:
     """Return what the servers of these clusters say about the node with this name. Empty if they list no such node."""
-    for region, nodes in site.nodes(now).items():
-        if clusters and region.cluster not in clusters:
-            continue
-        judged = next((judged for judged in nodes.nodes if judged.node.name == name), None)
-        if judged:
+    for region, judged in _nodes_of(site, clusters, now):
+        if judged.node.name == name:
             return f"{describe_node(judged)} {node_remedy(judged, region.name)}"
     return ""
+
+
+def _nodes_of(site: Site, clusters: Collection[str], now: Instant) -> Iterator[tuple[RegionKey, JudgedNode]]:
+    for region, nodes in site.nodes(now).items():
+        if not clusters or region.cluster in clusters:
+            yield from ((region, judged) for judged in nodes.nodes)
 
 
 def _find_agents(site: Site, name: str, clusters: Collection[str]) -> list[Entry[Rendered]]:
@@ -159,3 +189,17 @@ def find_selection_gap(question: Question, site: Site, request: Request) -> Verd
         # Nothing proves that this agent is dead, and a failed liveness probe would restart it.
         return replace(gap, reason=VerdictReason.STARTING)
     return gap
+
+
+def find_name_gap(question: Question, site: Site, request: Request) -> Verdict | None:
+    """Return the verdict ``starting`` if a liveness probe may name an agent that has not been asked for its name yet.
+
+    A failed liveness probe would restart that agent, only because the exporter has restarted.
+    """
+    names = request.query_params.get("agent", ())
+    if question is not Question.LIVE or len(names) != 1 or site.store.find(names[0]):
+        return None
+    if all(entry.snapshot.is_polled or nomad_name(entry.snapshot) for entry in site.store.entries()):
+        return None
+    message = "No such agent is known, but not every agent has been asked for its name in Nomad yet."
+    return Verdict(question, VerdictReason.STARTING, message)

@@ -25,17 +25,19 @@ def run_check(
 
     One attempt takes at most ``timeout`` seconds. With ``wait_seconds``, repeat the attempt until the answer is yes.
     """
-    names = selection.names
     # The start-up counts against the timeout. It consists mostly of imports, so the CPU time approximates its length.
     attempt_seconds = polling_seconds(timeout, time.process_time())
     sources = reports.required_sources(question, thresholds)
-    search = Search(selection.listed, selection.seeds, question, names)
+    search = Search(selection.listed, selection.seeds, question, selection.names)
     warn_once = cache(print_line)
 
     def attempt(seconds: float) -> Result:
         seconds_left = search.run(seconds, warn_once)
+        names = search.names
         gap = search.find_gap()
-        if gap:
+        # Without discovery, an unknown name is a mistake, unless it can belong to an agent that is still starting.
+        may_learn_name = wait_seconds is not None and search.has_nameless_agents
+        if gap and (selection.seeds or may_learn_name):
             return Result([gap])
         require_agents(names, search.agents)
         agents = agents_to_poll(question, names, search.agents)
@@ -44,4 +46,4 @@ def run_check(
 
     result = ask(attempt, attempt_seconds, wait_seconds)
     print_warnings(search.warnings)
-    return replace(result, notes=list(note_lines(search.nodes, names)))
+    return replace(result, notes=list(note_lines(search.nodes, search.names)))

@@ -11,8 +11,10 @@ from dataclasses import replace
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.report import build_gap_report
 from nomad_exporter.agents.judge.verdict import Verdict
-from nomad_exporter.base.clock import now
+from nomad_exporter.agents.nomad_names import find_by_nomad_name, nomad_name
+from nomad_exporter.base.clock import Instant, now
 from nomad_exporter.base.text import format_list, list_known
+from nomad_exporter.cli.check.names import ask_for_names
 from nomad_exporter.cli.check.nodes import ListedNodes, explain_unpolled, list_nodes
 from nomad_exporter.cluster.discovery.cluster import Discovery, by_cluster, with_seeds
 from nomad_exporter.cluster.discovery.fleet import whole_fleet, without_duplicates
@@ -29,7 +31,7 @@ from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.output.reports.report import Report
 
 DISCOVERY_SHARE = 0.5
-"""The share of an attempt's time that discovery may take. The polls get the rest."""
+"""The share of an attempt's time that finding the agents may take. The polls get the rest."""
 
 _PLAIN_NAME = re.compile(r"[A-Za-z0-9_.-]+")
 """A name that needs no escaping in a filter."""
@@ -40,41 +42,61 @@ class Search:
 
     ``agents`` holds the ``listed`` agents, and the agents that the newest ``run`` has discovered from the ``seeds``.
     ``nodes`` holds the nodes that it has listed. There are none for the quorum, which does not depend on nodes.
+    ``names`` holds the given names, with the label of an agent in place of its name in Nomad.
     """
 
     def __init__(self, listed: Sequence[Agent], seeds: Iterable[Seed], question: str, names: Collection[str]) -> None:
         self.agents = listed
         self.nodes: ListedNodes = {}
+        self.names = names
+        self.has_nameless_agents = False
+        """Whether an agent was asked for its name in Nomad, and has not told it."""
         self._listed = listed
         # ``live`` and ``health`` need the same discovery as ``ready``, because all three depend only on the selected
         # agents. Only the quorum depends on other agents.
         self._question = Question.QUORUM if question == Question.QUORUM else Question.READY
-        self._names = names
+        self._given_names = names
         self._seeds = tuple(seeds)
         self._discoveries = [with_seeds(None, cluster_seeds) for cluster_seeds in by_cluster(self._seeds).values()]
         self._distinct = self._discoveries
         """The discoveries without the agents that would be polled twice."""
 
     def run(self, seconds: float, warn: Warn) -> float:
-        """Discover all clusters at the same time, and return how many of ``seconds`` are left."""
-        if not self._seeds:
+        """Find the agents, and return how many of ``seconds`` are left."""
+        self.names = self._given_names
+        if not self._seeds and not self._unknown_names():
             return seconds
         began = now()
+        deadline = began + seconds * DISCOVERY_SHARE
+        if self._seeds:
+            self._discover_all(seconds, deadline, warn)
+        if self._unknown_names():
+            self._look_up_names(deadline, warn)
+        seconds_used = min(now().since(began), seconds * DISCOVERY_SHARE)
+        return round(seconds - seconds_used, 2)
+
+    def _look_up_names(self, deadline: Instant, warn: Warn) -> None:
+        """Replace each name that only Nomad has for an agent with the label of that agent."""
+        fleet = ask_for_names(self.agents, deadline, warn)
+        found = find_by_nomad_name(self._unknown_names(), fleet)
+        self.names = {found[name].agent.name if name in found else name for name in self.names}
+        self.has_nameless_agents = not all(map(nomad_name, fleet))
+
+    def _discover_all(self, seconds: float, deadline: Instant, warn: Warn) -> None:
+        """Discover all clusters at the same time."""
         credentials = SharedCredentials(warn=warn)
         network = Network()
         context = RoundContext(
             connect=lambda agent: closing(Transport(agent, credentials, network)),
             clock=now,
             timeout=seconds,
-            deadline=began + seconds * DISCOVERY_SHARE,
+            deadline=deadline,
         )
         if self._question is Question.QUORUM:
             self._discover_for_quorum(context)
         else:
             self._discover(self._seeds, context)
             self.nodes = list_nodes(self._distinct, now().wall)
-        seconds_used = min(now().since(began), seconds * DISCOVERY_SHARE)
-        return round(seconds - seconds_used, 2)
 
     def _discover_for_quorum(self, context: RoundContext) -> None:
         """Discover the servers, and no more clients than it takes to find the named agents."""
@@ -82,7 +104,7 @@ class Search:
         unknown = self._unknown_names()
         # Without a name, the question is about the cluster, unless the cluster has only one agent. If one server was
         # found, only the list of clients can show whether that server is the only agent.
-        may_be_only_agent = not self._names and len(self.agents) == 1
+        may_be_only_agent = not self.names and len(self.agents) == 1
         if self._has_failed() or not (unknown or may_be_only_agent):
             return
         # A filter by name spares the servers the whole list of nodes.
@@ -119,7 +141,7 @@ class Search:
         return name
 
     def _unknown_names(self) -> list[str]:
-        return sorted(set(self._names) - {agent.name for agent in self.agents})
+        return sorted(set(self.names) - {agent.name for agent in self.agents})
 
     def _has_failed(self) -> bool:
         return any(discovery.failure for discovery in self._discoveries)
@@ -130,8 +152,8 @@ class Search:
         gap = None
         # As at /health/quorum, a known name is not enough for the quorum: a server of a cluster that was not discovered
         # may have the same name.
-        if unknown or not self._names or self._question is Question.QUORUM:
-            gap = find_gap(self._question, self._distinct, self._names)
+        if unknown or not self.names or self._question is Question.QUORUM:
+            gap = find_gap(self._question, self._distinct, self.names)
         if unknown and not gap:
             gap = self._explain_unknown(unknown[0])
         if gap is None:

@@ -19,6 +19,8 @@ _QUESTIONS_OF_FLAGS: Mapping[str, tuple[str, ...]] = {
     "--region": (JOBS_QUESTION, DEPLOYMENT_QUESTION, DRAIN_QUESTION),
 }
 
+_OTHER_AGENTS = "; a name in Nomad works if it is unique and that agent answers, and --nomad.discover finds more agents"
+
 
 @dataclass(frozen=True, slots=True)
 class Selection:
@@ -31,14 +33,11 @@ class Selection:
 
 
 def select(config: Config, names: Collection[str], clusters: Collection[str]) -> Selection:
-    """Return what the values of ``--agent`` and ``--cluster`` select. Raises UsageError for an unknown value."""
+    """Return what the values of ``--agent`` and ``--cluster`` select. Raises UsageError for an unknown cluster."""
     known_clusters = [agent.cluster for agent in config.agents] + [seed.agent.cluster for seed in config.seeds]
     _require_known("--cluster", clusters, known_clusters)
     listed = [agent for agent in config.agents if not clusters or agent.cluster in clusters]
     seeds = [seed for seed in config.seeds if not clusters or seed.agent.cluster in clusters]
-    # With seeds, the names can be checked only after discovery.
-    if not seeds:
-        require_agents(names, listed)
     if config.own_agent and not names and not clusters:
         return Selection(listed, seeds, frozenset({config.own_agent}))
     return Selection(listed, seeds, frozenset(names))
@@ -77,7 +76,7 @@ def agents_to_poll(question: str, names: Collection[str], agents: Sequence[Agent
 
 def require_agents(names: Collection[str], agents: Sequence[Agent]) -> None:
     """Raise UsageError unless each name belongs to exactly one of the ``agents``."""
-    _require_known("--agent", names, (agent.name for agent in agents))
+    _require_known("--agent", names, (agent.name for agent in agents), _OTHER_AGENTS)
     ambiguous = shared_names(agents).intersection(names)
     if ambiguous:
         name = min(ambiguous)
@@ -85,8 +84,8 @@ def require_agents(names: Collection[str], agents: Sequence[Agent]) -> None:
         raise click.UsageError(f"--agent {name} requires --cluster, one of {clusters}")
 
 
-def _require_known(flag: str, values: Iterable[str], choices: Iterable[str]) -> None:
+def _require_known(flag: str, values: Iterable[str], choices: Iterable[str], hint: str = "") -> None:
     known = dict.fromkeys(choices)
     for value in values:
         if value not in known:
-            raise click.UsageError(f"{flag} must be one of {list_known(known)} (got {value!r})")
+            raise click.UsageError(f"{flag} must be one of {list_known(known)} (got {value!r}){hint}")

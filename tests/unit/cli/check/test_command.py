@@ -56,6 +56,7 @@ def polled(monkeypatch: pytest.MonkeyPatch) -> list[Polled]:
         return [Snapshot(agent).after(reading(HEALTH, REFUSED)).after(reading(SELF, REFUSED)) for agent in chosen]
 
     monkeypatch.setattr("nomad_exporter.cli.check.collect.poll_agents", poll_agents)
+    monkeypatch.setattr("nomad_exporter.cli.check.search.ask_for_names", lambda agents, *_: list(map(Snapshot, agents)))
     monkeypatch.setattr("nomad_exporter.base.clock.now", lambda: AT)
     monkeypatch.setattr("time.process_time", lambda: 0.1)
     return calls
@@ -130,8 +131,17 @@ def test_unknown_agent_is_refused_with_known_names(
 ) -> None:
     line = error_of("--config.file", fleet, "--agent", "s9")
 
-    assert line == "--agent must be one of s1, s2, c1 (got 's9')"
+    assert line == (
+        "--agent must be one of s1, s2, c1 (got 's9'); "
+        "a name in Nomad works if it is unique and that agent answers, and --nomad.discover finds more agents"
+    )
     assert polled == []
+
+
+@pytest.mark.usefixtures("polled")
+def test_wait_accepts_a_name_that_a_silent_agent_may_have_in_nomad(fleet, capsys):
+    assert check("--config.file", fleet, "--agent", "s9", "--wait", "500ms") == 3
+    assert "No agent is called s9" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
