@@ -37,13 +37,13 @@ class RegionKey(NamedTuple):
 
     @property
     def full_name(self) -> str:
-        """The cluster and the region, as in ``prod/global``."""
+        """The cluster and the region, as in ``prod/global``, for the lines and fields that programs read."""
         return f"{self.cluster}/{self.name}"
 
     @property
     def place(self) -> str:
-        """The full name for use in a sentence, or only the cluster if no server has named its region."""
-        if self.name == UNKNOWN_REGION:
+        """The name for people. It lacks the region if that is not known, or has the same name as the cluster."""
+        if self.name in ("", UNKNOWN_REGION, self.cluster):
             return self.cluster
         return self.full_name
 

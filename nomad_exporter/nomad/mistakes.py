@@ -96,6 +96,7 @@ class Mistake(Enum):
     TOKEN_REJECTED = MistakeRow(
         "token rejected, or without permission",
         "Check that this cluster knows the token, and which policies the token has (nomad acl token self). "
+        "The exporter needs the token's Secret ID, not its Accessor ID. "
         "The token of --nomad.token-file needs agent:read and node:read, and with --poll.autopilot also operator:read. "
         f"The token of --nomad.jobs-token-file needs list-jobs and read-job. {RUN_INIT}",
     )

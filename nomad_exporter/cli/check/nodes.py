@@ -69,4 +69,4 @@ def _with_drivers(judged: JudgedNode) -> str:
 
 
 def _note(region: RegionKey, title: str, items: Sequence[str], remedy_for_first: Remedy) -> str:
-    return f"  Note: {title} in {region.full_name}: {format_list(items)}. {remedy_for_first}"
+    return f"  Note: {title} in {region.place}: {format_list(items)}. {remedy_for_first}"

@@ -30,7 +30,6 @@ from tests.support.sentences import (
     AGENT_IS_LIVE,
     CAN_LOSE_A_VOTER,
     CLIENT_IS_READY,
-    JOBS_OK,
     SERVER_IS_READY,
     SLOW_LEADER,
     UNRESOLVED_HOST,
@@ -83,6 +82,8 @@ DENIED = "2.0.5/acl/anonymous"
 CASES = {
     "healthy server is live": Case("live", one(FOLLOWER), 0, f"OK a live: {AGENT_IS_LIVE}"),
     "healthy server is ready": Case("ready", one(FOLLOWER), 0, f"OK a ready: {SERVER_IS_READY}"),
+    "server by its name in Nomad": Case("ready", one(FOLLOWER), 0, "OK a ready: ", ("--agent", "s1")),
+    "quorum by a name in Nomad": Case("quorum", healthy(), 0, "OK s3 quorum: ", ("--agent", "s3.global")),
     "healthy client is ready": Case("ready", one(CLIENT), 0, f"OK a ready: {CLIENT_IS_READY}"),
     "healthy server reports its health": Case("health", one(FOLLOWER), 0, "OK a health: Nomad reports server: ok."),
     "server of an old version": Case("ready", one("1.6.10/healthy/s1-follower"), 0, "OK a ready: "),
@@ -384,7 +385,7 @@ def test_jobs_are_checked_through_a_client() -> None:
         after = check("jobs", *address, "--job", "payments", "--namespace", "shop", "--json", "--warn")
 
     assert (before.returncode, before.stderr) == (0, ""), before.stdout
-    assert before.stdout.startswith(f"OK shop jobs: 3 of 3 {JOBS_OK} namespace shop of default/global.")
+    assert before.stdout.startswith("OK shop jobs: 3 of 3 jobs ok in namespace shop of cluster default/global.")
     assert (after.returncode, json.loads(after.stdout)["reason"]) == (1, "given_up")
 
 

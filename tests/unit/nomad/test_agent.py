@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
+from nomad_exporter.nomad.agent import Address, Agent, Credentials, RegionKey, Secret, Tls
 
 
 @pytest.mark.parametrize(
@@ -58,3 +58,8 @@ def test_agents_with_different_tokens_are_not_equal() -> None:
     before, after = (Agent("s1", address, Credentials(token=Secret(text))) for text in ("old", "new"))
 
     assert before != after
+
+
+@pytest.mark.parametrize(("region", "place"), [("west", "east/west"), ("east", "east"), ("unknown", "east")])
+def test_people_read_a_region_only_if_it_adds_to_the_cluster(region, place):
+    assert RegionKey("east", region).place == place

@@ -74,9 +74,10 @@ class DeploymentCheck:
         overview = report_jobs(regions, self._selection)
         selected = [region for region in regions if region.region in overview.survey.read]
         found = find_job(selected, self._selection.job, self._selection.namespace)
-        is_ambiguous = overview.answer.reason == SelectionReason.AMBIGUOUS_JOB
-        if is_ambiguous or not found:
-            return DeploymentAnswer(overview.answer, is_final=is_ambiguous)
+        # The list of jobs comes from the leader, so it has every job that was submitted before the check began.
+        is_wrong_name = overview.answer.reason in (SelectionReason.AMBIGUOUS_JOB, SelectionReason.UNKNOWN_JOB)
+        if is_wrong_name or not found:
+            return DeploymentAnswer(overview.answer, is_final=is_wrong_name)
         if len(found) > 1:
             return DeploymentAnswer(self._in_several_regions(found), is_final=True)
         answer = self._follow(found[0], began, seconds_left=seconds - self._clock().since(began))

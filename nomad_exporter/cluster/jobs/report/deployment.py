@@ -139,7 +139,7 @@ def _not_launched(progress: Progress) -> _Finding | None:
 
 def _works(progress: Progress) -> _Finding | None:
     judged = progress.judged
-    place = progress.region.place
+    place = f"cluster {progress.region.place}"
     if judged.job.kind in LASTING_KINDS:
         if judged.verdict.state is not JobState.RUNNING or what_is_missing(progress):
             return None

@@ -54,7 +54,7 @@ def job_name(placed: PlacedJob, *, with_region: bool) -> str:
     """Return the name of a job for people, such as ``shop/web`` or ``shop/web in default/global``."""
     name = printable(str(placed.judged.job.key))
     if with_region:
-        return f"{name} in {placed.region.full_name}"
+        return f"{name} in {placed.region.place}"
     return name
 
 
@@ -95,8 +95,9 @@ def job_report(placed: PlacedJob, *, with_region: bool) -> Report:
         remedy = _DRAINED_REMEDY
     elif verdict.state in IDLE_STATES:
         remedy = _IDLE_REMEDY
+    name = job_name(placed, with_region=False)
     return Report(
-        name=job_name(placed, with_region=with_region),
+        name=f"{name} in {placed.region.full_name}" if with_region else name,  # Scripts read this name.
         state=state,
         reason=reason,
         message=f"{verdict.summary}.",

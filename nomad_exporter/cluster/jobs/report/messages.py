@@ -86,7 +86,7 @@ def describe_limits(survey: Survey, selection: JobSelection) -> Iterator[str]:
     if survey.gaps:
         yield gap_report(*survey.gaps[0]).message
     if len(survey.gaps) > 1:
-        others = [f"{region.full_name} ({gap.reason})" for region, gap in survey.gaps[1:]]
+        others = [f"{region.place} ({gap.reason})" for region, gap in survey.gaps[1:]]
         yield f"Also without an answer: {format_list(others)}."
     if survey.without_read_job and selection.job:
         # The verdict of a job that seems to run well already says what is not monitored.
@@ -99,8 +99,9 @@ def describe_limits(survey: Survey, selection: JobSelection) -> Iterator[str]:
 
 
 def describe_regions(survey: Survey) -> str:
-    """Return the names of the regions that were read."""
-    return format_list([region.full_name for region in survey.read])
+    """Return the names of the regions that were read, after a noun that tells them from namespaces."""
+    noun = "cluster" if len(survey.read) == 1 else "clusters"
+    return f"{noun} {format_list([region.place for region in survey.read])}"
 
 
 def describe_namespaces(survey: Survey) -> str:

@@ -140,7 +140,7 @@ def test_region_is_read_once_and_never_stale(nomad: Nomad) -> None:
 def test_token_for_jobs_alone_is_enough(nomad: Nomad, names: list[str]) -> None:
     nomad.deny_all_but_jobs()
 
-    assert nomad.ask(*names).answer.message.startswith(f"1 of 1 {JOBS_OK} default/unknown.")
+    assert nomad.ask(*names).answer.message.startswith(f"1 of 1 {JOBS_OK} default.")
     assert nomad.warnings == []
 
 

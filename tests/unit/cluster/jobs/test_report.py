@@ -47,7 +47,7 @@ def test_yes_names_its_regions_and_namespaces() -> None:
     result = report(regions)
 
     assert format_jobs_lines(result) == (
-        f"OK all jobs: 2 of 2 {JOBS_OK} default/global, default/west. "
+        f"OK all jobs: 2 of 2 {JOBS_OK}s default/global, default/west. "
         "Not counted: 1 stopped, scaled to 0, drained or disabled. "
         "Namespaces seen: default, shop. | jobs=3 down=0 starting=0 degraded=0 faulty=0 unknown=0"
     )
@@ -60,7 +60,7 @@ def test_worst_job_of_all_regions_decides() -> None:
     first, *jobs, payments_remedy, web_remedy = format_jobs_lines(result).splitlines()
 
     assert first.startswith(
-        f"CRITICAL all jobs: given_up: 0 of 2 {JOBS_OK} default/global, lab/global. "
+        f"CRITICAL all jobs: given_up: 0 of 2 {JOBS_OK}s default/global, lab/global. "
         "Not ok: shop/payments in lab/global (given_up: 0 of 2 running), "
         "default/web in default/global (partly_running: 1 of 2 running)."
     )
@@ -230,7 +230,7 @@ def test_yes_about_one_job_says_once_what_was_not_checked(job: Job) -> None:
 def test_region_without_any_job_is_a_yes_that_says_so() -> None:
     answer = report([region_of()]).answer
 
-    assert (answer.ok, answer.message) == (True, "No job is seen in default/global. Namespaces seen: none.")
+    assert (answer.ok, answer.message) == (True, "No job is seen in cluster default/global. Namespaces seen: none.")
 
 
 def test_no_region_is_no_yes() -> None:
