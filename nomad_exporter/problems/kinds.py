@@ -52,12 +52,6 @@ class Kind(Enum):
         of_one="it is unknown whether cluster {regions} can lose a server",
         of_several="it is unknown whether clusters {regions} can lose a server",
     )
-    # A case of ``CLUSTER_UNKNOWN`` with a title of its own.
-    SERVERS_LEFT_OUT = KindRow(
-        Severity.UNKNOWN, Fault.MONITORING, _SERVERS, SymptomGroup.ALONE, wait=600, normal_starts=ANY_NUMBER,
-        of_one="the exporter monitors too few servers to judge cluster {regions}",
-        of_several="the exporter monitors too few servers to judge clusters {regions}",
-    )
 
     PROBLEMS_UNKNOWN = KindRow(
         Severity.UNKNOWN, Fault.MONITORING, _ALL, SymptomGroup.ALONE, wait=120, normal_starts=ANY_NUMBER,
@@ -296,6 +290,10 @@ class Kind(Enum):
         Severity.NOTICE, Fault.MONITORING, _MACHINES, SymptomGroup.ALONE, wait=NEVER, normal_starts=ANY_NUMBER,
         of_one="the exporter monitors only a part of {regions}", of_several="",
     )
+    SERVERS_NOT_MONITORED = KindRow(
+        Severity.NOTICE, Fault.MONITORING, _SERVERS, SymptomGroup.ALONE, wait=NEVER, normal_starts=ANY_NUMBER,
+        of_one="the other servers{place} are not monitored", of_several="",
+    )
     NODES_NOT_MONITORED = KindRow(
         Severity.NOTICE, Fault.MONITORING, _CLIENTS, SymptomGroup.ALONE, wait=NEVER, normal_starts=ANY_NUMBER,
         of_one="nodes{place} are not monitored", of_several="",
@@ -316,9 +314,7 @@ class Kind(Enum):
     @property
     def label(self) -> str:
         """The value of the label ``kind``."""
-        # Other exporters may monitor the other servers. Queries that join their answers need one label for both kinds.
-        kind = Kind.CLUSTER_UNKNOWN if self is Kind.SERVERS_LEFT_OUT else self
-        return kind.name.lower()
+        return self.name.lower()
 
     @property
     def rank(self) -> int:
@@ -337,5 +333,10 @@ DEPENDENCIES = (Kind.VAULT_FAILING, Kind.REGISTRY_FAILING)
 BLIND = (Kind.PROBLEMS_UNKNOWN, Kind.NOT_DISCOVERED, Kind.NODES_UNREAD, Kind.JOBS_UNREAD)
 """The kinds in which the exporter sees nothing of a whole area, so that any fault there would go unnoticed."""
 
-NOT_MONITORED = (Kind.NODES_NOT_MONITORED, Kind.JOBS_NOT_MONITORED, Kind.CHECKS_NOT_MONITORED)
+NOT_MONITORED = (
+    Kind.SERVERS_NOT_MONITORED,
+    Kind.NODES_NOT_MONITORED,
+    Kind.JOBS_NOT_MONITORED,
+    Kind.CHECKS_NOT_MONITORED,
+)
 """The notices that limit what "nothing is wrong" means. Whoever reassures must mention them."""

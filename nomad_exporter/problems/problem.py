@@ -161,8 +161,8 @@ class Problem:
         """Return the title with its placeholders. ``is_first`` says that the title begins a sentence."""
         row = self.kind.value
         template = self.own_title or row.of_one
-        if is_plural:
-            template = row.of_several or row.of_one
+        if is_plural and row.of_several:
+            template = row.of_several
         # The capital is set before a name is filled in, because a name must keep its case.
         return template[0].upper() + template[1:] if is_first else template
 
@@ -186,7 +186,7 @@ class Problem:
 
     @property
     def alert_severity(self) -> Severity:
-        """The word for the severity in the metric, the log, the JSON and the HTML. It is never ``UNKNOWN``."""
+        """The word for the severity in the metric, the log, the JSON and the status page. Never ``UNKNOWN``."""
         if self.severity is Severity.NOTICE:
             return Severity.NOTICE
         return Severity.CRITICAL if self.is_urgent else Severity.WARNING

@@ -94,6 +94,9 @@ def _no(state: CheckState, reason: ProblemsReason, problems: Sequence[Problem], 
 def _yes(audible: Sequence[Problem], selected: Sequence[Problem], least: Severity) -> Report:
     """Return a yes that says what it does not cover."""
     sentences = ["No critical problem is confirmed." if least is Severity.CRITICAL else "No problem is confirmed."]
+    confirmed = sum(bool(problem.is_confirmed) and not problem.about.is_muted for problem in selected)
+    if confirmed:
+        sentences.append(f"This answer leaves out {format_count(confirmed, 'confirmed warning')}.")
     waiting = sum(problem.severity is not Severity.NOTICE for problem in audible)
     if waiting:
         sentences.append(f"Normal work can still explain {format_count(waiting, 'problem')}.")

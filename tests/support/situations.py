@@ -34,7 +34,8 @@ def situation_of(fleet: Fleet | None = None, **fields: Any) -> Situation:
     """Return the situation of a fleet in the region ``global``. By default, the fleet is healthy."""
     snapshots = [replace(snapshot, region="global") for snapshot in (fleet or with_dead()).values()]
     agents = evaluate(snapshots, snapshots, AT, THRESHOLDS)
-    clusters = cluster_states(agents, {"default"}, AT, THRESHOLDS)
+    listed = {"default"} - {discovery.cluster for discovery in fields.get("discoveries", ())}
+    clusters = cluster_states(agents, {"default"}, AT, THRESHOLDS, listed=listed)
     # Fleets are polled at AT, and nodes and jobs are read before NOW.
     return Situation(now=AT if fleet else NOW, agents=agents, clusters=clusters, **fields)
 

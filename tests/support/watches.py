@@ -34,4 +34,10 @@ class Watched:
     def _knowledge(self) -> Any:
         entries = [SimpleNamespace(snapshot=snapshot) for snapshot in self.snapshots]
         store = SimpleNamespace(entries=lambda: entries, polled_clusters={"default"}, regions=frozenset)
-        return SimpleNamespace(store=store, thresholds=THRESHOLDS, nodes=lambda _: self.nodes, jobs=lambda _: self.jobs)
+        return SimpleNamespace(
+            store=store,
+            listed_clusters={"default"},
+            thresholds=THRESHOLDS,
+            nodes=lambda _: self.nodes,
+            jobs=lambda _: self.jobs,
+        )

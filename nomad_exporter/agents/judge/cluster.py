@@ -88,6 +88,8 @@ class ClusterState:
     """
     has_unpolled: bool = False
     """Whether an agent of this cluster, in any region, awaits its first polls now. Discovered clients do not count."""
+    is_listed: bool = False
+    """Whether the cluster has no discovery, so that the configuration alone decides which servers are monitored."""
     servers: AgentCounts | None = None
     """The number of servers in each state; None if no agent is a server."""
     clients: AgentCounts | None = None
@@ -167,14 +169,33 @@ class ClusterState:
         return ClusterStatus.NO_LEADER
 
     @property
+    def has_omitted_servers(self) -> bool:
+        """Whether the ``status`` is unknown for no other reason than that the configuration omits some servers."""
+        quorum = self.quorum
+        if not self.is_listed or quorum is None or self.status is not ClusterStatus.UNKNOWN:
+            return False
+        is_up_to_date = quorum.is_current and not self.are_polls_overdue and not self.has_unpolled
+        return is_up_to_date and bool(quorum.leader) and quorum.has_no_doubt_but_unmonitored
+
+    @property
+    def visible_status(self) -> ClusterStatus | None:
+        """The ``status``, except that servers which the configuration omits are no fault while gossip calls them alive.
+
+        This decides whether the cluster has a problem. It must never decide whether a server may stop.
+        """
+        if self.quorum and self.has_omitted_servers:
+            return _status_by_lost_voters(self.quorum)
+        return self.status
+
+    @property
     def is_as_planned(self) -> bool:
         """Whether the cluster lacks failure tolerance only because it is meant to have just one or two voters."""
-        return self.is_small and self.status is ClusterStatus.NO_TOLERANCE
+        return self.is_small and self.visible_status is ClusterStatus.NO_TOLERANCE
 
     @property
     def tone(self) -> Tone:
-        """How bad the status is."""
-        status = self.status
+        """How bad the visible status is."""
+        status = self.visible_status
         if status is None or self.is_as_planned:
             return Tone.OK
         return CLUSTER_TONES[status]
@@ -191,7 +212,12 @@ def _status_of_group(quorum: QuorumState, has_leader: bool) -> ClusterStatus:
         return ClusterStatus.NO_LEADER
     if not quorum.is_current or quorum.voters_by_health[VoterHealth.UNKNOWN] > 0:
         return ClusterStatus.UNKNOWN
-    if (quorum.failure_tolerance or 0) <= 0:
+    return _status_by_lost_voters(quorum)
+
+
+def _status_by_lost_voters(quorum: QuorumState) -> ClusterStatus:
+    """Return the status of a group that has a leader, given that all voters are healthy except the lost voters."""
+    if quorum.count.total - len(quorum.lost) <= quorum.count.quorum_size:
         return ClusterStatus.NO_TOLERANCE
     if quorum.lost:
         return ClusterStatus.DEGRADED
@@ -204,6 +230,7 @@ def cluster_states(
     now: Instant,
     thresholds: Thresholds,
     fleet: Sequence[Snapshot] = (),
+    listed: Container[str] = (),
 ) -> list[ClusterState]:
     """Return the state of each cluster and region, in the order in which they first occur in ``evaluations``.
 
@@ -211,6 +238,7 @@ def cluster_states(
     ``live`` and ``ready``. An agent that a reload has just added is counted once it has been polled.
 
     ``polled`` are the names of the clusters whose agents have all been polled at some time.
+    ``listed`` are the names of the clusters without discovery.
 
     If the clients were not evaluated, pass all agents as ``fleet``. The regions that clients report help to place the
     servers whose region is not known.
@@ -230,7 +258,8 @@ def cluster_states(
     states = []
     for (name, region), agents in by_region.items():
         state = _build_state(name, region, agents, now, thresholds)
-        states.append(replace(state, is_polled=name in polled, has_unpolled=name in unpolled_clusters))
+        has_unpolled = name in unpolled_clusters
+        states.append(replace(state, is_polled=name in polled, has_unpolled=has_unpolled, is_listed=name in listed))
     return states
 
 

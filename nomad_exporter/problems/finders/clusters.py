@@ -5,9 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus, cluster_verdict
-from nomad_exporter.agents.judge.quorum.messages import describe_unmonitored, describe_voters
-from nomad_exporter.agents.judge.quorum.remedies import MONITOR_WHOLE_CLUSTER
-from nomad_exporter.agents.judge.quorum.state import QuorumState
+from nomad_exporter.agents.judge.quorum.messages import describe_visible_voters, describe_voters
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
@@ -25,7 +23,7 @@ _KINDS: Mapping[ClusterStatus | None, Kind] = {
 }
 
 _RESTORE_VOTERS = "Bring back or replace each voter that is not healthy, before another voter fails."
-"""The advice if a cluster can still lose a voter, so that its verdict has no remedy."""
+"""The advice if a cluster may still be able to lose a voter, so that its verdict says nothing about a repair."""
 
 _ONLY_SERVER_LOST = "the only server of {regions} does not work"
 """The title of a lost quorum for somebody who has never needed a majority."""
@@ -33,7 +31,6 @@ _ONLY_SERVER_LOST = "the only server of {regions} does not work"
 
 def problems_of_clusters(situation: Situation) -> Iterator[Problem]:
     """Yield at most one problem for each cluster and region, with the message and the remedy of its quorum verdict."""
-    discovered = {discovery.cluster for discovery in situation.discoveries}
     for cluster in situation.clusters:
         verdict = cluster_verdict(cluster)
         kind = _find_kind(cluster, verdict)
@@ -41,15 +38,14 @@ def problems_of_clusters(situation: Situation) -> Iterator[Problem]:
             continue
         message = verdict.message
         remedy = verdict.remedy
-        if verdict.ok:
+        is_only_degraded = verdict.ok or (kind is Kind.CLUSTER_DEGRADED and cluster.has_omitted_servers)
+        if is_only_degraded:
             remedy = Remedy(_RESTORE_VOTERS, nomad_command("server members", region=cluster.region))
         quorum = cluster.quorum
         if quorum and kind is Kind.NO_TOLERANCE and verdict.reason is VerdictReason.WOULD_LOSE_QUORUM:
             message = describe_voters(quorum)  # The verdict's message answers a question that nobody has asked here.
-        if quorum and cluster.name not in discovered and _lacks_only_servers(kind, verdict, quorum):
-            kind = Kind.SERVERS_LEFT_OUT
-            message = describe_unmonitored(quorum)
-            remedy = Remedy(MONITOR_WHOLE_CLUSTER)
+        if quorum and cluster.has_omitted_servers:
+            message = describe_visible_voters(quorum)
         is_only_server_lost = kind is Kind.QUORUM_LOST and cluster.has_single_server
         yield Problem(
             kind=kind,
@@ -59,20 +55,14 @@ def problems_of_clusters(situation: Situation) -> Iterator[Problem]:
             message=message,
             details=message,
             remedy=remedy,
-            reason=None if verdict.ok else verdict.reason,
+            reason=None if is_only_degraded else verdict.reason,
         )
-
-
-def _lacks_only_servers(kind: Kind, verdict: Verdict, quorum: QuorumState) -> bool:
-    """Return whether the state of a cluster is unknown for no other reason than that servers are not monitored."""
-    has_no_other_reason = verdict.reason in (VerdictReason.OK, VerdictReason.INSUFFICIENT_EVIDENCE)
-    return kind is Kind.CLUSTER_UNKNOWN and has_no_other_reason and quorum.has_too_few_monitored
 
 
 def _find_kind(cluster: ClusterState, verdict: Verdict) -> Kind | None:
     if cluster.is_as_planned:
         return None
-    kind = _KINDS.get(cluster.status)
+    kind = _KINDS.get(cluster.visible_status)
     if kind is Kind.NO_LEADER and cluster.quorum and cluster.quorum.hanging_leader:
         return Kind.LEADER_HANGS
     # Even if some voters are unknown, enough may be known about the others to be sure.

@@ -1,12 +1,14 @@
-"""The notice that a cluster has more agents than the exporter monitors without discovery."""
+"""The notices that a cluster has more agents than the exporter monitors without discovery."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from nomad_exporter.agents.judge.cluster import ClusterState
+from nomad_exporter.agents.judge.quorum.messages import format_names
 from nomad_exporter.agents.judge.quorum.remedies import MONITOR_WHOLE_CLUSTER
 from nomad_exporter.cluster.nodes.judge.conditions import RUNNING
+from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.region_nodes import NodesGap
@@ -14,16 +16,20 @@ from nomad_exporter.problems.situation.situation import Situation
 
 
 def problems_of_coverage(situation: Situation) -> Iterator[Problem]:
-    """Yield a notice for each cluster without discovery of which no server, or only one server, is monitored.
+    """Yield a notice for each cluster without discovery of which only a part is monitored.
 
-    Whoever has listed several servers knows how to add agents, and gets no notice.
+    Whoever has listed all of several servers knows how to add agents, and gets no notice about the clients.
     """
-    discovered = {discovery.cluster for discovery in situation.discoveries}
     with_servers = {cluster.name for cluster in situation.clusters if cluster.status}
     for cluster in situation.clusters:
-        if cluster.name in discovered:
+        if not cluster.is_listed:
             continue
-        if cluster.name not in with_servers or _is_lone_server_with_more_clients(cluster, situation):
+        if cluster.quorum and cluster.quorum.unmonitored:
+            names = format_names(cluster.quorum, cluster.quorum.unmonitored)
+            message = f"Gossip reports no failure of {names}, but only a poll could prove a server healthy."
+            remedy = Remedy(MONITOR_WHOLE_CLUSTER)
+            yield Problem(kind=Kind.SERVERS_NOT_MONITORED, region=cluster.key, message=message, remedy=remedy)
+        elif cluster.name not in with_servers or _is_lone_server_with_more_clients(cluster, situation):
             yield Problem(kind=Kind.AGENTS_LEFT_OUT, region=cluster.key, message=MONITOR_WHOLE_CLUSTER, remedy=None)
 
 
@@ -31,8 +37,6 @@ def _is_lone_server_with_more_clients(cluster: ClusterState, situation: Situatio
     nodes = situation.nodes.get(cluster.key)
     if len(cluster.agents) != 1 or nodes is None or isinstance(nodes, NodesGap):
         return False
-    if cluster.quorum and cluster.quorum.has_too_few_monitored:
-        return False  # The problem of the cluster has the same sentence.
     monitored_clients = sum(cluster.clients.values()) if cluster.clients else 0
     monitored_clients += situation.left_out.get(cluster.key, 0)
     return sum(nodes.counts[condition] for condition in RUNNING) > monitored_clients

@@ -17,6 +17,7 @@ from nomad_exporter.problems.record.record import Record, Step, exported, first_
 from nomad_exporter.problems.record.steady_state import SteadyState, find_steady_state
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.situation import reduced_situation
+from nomad_exporter.problems.traits import Severity
 
 PROBLEMS_PER_SECOND = 50
 """After a step, the next step waits one second for so many problems. So a mass failure does not keep a core busy."""
@@ -30,7 +31,10 @@ During a mass failure, a longer pause delays new problems, and a shorter pause t
 MAX_DELAY = 25.0
 """By how many seconds a step may be late, in addition to twice its pause, until the record no longer counts."""
 
-_NOT_YET = "The exporter has not looked for problems yet."
+START_SECONDS = 10.0
+"""For how long after its start the exporter may lack first answers, before it says in detail what is unknown."""
+
+_NOT_YET = "The exporter still waits for its first answers from Nomad."
 _LATE = "The exporter's search for problems is late."
 _FAILED = "The exporter's search for problems has failed."
 
@@ -38,6 +42,8 @@ _REMEDY = Remedy(
     "If this lasts, check that the exporter gets enough CPU time, and look for an internal error in its log. "
     "Restart the exporter, not Nomad."
 )
+
+_WAIT = Remedy("Wait a few seconds.")
 
 
 class Recorder:
@@ -87,9 +93,26 @@ class Recorder:
         """Return the newest record. If that is missing or out of date, return a record that says so."""
         trouble = self._trouble  # Read it first, because ``step`` clears it last.
         record = self._record
-        if not trouble and now.since(record.at) > MAX_DELAY + 2 * _pause_after(record):
+        if trouble != _FAILED and now.since(record.at) > MAX_DELAY + 2 * _pause_after(record):
             trouble = _LATE
-        return _as_unknown(record, trouble, known, now) if trouble else record
+        if trouble:
+            return _as_unknown(record, trouble, known, now)
+        if _is_starting(record, known, now):
+            # The findings stay, because the rules need to know what exactly a restarted exporter has not read yet.
+            return replace(_as_unknown(record, _NOT_YET, known, now), findings=record.findings)
+        return record
+
+
+def _is_starting(record: Record, known: Knowledge, now: Instant) -> bool:
+    """Return whether the exporter has just started, still lacks answers, and has met neither a fault nor a failure."""
+    if record.first_look_began is None or now.since(record.first_look_began) >= START_SECONDS:
+        return False
+    if any(problem.severity in (Severity.CRITICAL, Severity.WARNING) for problem in record.problems):
+        return False
+    if any(discovery.failure for discovery in known.discoveries):
+        return False
+    inspected = known.fleet_state().to_inspect.snapshots
+    return not any(state.failure for snapshot in inspected for state in snapshot.states.values())
 
 
 def _pause_after(record: Record) -> float:
@@ -99,13 +122,15 @@ def _pause_after(record: Record) -> float:
 def _as_unknown(record: Record, message: str, known: Knowledge, now: Instant) -> Record:
     """Return a record with the faults that were last seen, and with a problem for each cluster that says why."""
     clusters = known.store.clusters | {discovery.cluster for discovery in known.discoveries}
+    is_starting = message == _NOT_YET
     unknown = [
         Problem(
             kind=Kind.PROBLEMS_UNKNOWN,
             region=RegionKey(cluster, UNKNOWN_REGION),
             since=since_instant(record.at, now),
             message=message,
-            remedy=_REMEDY,
+            own_title="the exporter is starting" if is_starting else "",
+            remedy=_WAIT if is_starting else _REMEDY,
             is_confirmed=now.since(record.at) >= (Kind.PROBLEMS_UNKNOWN.value.wait or 0.0),
         )
         for cluster in sorted(clusters)

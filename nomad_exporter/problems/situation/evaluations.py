@@ -105,4 +105,4 @@ def _withhold_safe_to_stop(evaluation: Evaluation, gaps: Mapping[str, Verdict]) 
 
 def evaluate_clusters(known: Knowledge, evaluations: Sequence[Evaluation], now: Instant) -> list[ClusterState]:
     """Return the state of each cluster, given the evaluations of all its agents."""
-    return cluster_states(evaluations, known.store.polled_clusters, now, known.thresholds)
+    return cluster_states(evaluations, known.store.polled_clusters, now, known.thresholds, listed=known.listed_clusters)

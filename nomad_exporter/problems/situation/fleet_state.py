@@ -129,11 +129,17 @@ class FleetState:
 
 
 def next_state(
-    before: FleetState, fleet: Sequence[Snapshot], polled: Container[str], now: Instant, thresholds: Thresholds
+    before: FleetState,
+    fleet: Sequence[Snapshot],
+    polled: Container[str],
+    now: Instant,
+    thresholds: Thresholds,
+    listed: Container[str] = (),
 ) -> FleetState:
     """Return the state of the ``fleet`` at this instant, and reuse the evaluations in ``before`` that are still valid.
 
     ``polled`` are the names of the clusters in which every agent has been polled.
+    ``listed`` are the names of the clusters without discovery.
     """
     has_same_thresholds = thresholds == before.thresholds
     agents = {}
@@ -151,7 +157,7 @@ def next_state(
     # Most agents are clients. They matter to a cluster's status only if a server has not reported its region.
     has_all_regions = all(server.known_region for server in servers)
     relevant = servers if has_all_regions else fleet
-    clusters = update_clusters(before.clusters, relevant, polled, now, thresholds)
+    clusters = update_clusters(before.clusters, relevant, polled, now, thresholds, listed)
     return FleetState(agents, clusters, thresholds, to_inspect=select_agents_to_inspect(by_profile))
 
 
@@ -200,18 +206,24 @@ def _update_agent(known: KnownAgent | None, snapshot: Snapshot, now: Instant, th
 
 
 def update_clusters(
-    known: KnownClusters, fleet: Sequence[Snapshot], polled: Container[str], now: Instant, thresholds: Thresholds
+    known: KnownClusters,
+    fleet: Sequence[Snapshot],
+    polled: Container[str],
+    now: Instant,
+    thresholds: Thresholds,
+    listed: Container[str] = (),
 ) -> KnownClusters:
     """Return the clusters of a fleet that have a status.
 
     ``polled`` are the names of the clusters in which every agent has been polled.
+    ``listed`` are the names of the clusters without discovery.
     """
     # Most agents are clients, and a cluster of clients alone has no status.
     servers = [snapshot for snapshot in fleet if snapshot.known_roles != {Role.CLIENT}]
     polled_servers = [server for server in servers if server.is_polled]
     evaluations = evaluate(servers, polled_servers, now, thresholds, [Question.QUORUM])
     clusters = {}
-    for state in cluster_states(evaluations, polled, now, thresholds, fleet):
+    for state in cluster_states(evaluations, polled, now, thresholds, fleet, listed):
         status = state.status
         if not state.is_polled or status is None:
             continue

@@ -38,6 +38,11 @@ class Knowledge:
     are_jobs_switched_off: bool = False
     """Whether the user has switched jobs off, rather than not switched them on."""
 
+    @property
+    def listed_clusters(self) -> frozenset[str]:
+        """The names of the clusters without discovery."""
+        return self.store.clusters - {discovery.cluster for discovery in self.discoveries}
+
     def jobs(self, now: Instant) -> list[RegionJobs]:
         """Return what is known about the jobs of every region. The cost does not depend on the number of jobs."""
         not_read = SWITCHED_OFF if self.are_jobs_switched_off else NOT_SWITCHED_ON

@@ -71,7 +71,7 @@ class Watch:
     def _compare(self, known: Knowledge, now: Instant) -> None:
         before = self._state
         fleet = [entry.snapshot for entry in known.store.entries()]
-        state = next_state(before, fleet, known.store.polled_clusters, now, known.thresholds)
+        state = next_state(before, fleet, known.store.polled_clusters, now, known.thresholds, known.listed_clusters)
         self._state = replace(state, regions=next_timelines(before.regions, known, now))
         self._silent_agents = sum(1 for snapshot in state.to_inspect.snapshots if snapshot.consecutive_failures)
         self._log.add(list(find_differences(before, self._state)))

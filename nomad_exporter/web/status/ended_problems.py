@@ -3,32 +3,44 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from itertools import groupby
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import MAX_LISTED, format_list
+from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.record import EndedProblem
 from nomad_exporter.problems.record.recurrence import tell_returns
+from nomad_exporter.web.status.ended_incidents import EndedIncident, find_incidents
 from nomad_exporter.web.status.headline import cause_within_job, title
 from nomad_exporter.web.status.times import Moment, duration_text, moment
 
 MAX_CONFIRMED = 20
-"""How many of the newest confirmed problems get a row."""
+"""How many of the newest confirmed incidents get a row."""
 
 MAX_UNCONFIRMED = 6
-"""How many of the newest other problems get a row. A day of reboots must not push out the fault of last night."""
+"""How many of the newest other incidents get a row. A day of reboots must not push out the fault of last night."""
+
+
+class EndedEffect(NamedTuple):
+    """The effects of one kind."""
+
+    title: str
+    duration: str
 
 
 class EndedRow(NamedTuple):
-    """The row of an ended problem."""
+    """The row of an incident. Its time and its duration are those of its causes."""
 
     at: Moment
     title: str
     duration: str
     details: str
+    effects: Sequence[EndedEffect]
 
 
 class EndedList(NamedTuple):
-    """The rows, the newest first, and the number of ended problems without a row."""
+    """The rows, the newest first, and the number of incidents without a row."""
 
     rows: Sequence[EndedRow]
     omitted: int
@@ -37,31 +49,69 @@ class EndedList(NamedTuple):
 def list_ended(
     ended: Iterable[EndedProblem], now: Instant, *, has_several_regions: bool, has_all_rows: bool
 ) -> EndedList:
-    """Return the table of some ``ended`` problems, which are sorted with the oldest first."""
-    newest_first = list(ended)[::-1]
+    """Return the table of some ``ended`` problems."""
+
+    def age(incident: EndedIncident) -> float:
+        return now.since(_last_end(incident.causes))
+
+    newest_first = sorted(find_incidents(ended), key=age)
     shown = newest_first
     if not has_all_rows:
-        confirmed = [each for each in newest_first if each.problem.is_confirmed]
-        others = [each for each in newest_first if not each.problem.is_confirmed]
-        shown = [*confirmed[:MAX_CONFIRMED], *others[:MAX_UNCONFIRMED]]
-        shown.sort(key=lambda each: now.since(each.ended))
-    rows = [_row(each, now, has_several_regions=has_several_regions) for each in shown]
+        confirmed = [incident for incident in newest_first if incident.is_confirmed]
+        others = [incident for incident in newest_first if not incident.is_confirmed]
+        shown = sorted([*confirmed[:MAX_CONFIRMED], *others[:MAX_UNCONFIRMED]], key=age)
+    rows = [_row(each, now, has_several_regions=has_several_regions, has_all_rows=has_all_rows) for each in shown]
     return EndedList(rows, omitted=len(newest_first) - len(shown))
 
 
-def _row(ended: EndedProblem, now: Instant, *, has_several_regions: bool) -> EndedRow:
-    problem = ended.problem
-    cause = cause_within_job([problem])
-    if problem.cause:
-        cause = title([problem.cause], has_several_regions=False, is_first=False)
-    sentences = [f"Cause: {cause}." if cause else problem.message]
-    if cause and problem.returns:
-        sentences.append(f"The fault has {tell_returns(problem.returns)}.")
-    if not problem.is_confirmed:
-        sentences.append("It ended before it was confirmed.")
+def _row(incident: EndedIncident, now: Instant, *, has_several_regions: bool, has_all_rows: bool) -> EndedRow:
+    causes = sorted(incident.causes, key=lambda each: each.problem.name)
+    details = _describe(causes[0].problem)
+    if len(causes) > 1:
+        durations = [f"{each.problem.name} {_duration([each])}" for each in causes]
+        details = f"{format_list(durations, limit=len(durations) if has_all_rows else MAX_LISTED)}."
+    if not incident.is_confirmed:
+        details += " It ended before it was confirmed."
     return EndedRow(
-        at=moment(ended.ended, now),
-        title=title([problem], has_several_regions=has_several_regions),
-        duration=duration_text(ended.seconds, is_exact=ended.is_start_exact),
-        details=" ".join(sentences),
+        at=moment(_last_end(causes), now),
+        title=title([each.problem for each in causes], has_several_regions=has_several_regions),
+        duration=_duration(causes),
+        details=details,
+        effects=_list_effects(incident.effects, has_all_rows=has_all_rows),
     )
+
+
+def _describe(problem: Problem) -> str:
+    cause = cause_within_job([problem])
+    # The problem of a cluster has only the first of its dead servers as its cause, but its message names them all.
+    if problem.cause and problem.name:
+        cause = title([problem.cause], has_several_regions=False, is_first=False)
+    if not cause:
+        return problem.message
+    if problem.returns:
+        return f"Cause: {cause}. The fault has {tell_returns(problem.returns)}."
+    return f"Cause: {cause}."
+
+
+def _list_effects(effects: Iterable[EndedProblem], *, has_all_rows: bool) -> list[EndedEffect]:
+    """Return a line for each kind of effect, the worst first. With ``has_all_rows``, each effect has its own line."""
+    worst_first = sorted(effects, key=lambda each: (each.problem.kind.rank, each.problem.name))
+    if has_all_rows:
+        groups = [[each] for each in worst_first]
+    else:
+        groups = [list(alike) for _, alike in groupby(worst_first, key=lambda each: each.problem.kind)]
+    return [
+        EndedEffect(title([each.problem for each in group], has_several_regions=False), _duration(group))
+        for group in groups
+    ]
+
+
+def _duration(problems: Sequence[EndedProblem]) -> str:
+    """Return the time from the first start to the last end, as in ``for 4m``."""
+    first = min(problems, key=lambda each: each.began.monotonic)
+    seconds = max(0.0, _last_end(problems).since(first.began))
+    return duration_text(seconds, is_exact=first.is_start_exact)
+
+
+def _last_end(problems: Iterable[EndedProblem]) -> Instant:
+    return max((each.ended for each in problems), key=lambda ended: ended.monotonic)

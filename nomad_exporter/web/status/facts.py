@@ -3,31 +3,43 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import NamedTuple
 
 from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.agents.judge.ready import apply_lag
 from nomad_exporter.agents.judge.verdict import humanize
+from nomad_exporter.agents.nomad_names import nomad_name
 from nomad_exporter.agents.replication import stored_index
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.nodes.judge.texts import describe_node
+from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.machines import ListedNode, Machine
-from nomad_exporter.web.status.names import cluster_name
+from nomad_exporter.web.status.stats import Stats, agent_stats
 from nomad_exporter.web.status.times import age_text, span_text, time_text
 
 
-def machine_facts(site: Site, machine: Machine, now: Instant) -> Mapping[str, str]:
-    """Return the known facts about a machine, by label."""
+class MachineFacts(NamedTuple):
+    """What the exporter knows about a machine, by label, and the values that its agent reports."""
+
+    general: Mapping[str, str]
+    stats: Stats
+
+
+def machine_facts(site: Site, machine: Machine, now: Instant) -> MachineFacts:
+    """Return the known facts about a machine."""
+    stats: Stats = {}
     if machine.agent:
+        stats = agent_stats(machine.agent.snapshot, now, site.thresholds.max_age)
         facts = dict(agent_facts(machine.agent.snapshot, _find_leader(site, machine.agent), now))
     else:
         facts = {"Agent": "The exporter does not poll this client, and knows only what the servers report."}
     if machine.node:
         facts = {**facts, **_node_facts(machine.node)}
-    return facts
+    return MachineFacts(facts, stats)
 
 
 def _find_leader(site: Site, evaluation: Evaluation) -> Snapshot | None:
@@ -61,8 +73,9 @@ def agent_facts(snapshot: Snapshot, leader: Snapshot | None, now: Instant) -> Ma
     """
     answer = snapshot[SELF].answer
     facts = {
+        "Name in Nomad": nomad_name(snapshot),
         "Address": str(snapshot.agent.address),
-        "Cluster": cluster_name(snapshot.agent.cluster, snapshot.known_region),
+        "Cluster": RegionKey(snapshot.agent.cluster, snapshot.known_region).place,
     }
     if answer:
         facts["Version"] = answer.version

@@ -13,7 +13,6 @@ from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import is_number_in
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.links import Links
-from nomad_exporter.web.status.names import region_name
 from nomad_exporter.web.status.times import time_text
 from nomad_exporter.web.templates import render_html
 
@@ -42,7 +41,6 @@ class Frame:
             routes=[route for route in self.routes if route.title],
             refresh=self.refresh,
             refresh_links=self.links.choices("refresh", _REFRESH_CHOICES, DEFAULT_REFRESH),
-            region_name=region_name,
             time=time_text(self.now.wall),
             **values,
         )

@@ -11,7 +11,6 @@ from nomad_exporter.problems.kinds import NOT_MONITORED
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.recurrence import AGAIN
 from nomad_exporter.problems.traits import Severity
-from nomad_exporter.web.status.names import region_name
 
 MAX_NAMES = 3
 """How many agents, nodes or jobs a title names. The others are only counted."""
@@ -92,7 +91,7 @@ def title(problems: Sequence[Problem], *, has_several_regions: bool, is_first: b
     """Return the title of some problems of one kind. ``is_first`` says that the title begins a sentence."""
     subjects = dict.fromkeys((problem.region, problem.name) for problem in problems)
     template = problems[0].title_template(is_plural=len(subjects) > 1, is_first=is_first)
-    regions = format_list([region_name(region) for region in dict.fromkeys(region for region, _ in subjects)])
+    regions = format_list([region.place for region in dict.fromkeys(region for region, _ in subjects)])
     clause = template.format(
         names=format_list([truncate(name, MAX_NAME_LENGTH) for _, name in subjects], limit=MAX_NAMES),
         count=len(subjects),

@@ -5,12 +5,17 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from nomad_exporter.base.text import format_count
-from nomad_exporter.cluster.jobs.judge.region import JobsGap, RegionJobs
+from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap, RegionJobs
 from nomad_exporter.cluster.jobs.judge.texts import name_namespaces
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.cluster.jobs.read.check_results import GroupChecks, RegionChecks
 from nomad_exporter.problems.situation.statuses import JobStatus
 from nomad_exporter.web.status.times import age_text
+
+_GAPS = {
+    GapReason.UNREAD: "the jobs have not been read",
+    GapReason.OUTDATED: "the last read of the jobs is out of date",
+}
 
 
 def describe_jobs(entry: RegionJobs, numbers: Mapping[JobStatus, int]) -> str:
@@ -51,8 +56,8 @@ def _count_checks(checks: RegionChecks, age: float | None) -> str:
 def _count_jobs(known: JudgedJobs | JobsGap, numbers: Mapping[JobStatus, int]) -> str:
     """Return the numbers of jobs, as in ``3 jobs in the namespace shop: 1 down, 2 running``, or the gap."""
     if isinstance(known, JobsGap):
-        return known.reason.replace("_", " ")
+        return _GAPS.get(known.reason, known.reason.replace("_", " "))
     if not known.by_key:
-        return "no job in any namespace that the token may list"
+        return "no job in any namespace that the exporter may list"
     parts = list_numbers({status.text: numbers.get(status, 0) for status in JobStatus})
     return f"{format_count(len(known.by_key), 'job')} in {name_namespaces(sorted(known.jobs.namespaces))}: {parts}"

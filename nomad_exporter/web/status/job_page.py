@@ -24,7 +24,7 @@ from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.job_counts import count_check_results, list_numbers
 from nomad_exporter.web.status.jobs import JobRow, ListedJob, job_row
-from nomad_exporter.web.status.names import Names, region_name
+from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_with_problems
 from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
 from nomad_exporter.web.status.times import age_text
@@ -154,7 +154,7 @@ def _facts(listed: ListedJob) -> Mapping[str, str]:
         "Name": job.name,
         "Type": job.type if job.kind not in (JobKind.PERIODIC, JobKind.PARAMETERIZED) else f"{job.kind} {job.type}",
         "Namespace": job.key.namespace,
-        "Cluster": region_name(listed.region),
+        "Cluster": listed.region.place,
         "Node pool": job.node_pool,
         "Newest version": f"submitted at {format_time(job.submitted)}" if job.submitted else "",
         "Missing on": format_list(job.missing_nodes or ()),

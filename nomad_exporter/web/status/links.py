@@ -100,11 +100,18 @@ class Links:
         links = []
         for route in routes:
             if route.is_per_agent and machine and machine.agent:
-                clusters = [machine.region.cluster] if self.has_several_regions else []
-                links.append(Link(route.title, _url(route.path, {"agent": [machine.name], "cluster": clusters})))
+                links.append(Link(route.title, _url(route.path, self._selecting(machine))))
             elif is_agent_implied or not route.needs_one_agent:
                 links.append(Link(route.title, _url(route.path, {})))
         return links
+
+    def to_scrape_and_probe(self, routes: Sequence[Route], machine: Machine) -> list[Link]:
+        """Return the links to the metrics and the probes of a machine. There are none if its agent is not polled."""
+        if machine.agent is None:
+            return []
+        # With ?agent, a scrape would lack the series of the cluster, of the problems and of the exporter.
+        parameters = {} if self.site.store.size == 1 else self._selecting(machine)
+        return [Link(route.title, _url(route.path, parameters)) for route in routes if route.is_per_agent]
 
     def to_verdict(self, region: RegionKey, key: JobKey) -> str:
         """Return the URL of the verdict about a job."""
@@ -127,6 +134,10 @@ class Links:
         if answer and answer.node_id:
             return self._in_nomad(machine.region, f"clients/{_segment(answer.node_id)}")
         return ""
+
+    def _selecting(self, machine: Machine) -> Mapping[str, Sequence[str]]:
+        clusters = [machine.region.cluster] if self.has_several_regions else []
+        return {"agent": [machine.name], "cluster": clusters}
 
     def _to_node(self, region: RegionKey, node: Node) -> str:
         """Return the URL of a node's machine. Use the node ID if the agent of another machine has the same name."""

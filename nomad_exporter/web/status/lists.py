@@ -26,7 +26,6 @@ from nomad_exporter.web.status.jobs import JobRow, ListedJob, find_jobs, job_row
 from nomad_exporter.web.status.links import Link
 from nomad_exporter.web.status.machines import Machine, find_machines
 from nomad_exporter.web.status.matching import matching_jobs, matching_machines, split_words
-from nomad_exporter.web.status.names import region_name
 from nomad_exporter.web.status.plain_text import render_lists_text
 from nomad_exporter.web.status.rows import MachineRow, machine_row
 from nomad_exporter.web.status.tiles import ranked_counts
@@ -99,7 +98,7 @@ def list_jobs(
     page, shown = _slice(jobs, page)
     fleet_state = site.fleet_state()
     gaps = [
-        f"The jobs of {region_name(entry.region)} are not known, because {entry.known.cause}. {entry.known.remedy}"
+        f"The jobs of {entry.region.place} are not known, because {entry.known.cause}. {entry.known.remedy}"
         for entry in regions
         if isinstance(entry.known, JobsGap)
     ]
@@ -110,7 +109,7 @@ def list_machines(situation: Situation, machines: Sequence[Machine], page: int) 
     """Return a page of some ``machines`` of a situation."""
     page, shown = _slice(machines, page)
     gaps = [
-        f"The exporter has no current list of the nodes of {region_name(region)}, so clients may be missing here."
+        f"The exporter has no current list of the nodes of {region.place}, so clients may be missing here."
         for region, nodes in situation.nodes.items()
         if not isinstance(nodes, JudgedNodes)
     ]
@@ -139,7 +138,7 @@ def _text_sections(
     frame: Frame, jobs: RowList[JobRow] | None, machines: RowList[MachineRow] | None
 ) -> Iterator[tuple[str, list[str]]]:
     def name(member: Machine | ListedJob) -> str:
-        return f"{member.name} in {region_name(member.region)}" if frame.links.has_several_regions else member.name
+        return f"{member.name} in {member.region.place}" if frame.links.has_several_regions else member.name
 
     if jobs:
         lines = [f"{row.job.status.text:<16} {name(row.job)}: {row.job.summary}" for row in jobs.rows]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.agents.judge.tone import Tone
@@ -12,7 +12,7 @@ from nomad_exporter.problems.selection import with_causes_and_effects
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
-from nomad_exporter.web.status.facts import machine_facts
+from nomad_exporter.web.status.facts import MachineFacts, machine_facts
 from nomad_exporter.web.status.machines import Machine
 from nomad_exporter.web.status.matching import fold
 from nomad_exporter.web.status.names import Names
@@ -30,7 +30,7 @@ class MachinePage:
     problems: ProblemList
     notices: ProblemList
     ended: EndedList
-    facts: Mapping[str, str]
+    facts: MachineFacts
     changes: Sequence[ChangeRow]
 
 

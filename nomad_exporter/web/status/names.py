@@ -5,20 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey, shared_names, unique_name
+from nomad_exporter.nomad.agent import AgentKey, RegionKey, shared_names, unique_name
 from nomad_exporter.nomad.sources import MEMBERS, SELF
-
-
-def cluster_name(name: str, region: str) -> str:
-    """Return the name and the region of a cluster, as in ``prod/east``. Omit a region that is empty or equal."""
-    if not region or region == name:
-        return name
-    return f"{name}/{region}"
-
-
-def region_name(region: RegionKey) -> str:
-    """Return the name of a region with its cluster, or only the cluster if no server has named its region."""
-    return cluster_name(region.cluster, "" if region.name == UNKNOWN_REGION else region.name)
 
 
 class Names:
@@ -50,7 +38,7 @@ class Names:
     def in_region(self, name: str, region: RegionKey) -> str:
         """Return the name of a job or a node, followed by its region if the fleet has servers in several regions."""
         if self._has_several_regions:
-            return f"{name} in {region_name(region)}"
+            return f"{name} in {region.place}"
         return name
 
     def cluster_of(self, agent: AgentKey) -> str:
@@ -58,7 +46,7 @@ class Names:
         snapshot = self._snapshots.get(agent)
         if snapshot is None:
             return ""
-        return cluster_name(snapshot.agent.cluster, snapshot.known_region)
+        return RegionKey(snapshot.agent.cluster, snapshot.known_region).place
 
     def is_monitored(self, reporter: AgentKey, gossip_name: str) -> bool:
         """Return whether the server with this name in gossip is one of the agents."""

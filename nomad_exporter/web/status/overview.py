@@ -181,11 +181,17 @@ def _first(machines: Sequence[Machine]) -> list[Machine]:
 
 def _describe_fine(clusters: Sequence[ClusterRow], machines: Sequence[Machine]) -> str:
     """Return the headline of a page without problems."""
+    if any(cluster.has_omitted_servers for cluster in clusters):
+        return _describe_machines([machine for machine in machines if machine.agent])
     if len(clusters) > 1:
         return "Both clusters work" if len(clusters) == 2 else f"All {len(clusters)} clusters work"
     if clusters:
         # No colon follows the name, because programs look for the lines "Cluster NAME: STATE" in the text of the page.
         return f"Cluster {clusters[0].name} works"
+    return _describe_machines(machines)
+
+
+def _describe_machines(machines: Sequence[Machine]) -> str:
     if len(machines) == 1:
         return f"{machines[0].name} is {machines[0].status.text}"
     in_service = [machine for machine in machines if machine.status.is_in_service]

@@ -19,7 +19,7 @@ from nomad_exporter.problems.situation.situation import (
 from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import enum_parameter, first_value, select_agents, selected_clusters
 from nomad_exporter.web.site import Site
-from nomad_exporter.web.status.facts import machine_facts
+from nomad_exporter.web.status.facts import MachineFacts, machine_facts
 from nomad_exporter.web.status.frame import Frame, build_frame
 from nomad_exporter.web.status.job_page import build_job_page
 from nomad_exporter.web.status.jobs import ListedJob, find_jobs
@@ -71,10 +71,12 @@ def _first_page(frame: Frame, site: Site, clusters: Collection[str]) -> Response
         named_agents = {evaluation.snapshot.agent.key for evaluation in situation.agents}
     names = Names(entry.snapshot for entry in site.store.entries())
     changes = recent_changes(site.recent_events(), named_agents, names, now)
-    facts = machine_facts(site, overview.only_agent_row.machine, now) if overview.only_agent_row else {}
+    row = overview.only_agent_row
+    facts = machine_facts(site, row.machine, now) if row else MachineFacts(general={}, stats={})
 
     if not accepts_html(request):
-        return render_text(overview, facts, changes, now, shared_names=names.shared)
+        endpoints = frame.links.to_scrape_and_probe(frame.routes, row.machine) if row else []
+        return render_text(overview, facts, changes, now, endpoints=endpoints, shared_names=names.shared)
     return frame.render("status.html", overview=overview, facts=facts, changes=changes)
 
 

@@ -14,7 +14,9 @@ from nomad_exporter.nomad.agent import RegionKey, unique_name
 from nomad_exporter.output.reports.lines import report_lines, to_plain_text
 from nomad_exporter.output.reports.report import worst_first
 from nomad_exporter.web.status.ended_problems import EndedList
+from nomad_exporter.web.status.facts import MachineFacts
 from nomad_exporter.web.status.job_page import JobPage
+from nomad_exporter.web.status.links import Link
 from nomad_exporter.web.status.overview import Overview
 from nomad_exporter.web.status.problem_groups import ProblemGroup, ProblemList
 from nomad_exporter.web.status.recent_changes import ChangeRow
@@ -32,13 +34,17 @@ LEGEND = "Last hour, 2 minutes a character (X bad, ! impaired, ? unknown, . good
 
 def render_text(
     overview: Overview,
-    facts: Mapping[str, str],
+    facts: MachineFacts,
     changes: Sequence[ChangeRow],
     now: Instant,
     *,
+    endpoints: Iterable[Link] = (),
     shared_names: Container[str] = (),
 ) -> Response:
-    """Return the page: the headline, the problems, the clusters, the notices, the agents, and then the past."""
+    """Return the page: the headline, the problems, the clusters, the notices, the agents, and then the past.
+
+    A page with only one agent ends with the ``facts`` and the ``endpoints`` of that agent.
+    """
     reports = [
         build_report(evaluation, Question.READY, now, is_proven=evaluation.is_readiness_known, shared=shared_names)
         for evaluation in overview.agents
@@ -52,7 +58,9 @@ def render_text(
         _section(LEGEND, _strip_lines(overview, shared_names)),
         _ended_section(overview.ended),
         _section("Recent changes:", map(_change_line, changes)),
-        _section("Values:", _fact_lines(overview, facts)),
+        _section("Values:", _fact_lines(overview, facts.general)),
+        *(_section(f"{title}:", _value_lines(values)) for title, values in facts.stats.items()),
+        _section("Scrape and probe:", _value_lines({link.text: f"/{link.url}" for link in endpoints})),
     ]
     return _join(sections)
 
@@ -94,10 +102,10 @@ def _cluster_lines(overview: Overview) -> Iterator[str]:
     """Yield the lines of each cluster: its state, its nodes, its leader, and which servers may stop."""
     voters = _voters_by_cluster(overview)
     for row in overview.clusters:
-        yield to_plain_text(f"Cluster {row.region.full_name}: {row.status}: {row.verdict.message}")
+        yield to_plain_text(f"Cluster {row.region.full_name}: {row.status}: {row.message}")
         if row.nodes:
-            yield to_plain_text(f"  Nodes of {row.region.full_name}: {', '.join(row.nodes)}")
-        leader_line = f"  Leader of {row.region.full_name}: {row.leader or 'none known'}"
+            yield to_plain_text(f"  Nodes of {row.name}: {', '.join(row.nodes)}")
+        leader_line = f"  Leader of {row.name}: {row.leader or 'none known'}"
         if row.region in voters:
             # A dead server may be restarted, but it must not look like a server that the cluster can spare.
             responding = [voter for voter in voters[row.region] if not voter.is_silent]
@@ -127,7 +135,7 @@ def _problems_section(title: str, problems: ProblemList) -> list[str]:
 
 def _group_lines(group: ProblemGroup) -> Iterator[str]:
     lead = "as a result, " if group.depth else ""
-    yield f"{lead}{group.severity}: {group.title}"
+    yield f"{lead}{group.alert_severity}: {group.title}"
     for row in group.rows:
         duration = f" ({row.duration})" if row.duration else ""
         yield f"  {row.name}{duration}: {row.problem.message}"
@@ -143,6 +151,8 @@ def _ended_section(ended: EndedList) -> list[str]:
     lines = []
     for row in ended.rows:
         lines += [f"{row.at.time} {row.title} (lasted {row.duration})", f"  {row.details}"]
+        for effect in row.effects:
+            lines.append(f"  as a result: {effect.title} (lasted {effect.duration})")
     if ended.omitted:
         lines.append(f"{ended.omitted} more not listed")
     return _section("Ended problems:", lines)

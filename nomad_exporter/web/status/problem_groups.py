@@ -15,7 +15,6 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Severity
 from nomad_exporter.web.status.headline import title
-from nomad_exporter.web.status.names import region_name
 from nomad_exporter.web.status.times import duration_text
 
 MAX_PROBLEMS = 10
@@ -54,7 +53,7 @@ class ProblemGroup:
     title: str
     severity: Severity
     alert_severity: Severity
-    """The word that the HTML shows. The text shows ``severity``, which matches its line ``Status:``."""
+    """The word beside the title. ``severity`` decides only the colour."""
 
     reason: str
     """An entry of ``/reasons``, or empty."""
@@ -202,9 +201,9 @@ def _with_effects(
 
 
 def _row(problem: Problem, now: Instant, *, has_several_regions: bool) -> ProblemRow:
-    name = problem.name or region_name(problem.region)
+    name = problem.name or problem.region.place
     if problem.name and has_several_regions:
-        name += f" in {region_name(problem.region)}"
+        name += f" in {problem.region.place}"
     duration = ""
     if problem.since:
         duration = duration_text(now.wall - problem.since.time, is_exact=problem.since.is_exact)

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from nomad_exporter.agents.events import ChangedMember, NewLeader
+from nomad_exporter.agents.events import AgentChange, ChangedMember, NewLeader
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_count, format_list, shorten
 from nomad_exporter.nomad.agent import AgentKey
@@ -117,6 +117,8 @@ def _describe_all(events: Iterable[DatedEvent], names: Names) -> Iterator[tuple[
 def _describe_event(event: Event, names: Names) -> _Wording:
     about = event.about
     details = event.summary or _list_fields(event.fields)
+    if event.kind is AgentChange.RESTARTED:
+        details = ""  # Its field names the proof, such as "refused", which a reader would take for a failure.
     if about.category.is_always_combined:
         subject = format_list(event.names)
     elif event.combined:

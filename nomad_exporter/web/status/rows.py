@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus, cluster_verdict
+from nomad_exporter.agents.judge.quorum.messages import describe_visible_voters
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.agents.judge.verdict import Verdict
@@ -24,7 +25,6 @@ from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.situation.statuses import MachineStatus
 from nomad_exporter.problems.situation.timeline import UNSEEN, Timeline
 from nomad_exporter.web.status.machines import Machine
-from nomad_exporter.web.status.names import region_name
 from nomad_exporter.web.status.strips import CLUSTER_LABELS, MACHINE_LABELS, Strip, build_strip
 from nomad_exporter.web.status.times import Moment, moment
 
@@ -86,8 +86,9 @@ class ClusterRow:
     status: ClusterStatus
     text: str
     """The status in words."""
-    verdict: Verdict
-    """Whether the cluster can lose any one voter."""
+    message: str
+    """What was measured, in a sentence."""
+    has_omitted_servers: bool
     tone: Tone
     strip: Strip
     leader: str
@@ -98,7 +99,7 @@ class ClusterRow:
     @property
     def name(self) -> str:
         """The name of the cluster, with its region."""
-        return region_name(self.region)
+        return self.region.place
 
 
 def cluster_rows(situation: Situation) -> list[ClusterRow]:
@@ -109,14 +110,21 @@ def cluster_rows(situation: Situation) -> list[ClusterRow]:
 
 def _cluster_row(cluster: ClusterState, status: ClusterStatus, situation: Situation) -> ClusterRow:
     nodes = situation.nodes.get(cluster.key)
-    text = _CLUSTER_TEXTS[status]
+    text = _CLUSTER_TEXTS[cluster.visible_status or status]
+    message = cluster_verdict(cluster).message
     if cluster.is_as_planned and cluster.has_single_server:
         text = "works with one server"
+        message = "The cluster works with one server, and has no other server that could take over."
+    if cluster.quorum and cluster.has_omitted_servers:
+        message = describe_visible_voters(cluster.quorum)
+        if cluster.tone is Tone.OK:
+            text = "has a leader"
     return ClusterRow(
         region=cluster.key,
         status=status,
         text=text,
-        verdict=cluster_verdict(cluster),
+        message=message,
+        has_omitted_servers=cluster.has_omitted_servers,
         tone=cluster.tone,
         strip=build_strip([situation.timeline_of_cluster(cluster)], CLUSTER_LABELS, situation.now),
         leader=cluster.known_leader,
@@ -131,6 +139,10 @@ def _voters(cluster: ClusterState) -> str:
     if quorum is None:
         return ""
     numbers = f"{quorum.count.healthy} of {quorum.count.total} healthy, {quorum.count.quorum_size} needed"
+    if cluster.has_omitted_servers:
+        numbers = f"{len(quorum.unmonitored)} of {quorum.count.total} not monitored"
+        if quorum.lost:
+            numbers += f", {len(quorum.lost)} lost"
     return f"{numbers}; not a voter: {format_list(quorum.absent)}" if quorum.absent else numbers
 
 

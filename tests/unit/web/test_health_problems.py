@@ -156,3 +156,9 @@ def test_long_lists_are_cut_and_counted():
     assert (len(report["problems"]), report["details"]["omitted"]) == (MAX_LISTED, 121 - MAX_LISTED)
     [cause] = of_one_namespace["problems"]
     assert (len(cause["effects"]), cause["omitted_effects"]) == (MAX_EFFECTS, 30 - MAX_EFFECTS)
+
+
+def test_yes_about_critical_problems_counts_the_warnings_that_it_leaves_out():
+    _, report = ask(after_first_look(site_with(BROKEN)), "severity=critical")
+
+    assert "This answer leaves out 1 confirmed warning." in report["message"]

@@ -48,6 +48,18 @@ def describe_unmonitored(state: QuorumState) -> str:
     )
 
 
+def describe_visible_voters(state: QuorumState) -> str:
+    """Format a message such as "The cluster has a leader and 3 voters (s3 is not responding; not monitored: s2).".
+
+    Unlike ``describe_voters``, do not count the healthy voters. So few are monitored that quorum would seem lost.
+    """
+    message = f"The cluster has a leader and {state.count.total} voters"
+    if state.expected and state.expected > state.count.total:
+        message += f", but expects {state.expected}"
+    causes = [*_describe_unhealthy_voters(state), f"not monitored: {format_names(state, state.unmonitored)}"]
+    return f"{message} ({'; '.join(causes)})."
+
+
 def describe_stall(state: QuorumState) -> str:
     """Format the message about a leader that cannot commit its entries."""
     return _end_with_causes("Too few voters acknowledge the leader's entries, so the cluster takes no writes", state)

@@ -104,10 +104,12 @@ def shortage_remedy(state: QuorumState) -> Remedy | None:
     silent = [state.names[voter] for voter in _lost_voters(state, Loss.UNRESPONSIVE)] or state.absent
     if silent:
         return _bring_back(format_list(sorted(silent)))
-    if state.count.healthy < state.count.total:
-        return None
-    if state.count.total < (state.expected or 0):
+    are_all_healthy = state.count.healthy == state.count.total
+    are_voters_missing = state.count.total < (state.expected or 0)
+    if are_voters_missing and (are_all_healthy or state.has_too_few_monitored):
         return _bring_back("the servers that are missing (nomad server members)")
+    if not are_all_healthy:
+        return None
     if state.has_single_server:
         return ACCEPT_THE_OUTAGE
     return Remedy(

@@ -108,12 +108,18 @@ class QuorumState:
     @property
     def has_too_few_monitored(self) -> bool:
         """Whether some voters are ``unmonitored``, and nothing suggests a fault of any voter."""
-        is_any_unhealthy = self.count.healthy + self.count.unknown < self.count.total
-        if is_any_unhealthy or self.lost or self.has_conflict or not self.unmonitored:
+        return self.has_no_doubt_but_unmonitored and not self.lost
+
+    @property
+    def has_no_doubt_but_unmonitored(self) -> bool:
+        """Whether some voters are ``unmonitored``, and that explains every voter that is neither healthy nor lost."""
+        unhealthy = {voter for voter, evidence in self.evidence.items() if is_unhealthy(evidence)}
+        unmonitored = set(self.unmonitored)
+        if unhealthy - self.lost.keys() or self.has_conflict or not unmonitored:
             return False
         # A follower's log is compared with its leader's log. So without the leader, even a polled voter is unknown.
-        is_leader_unmonitored = self.leader in [self.names[voter] for voter in self.unmonitored]
-        doubts = {doubt for voter, doubt in self.unknown.items() if voter not in self.unmonitored}
+        is_leader_unmonitored = self.leader in [self.names[voter] for voter in unmonitored]
+        doubts = {doubt for voter, doubt in self.unknown.items() if voter not in unmonitored}
         return not doubts or (is_leader_unmonitored and doubts == {MISSING_EVIDENCE[EvidenceSource.DIRECT]})
 
     @property

@@ -8,7 +8,7 @@ from nomad_exporter.agents.judge.quorum.remedies import MONITOR_WHOLE_CLUSTER
 from nomad_exporter.cluster.discovery.cluster import Discovery
 from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.problems.kinds import Kind
-from tests.support.fleets import AT, agent, client, cluster
+from tests.support.fleets import AT, agent, client, cluster, gossip, leaderless, polled_server, raft, safe, self_answer
 from tests.support.node_lists import REGION, judged, node
 from tests.support.situations import findings_of, problems_of
 
@@ -24,7 +24,7 @@ def hints(fleet, **fields):
 @pytest.mark.parametrize(
     ("fleet", "kinds"),
     [
-        pytest.param(cluster(3, monitor=[2]), [Kind.SERVERS_LEFT_OUT], id="one of three servers"),
+        pytest.param(cluster(3, monitor=[2]), [Kind.SERVERS_NOT_MONITORED], id="one of three servers"),
         pytest.param({"c1": client()}, [Kind.AGENTS_LEFT_OUT], id="a client"),
         pytest.param(cluster(1), [Kind.AGENTS_LEFT_OUT], id="the only server"),
         pytest.param(cluster(1) | {"c1": client()}, [], id="all agents"),
@@ -36,8 +36,48 @@ def test_hint_is_given_at_most_once_and_never_with_discovery(fleet, kinds):
     assert hints(fleet, discoveries=[Discovery((Seed(agent("s1")),))]) == []
 
 
-def test_hint_exports_no_new_kind():
-    a_day_later = AT.wall + 86400
+@pytest.mark.parametrize(
+    "fleet",
+    [
+        pytest.param(cluster(3, monitor=[1]), id="the leader"),
+        pytest.param(cluster(3, monitor=[2]), id="a follower"),
+        pytest.param(cluster(3, monitor=[2, 3]), id="both followers"),
+        pytest.param(cluster(2, monitor=[1]), id="one of two"),
+    ],
+)
+def test_omitted_servers_never_become_a_warning_and_allow_no_stop(fleet):
+    assert findings_of(fleet, at=AT.wall + 86400) == []
+    assert safe(fleet) == set()
 
-    assert findings_of({"c1": client()}, at=a_day_later) == []
-    assert [finding.problem.kind.label for finding in findings_of(cluster(3, monitor=[2]))] == ["cluster_unknown"]
+
+def test_hint_about_a_client_is_never_exported():
+    assert findings_of({"c1": client()}, at=AT.wall + 86400) == []
+
+
+def test_servers_that_discovery_misses_leave_the_cluster_unknown():
+    problems = problems_of(cluster(3, monitor=[2]), discoveries=[Discovery((Seed(agent("s1")),))])
+
+    assert Kind.CLUSTER_UNKNOWN in [problem.kind for problem in problems]
+
+
+def after_removal(expected):
+    """Return the server s2, after autopilot has removed the last of the expected voters."""
+    left = range(1, expected)
+    return {"s2": polled_server(2, self_answer(2, raft(*left), bootstrap_expect=expected), gossip(*left))}
+
+
+@pytest.mark.parametrize(
+    ("fleet", "kind", "words"),
+    [
+        (cluster(3, monitor=[2], failed=[3]), Kind.NO_TOLERANCE, "3 voters (s3.global is not responding; not monit"),
+        (cluster(5, monitor=[2], failed=[3]), Kind.CLUSTER_DEGRADED, "Bring back or replace"),
+        (after_removal(3), Kind.NO_TOLERANCE, "Bring back the servers that are missing"),
+        (after_removal(5), Kind.VOTERS_MISSING, "4 voters"),
+        ({"s2": leaderless(cluster(3)["s2"])}, Kind.NO_LEADER, "no healthy leader"),
+    ],
+)
+def test_fault_that_one_server_can_see_is_a_problem(fleet, kind, words):
+    worst = problems_of(fleet)[0]
+
+    assert worst.kind is kind
+    assert words in f"{worst.message} {worst.remedy}"

@@ -276,7 +276,7 @@ def test_fault_at_the_first_look_is_in_doubt_and_a_later_one_is_not():
 
 
 def test_first_look_ends_although_something_stays_unknown():
-    left_out = problem(Kind.SERVERS_LEFT_OUT, "")
+    left_out = problem(Kind.CLUSTER_UNKNOWN, "")
 
     assert doubts(Recording(left_out).run(int(FIRST_LOOK_SECONDS) + STEP, left_out).run(STEP, left_out, SILENT)) == [
         False

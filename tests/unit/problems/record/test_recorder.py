@@ -5,10 +5,11 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.record import recorder
-from nomad_exporter.problems.record.recorder import MAX_DELAY, Recorder
+from nomad_exporter.problems.record.recorder import MAX_DELAY, START_SECONDS, Recorder
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from nomad_exporter.problems.situation.situation import whole_situation
 from tests.support.answers import agent
@@ -22,7 +23,7 @@ CLIENT = [recorded(source, "2.0.5/healthy/c1-client") for source in (HEALTH, SEL
 class Recorded:
     """Three servers and some clients, with a recorder whose clock the test sets."""
 
-    def __init__(self, clients=1, dead=0):
+    def __init__(self, clients=1, dead=0, uptime=0):
         names = [f"c{number}" for number in range(clients)]
         self.store = fleet(*SERVERS, *names)
         for name, recording in SERVERS.items():
@@ -31,9 +32,10 @@ class Recorded:
         for number, name in enumerate(names):
             for reading in [*CLIENT, *[failed(HEALTH)] * 3 * (number < dead)]:
                 self.store.record(agent(name), reading)
-        self.now = NOW
+        self.now = NOW + -uptime
         self.state = FleetState()
         self.recorder = Recorder(lambda: self.site, lambda: self.now, lambda _: None)
+        self.now = NOW
         self.site = replace(site_of(self.store), fleet_state=lambda: self.state, record_of=self.recorder.record)
 
     def check(self):
@@ -60,12 +62,39 @@ def assert_unknown(recorded, message):
     assert 'kind="problems_unknown"' in recorded.text("/metrics")
 
 
-def test_state_is_unknown_before_the_first_step():
-    assert_unknown(Recorded(), "has not looked for problems yet")
+STARTING = "Status: unknown: The exporter is starting\n"
+
+
+def test_exporter_is_starting_before_its_first_step_unless_that_step_is_late():
+    recorded = Recorded()
+    assert recorded.text("/").startswith(STARTING)
+    assert "restart" not in (recorded.text("/") + recorded.text("/health/problems")).lower()
+    assert 'kind="problems_unknown"' in recorded.text("/metrics")
+
+    recorded.now += MAX_DELAY + 1
+
+    assert_unknown(recorded, "is late")
+
+
+def test_exporter_is_starting_for_a_short_time_while_the_nodes_are_unread():
+    recorded = Recorded().step()
+    assert recorded.text("/").startswith(STARTING)
+    assert 'kind="nodes_unread"' in recorded.text("/metrics")
+
+    recorded.now += START_SECONDS
+
+    assert recorded.text("/").startswith("Status: unknown: The state of nodes is unknown")
+
+
+def test_start_hides_no_failed_poll():
+    recorded = Recorded()
+    recorded.store.record(agent("s1"), failed(MEMBERS, FailureReason.UNAUTHORIZED, "token rejected"))
+
+    assert "Poll of members failed (token rejected)" in recorded.step().text("/")
 
 
 def test_failed_step_repeats_no_ok_and_the_next_step_mends_that(monkeypatch):
-    recorded = Recorded().step()
+    recorded = Recorded(uptime=START_SECONDS).step()
     assert recorded.text("/?agent=c0").startswith("Status: ok")
     recorded.now += 1
 
@@ -90,7 +119,7 @@ def test_late_step_repeats_no_ok_and_ends_no_fault():
 
 
 def test_page_is_not_ok_between_a_failed_poll_and_the_next_step():
-    recorded = Recorded().step()
+    recorded = Recorded(uptime=START_SECONDS).step()
 
     recorded.store.record(agent("c0"), failed(SELF))
 

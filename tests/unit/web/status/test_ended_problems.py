@@ -53,3 +53,34 @@ def test_day_of_reboots_does_not_push_out_a_confirmed_problem():
     assert rows(site)[-1].startswith("Job shop/web")
     assert f"{MAX_CONFIRMED - MAX_UNCONFIRMED} more" in text_of(html_of(site, "/"))
     assert len(rows(site, "/?all")) == MAX_CONFIRMED + 1
+
+
+def outage(minutes_ago):
+    s1, s2 = (replace(LOST, kind=Kind.AGENT_SILENT, name=name) for name in ("s1", "s2"))
+    quorum = replace(LOST, kind=Kind.QUORUM_LOST, name="", message="s1, s2 are not responding.", cause=s1)
+    waiting = [replace(LOST, kind=Kind.AGENT_NOT_READY, name=name, cause=quorum) for name in ("s3", "c1")]
+    return [ended(each, minutes_ago, minutes=2) for each in (quorum, *waiting, s2)] + [ended(s1, minutes_ago)]
+
+
+def test_each_outage_is_one_row_with_its_effects():
+    site = site_after(*outage(90), *outage(30))
+
+    assert rows(site) == 2 * [
+        "s1, s2 do not respond · lasted for 10m · s1 for 10m, s2 for 2m. "
+        "As a result: Cluster default/global has no quorum · lasted for 2m "
+        "As a result: c1, s3 are not ready · lasted for 2m"
+    ]
+    assert "As a result: c1 is not ready" in rows(site, "/?all")[0]
+    assert b"    as a result: c1, s3 are not ready (lasted for 2m)\n" in handle(site, get("/"), NOW).body
+
+
+def test_lost_quorum_names_all_servers_while_its_cause_lasts():
+    quorum, *_ = outage(30)
+
+    assert rows(site_after(quorum))[0].endswith("s1, s2 are not responding.")
+
+
+def test_jobs_without_a_common_cause_keep_their_own_rows():
+    jobs = [replace(DOWN, name=name, cause=None) for name in ("shop/web", "shop/api")]
+
+    assert len(rows(site_after(*map(ended, jobs)))) == 2

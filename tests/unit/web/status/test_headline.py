@@ -49,8 +49,8 @@ REJECTED = Failure(FailureReason.UNAUTHORIZED, "the jobs token is rejected")
         ),
         (
             cluster(3, monitor=[1]),
-            Tone.UNKNOWN,
-            "The exporter monitors too few servers to judge cluster default/global",
+            Tone.OK,
+            "s1 is ready; the other servers are not monitored",
         ),
         ({"c1": client("c1")}, Tone.OK, "c1 is ready"),
         ({name: client(name) for name in ("c1", "c2")}, Tone.OK, "2 of 2 machines are ready"),

@@ -48,7 +48,7 @@ def test_job_that_is_down_has_finding_age_cause_and_remedy() -> None:
         "Status: critical: Job shop/payments is down",
         "",
         "Problems:",
-        "  critical: Job shop/payments is down",
+        "  warning: Job shop/payments is down",
         f"    shop/payments (for 4m): 0 of 2 running; {GIVEN_UP}.",
         "      nomad job status -region=global -namespace=shop payments",
         f"    Remedy: {remedy.advice}",
@@ -119,12 +119,20 @@ def test_other_jobs_are_counted_as_what_they_are() -> None:
 
 
 def test_empty_list_does_not_claim_that_there_are_no_jobs() -> None:
-    assert lines_of(read()) == ["Jobs of default/global: no job in any namespace that the token may list"]
+    assert lines_of(read()) == ["Jobs of default/global: no job in any namespace that the exporter may list"]
 
 
-@pytest.mark.parametrize("reason", GapReason)
-def test_gap_stands_in_place_of_the_counts(reason: GapReason) -> None:
-    assert lines_of(gap(reason)) == [f"Jobs of default/global: {reason.replace('_', ' ')}"]
+@pytest.mark.parametrize(
+    ("reason", "text"),
+    [
+        (GapReason.NOT_MONITORED, "not monitored"),
+        (GapReason.UNREAD, "the jobs have not been read"),
+        (GapReason.OUTDATED, "the last read of the jobs is out of date"),
+        (GapReason.CHECKS_UNKNOWN, "checks unknown"),
+    ],
+)
+def test_gap_stands_in_place_of_the_counts(reason: GapReason, text: str) -> None:
+    assert lines_of(gap(reason)) == [f"Jobs of default/global: {text}"]
 
 
 def test_region_that_no_server_has_named_is_left_out() -> None:

@@ -141,7 +141,7 @@ def test_tile_names_a_critical_job_that_is_missing():
         (None, {"jobs": [read(service())]}, [("ok", "3 of 3"), ("ok", "1 of 1"), ("ok", "1 of 1")]),
         (with_dead("s3"), {"jobs": [read()]}, [("warn", "2 of 3"), ("ok", "1 of 1"), (None, "None seen")]),
         (None, {"jobs": [read(service(is_stopped=True))]}, [("ok", "3 of 3"), ("ok", "1 of 1"), (None, "None active")]),
-        (cluster(3, monitor=[1]), {}, [("unknown", "1 of 1"), (None, "Not monitored"), (None, "Not monitored")]),
+        (cluster(3, monitor=[1]), {}, [("ok", "1 of 1"), (None, "Not monitored"), (None, "Not monitored")]),
         (
             cluster(3),
             {"nodes": {REGION: NodesGap()}, "jobs": [gap(GapReason.UNREAD)]},

@@ -7,7 +7,6 @@ from typing import Any
 import pytest
 
 from nomad_exporter.agents.judge.evaluate import AgentState
-from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
@@ -187,14 +186,13 @@ def test_cluster_has_leader_and_voters() -> None:
     line = cluster(*LEADER)
 
     assert (line.name, line.leader) == ("default/global", "a1")
-    assert line.voters == "1 of 3 healthy, 2 needed"
+    assert line.voters == "2 of 3 not monitored"
 
 
-def test_cluster_has_the_reason_why_no_voter_may_be_lost() -> None:
+def test_cluster_with_omitted_servers_claims_only_its_leader() -> None:
     line = cluster(*LEADER)
 
-    assert line.verdict.reason == VerdictReason.INSUFFICIENT_EVIDENCE
-    assert line.tone is Tone.UNKNOWN
+    assert (line.tone, line.text, line.status) == (Tone.OK, "has a leader", "unknown")
 
 
 def test_cluster_of_clients_has_no_row() -> None:
@@ -248,6 +246,6 @@ def test_nobody_is_called_leader_while_no_healthy_leader_is_known() -> None:
     overview = overview_of(store)
 
     [line] = overview.clusters
-    assert line.verdict.reason is VerdictReason.NO_LEADER
+    assert "no healthy leader is known" in line.message
     assert line.leader == ""
     assert ["leader" in each.role for each in overview.machine_rows] == [False, False]

@@ -75,7 +75,7 @@ def test_page_begins_with_the_worst_problem_and_the_tiles() -> None:
 
 def test_cluster_has_one_row() -> None:
     assert rows_of(page_of(store_of(*LEADER)), "Clusters") == [
-        ["default/global", "? unknown", "leader a1 · voters: 1 of 3 healthy, 2 needed", "Last hour: unknown 1m"]
+        ["default/global", "✔ has a leader", "leader a1 · voters: 2 of 3 not monitored", "Last hour: working 1m"]
     ]
 
 

@@ -8,6 +8,7 @@ from nomad_exporter.agents.metrics.render import Rendered
 from nomad_exporter.agents.store import Store
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
+from nomad_exporter.web.status.facts import MachineFacts
 from nomad_exporter.web.status.plain_text import MAX_WIDTH, render_text
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of
@@ -65,7 +66,7 @@ def test_worst_agent_comes_first() -> None:
 
 def test_effect_is_indented_below_its_cause() -> None:
     overview = overview_of(with_dead("s3"))
-    lines = render_text(overview, {}, [], NOW).body.decode().splitlines()
+    lines = render_text(overview, MachineFacts({}, {}), [], NOW).body.decode().splitlines()
 
     cause, effect = (line for line in lines[1:] if "warning: " in line)
     assert cause == f"  warning: {overview.problems.groups[0].title}"
@@ -93,7 +94,7 @@ def test_problems_come_first_then_clusters_notices_and_agents() -> None:
     assert problems.startswith("Problems:\n")
     assert "\n    Remedy: " in problems
     assert notices.startswith("Notices:\n")
-    assert first.startswith("Cluster default/global: unknown: The exporter monitors only 1 of 3 voters")
+    assert first.startswith("Cluster default/global: unknown: The cluster has a leader and 3 voters (not monitored")
     assert nodes == "  Nodes of default/global: unknown"
     assert servers == f"  Leader of default/global: a1; {SAFE_TO_STOP}: none"
     assert agent_line == f"OK a1 ready: {SERVER_IS_READY}"

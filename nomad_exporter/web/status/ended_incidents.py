@@ -1,0 +1,76 @@
+"""Puts ended problems together again, as the status page showed them while they lasted: causes with their effects."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import SymptomGroupKey
+from nomad_exporter.problems.record.record import EndedProblem
+
+
+class EndedIncident(NamedTuple):
+    """A problem, or the same problem of several machines at the same time, and its direct and indirect effects."""
+
+    causes: list[EndedProblem]
+    effects: list[EndedProblem]
+
+    @property
+    def is_confirmed(self) -> bool:
+        """Whether any of the problems was confirmed."""
+        return any(each.problem.is_confirmed for each in (*self.causes, *self.effects))
+
+
+_Placed = tuple[EndedProblem, EndedIncident]
+
+
+def find_incidents(ended: Iterable[EndedProblem]) -> list[EndedIncident]:
+    """Return incidents that have each problem once. An effect stands alone if its cause is not among the ``ended``."""
+    incidents = []
+    placed: dict[SymptomGroupKey, list[_Placed]] = defaultdict(list)
+    newest: dict[tuple[Kind, RegionKey], EndedIncident] = {}
+    for each in sorted(ended, key=_causes_first):
+        problem = each.problem
+        incident = _incident_of_cause(each, placed)
+        if incident:
+            incident.effects.append(each)
+        else:
+            incident = newest.get((problem.kind, problem.region))
+            if incident is None or not _is_further_machine(each, incident):
+                incident = EndedIncident([], [])
+                incidents.append(incident)
+                newest[problem.kind, problem.region] = incident
+            incident.causes.append(each)
+        placed[problem.symptom_group_key].append((each, incident))
+    return incidents
+
+
+def _causes_first(ended: EndedProblem) -> tuple[int, float]:
+    return len(list(ended.problem.with_causes())), ended.began.monotonic
+
+
+def _incident_of_cause(
+    effect: EndedProblem, placed: Mapping[SymptomGroupKey, Sequence[_Placed]]
+) -> EndedIncident | None:
+    _, *causes = effect.problem.with_causes()
+    for cause in causes:
+        for candidate, incident in placed.get(cause.symptom_group_key, ()):
+            if _overlap(effect, candidate):
+                return incident
+    return None
+
+
+def _is_further_machine(ended: EndedProblem, incident: EndedIncident) -> bool:
+    """Return whether another machine has had the incident's problem at the same time. Each job has its own cause."""
+    problem = ended.problem
+    first = incident.causes[0]
+    if problem.about.job_key or problem.name == first.problem.name:
+        return False
+    return _overlap(ended, first)
+
+
+def _overlap(one: EndedProblem, other: EndedProblem) -> bool:
+    return one.ended.since(other.began) >= 0 and other.ended.since(one.began) >= 0
