@@ -9,7 +9,8 @@ from typing import Any
 from nomad_exporter.agents.metrics.catalogue import CATALOGUE
 from nomad_exporter.agents.metrics.clusters import CLUSTERS
 from nomad_exporter.agents.metrics.polls import OMITTED_FAMILIES
-from nomad_exporter.app.subjects import subjects
+from nomad_exporter.app.job_subjects import job_subjects
+from nomad_exporter.app.node_subject import node_subject
 from nomad_exporter.base.clock import now
 from nomad_exporter.cluster.discovery.metrics import DISCOVERY, OMITTED_TARGETS
 from nomad_exporter.cluster.jobs.checks import allocations
@@ -26,7 +27,8 @@ from nomad_exporter.output.metrics.family import Family
 from nomad_exporter.problems.metrics import PROBLEMS
 from tests.support.settings import settings
 
-_SUBJECTS = subjects(build_config(settings(), agents=()))
+_CONFIG = build_config(settings(), agents=())
+_SUBJECTS = [node_subject(_CONFIG), *job_subjects(_CONFIG)]
 _JOB_METRICS = job_metrics(())
 _SUBJECT_METRICS = [subject.metrics for subject in _SUBJECTS]
 

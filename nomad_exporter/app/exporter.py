@@ -14,8 +14,8 @@ from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.store import Render, Store
 from nomad_exporter.app.fleet import Fleet, find_rests, poll_name, usual_interval
+from nomad_exporter.app.node_subject import node_subject
 from nomad_exporter.app.runtime import SYSTEM_RUNTIME, Runtime
-from nomad_exporter.app.subjects import subjects
 from nomad_exporter.app.warnings import (
     files_for,
     log_intervals_of_clients,
@@ -51,7 +51,7 @@ from nomad_exporter.output.events.log import EventLog
 from nomad_exporter.problems.metrics import ProblemsText
 from nomad_exporter.problems.record.recorder import Recorder
 from nomad_exporter.problems.situation.region_checks import region_checks
-from nomad_exporter.problems.situation.watch import CHECK_SECONDS, Watch
+from nomad_exporter.problems.situation.watch import CALM_CHECK_SECONDS, CHECK_SECONDS, Watch
 from nomad_exporter.schedule.schedule import Schedule
 from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable
 from nomad_exporter.web.self_metrics import SelfMetrics
@@ -166,7 +166,7 @@ class Exporter:
     def start(self) -> None:
         """Start polling."""
         self._agents.record_activity(self._clock())
-        self.add_chore(_VERDICTS_CHORE, CHECK_SECONDS, self._check)
+        self.add_chore(_VERDICTS_CHORE, CALM_CHECK_SECONDS, self._check)
         self._schedule.start()
         self._watch.request_check()
         self._schedule.hasten_chore(SYSTEMD_CHORE, READY_SECONDS)
@@ -289,9 +289,15 @@ class Exporter:
     def _replace_subjects(self, config: Config) -> None:
         """Configure what is read from regions, and discard what both stores know from sources that are now disabled."""
         self._regions.keep(self._agents.regions())
-        find_nodes = partial(self._regions.get, source=NODES)
-        consul = self._fleet.consul.get if self._fleet.consul else None
-        self._regions.configure(subjects(config, self._discoveries, find_nodes, self._find_checks, consul))
+        subjects = [node_subject(config, self._discoveries)]
+        if config.jobs.clusters:
+            # An exporter beside one agent reads no jobs, and saves the memory of that code.
+            from nomad_exporter.app.job_subjects import job_subjects
+
+            find_nodes = partial(self._regions.get, source=NODES)
+            consul = self._fleet.consul.get if self._fleet.consul else None
+            subjects += job_subjects(config, find_nodes, self._find_checks, consul)
+        self._regions.configure(subjects)
         region_sources = [subject.source for subject in self._regions.subjects]
         self._agents.keep([*_agent_sources(config), *region_sources])
         # A subject can also be disabled for some clusters only.
@@ -351,8 +357,12 @@ class Exporter:
         )
 
     def _check(self) -> None:
-        self._watch.check()
-        self._recorder.step()
+        try:
+            self._watch.check()
+            self._recorder.step()
+        finally:
+            if self._agents.size != 1 or not self._recorder.is_calm:
+                self._schedule.hasten_chore(_VERDICTS_CHORE, CHECK_SECONDS)
 
     def _hasten_verdicts(self) -> None:
         self._schedule.hasten_chore(_VERDICTS_CHORE, BURST_SECONDS)

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
 from nomad_exporter.agents.judge.reasons import Question
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.http_server.http import Request, Response
 from nomad_exporter.web.bridge import bridge
 from nomad_exporter.web.health import quorum, verdict
 from nomad_exporter.web.health_jobs import jobs
@@ -16,8 +19,7 @@ from nomad_exporter.web.route import Route
 from nomad_exporter.web.scrape import scrape, scrape_key
 from nomad_exporter.web.sd import service_discovery
 from nomad_exporter.web.selection import has_several_agents, is_about_several_agents
-from nomad_exporter.web.status.lists import job_list, machine_list, search
-from nomad_exporter.web.status.page import status
+from nomad_exporter.web.site import Site
 
 # The names of the lanes (see ``Route.lane``).
 # With separate lanes, a page for people delays neither a scrape nor a verdict about many agents.
@@ -28,12 +30,12 @@ PAGES = "pages"
 _BRIDGE_SUMMARY = "the health bridge: the agent's cached answer to /v1/agent/health"
 
 _PAGES = {
-    "/": (status, "the status page: HTML for browsers, text for curl; with ?agent or ?job, the page of one of them"),
-    "/jobs": (job_list, "all jobs, for people"),
-    "/machines": (machine_list, "all servers and clients, for people"),
-    "/search": (search, "the jobs and machines that match ?q, for people"),
+    "/": "the status page: HTML for browsers, text for curl; with ?agent or ?job, the page of one of them",
+    "/jobs": "all jobs, for people",
+    "/machines": "all servers and clients, for people",
+    "/search": "the jobs and machines that match ?q, for people",
 }
-"""The handler and the summary of each part of the status page."""
+"""The summary of each part of the status page."""
 
 _METRICS = Route(
     path="/metrics",
@@ -139,6 +141,15 @@ _UNLINKED = (
 )
 
 
+def _page(linked: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
+    # Most exporters are only scraped and probed, so the code of the status page waits for its first visitor.
+    from nomad_exporter.web.status.lists import job_list, machine_list, search
+    from nomad_exporter.web.status.page import status
+
+    handlers = {"/": status, "/jobs": job_list, "/machines": machine_list, "/search": search}
+    return handlers[request.path](linked, site, request, now)
+
+
 def build_routes(metrics_path: str = _METRICS.path) -> tuple[Route, ...]:
     """Return all routes, with the metrics at ``metrics_path``.
 
@@ -146,8 +157,8 @@ def build_routes(metrics_path: str = _METRICS.path) -> tuple[Route, ...]:
     """
     linked = (replace(_METRICS, path=metrics_path), *_LINKED)
     pages = [
-        Route(path=path, handler=partial(handler, linked), summary=summary, lane=PAGES, takes_agent=handler is status)
-        for path, (handler, summary) in _PAGES.items()
+        Route(path=path, handler=partial(_page, linked), summary=summary, lane=PAGES, takes_agent=path == "/")
+        for path, summary in _PAGES.items()
         if metrics_path not in ("/", path)
     ]
     return (*pages, *linked, *_UNLINKED)

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 from nomad_exporter.agents.metrics.render import render_agent
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.store import Store
-from nomad_exporter.app.subjects import subjects
+from nomad_exporter.app.node_subject import node_subject
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.discovery.cluster import with_seeds
 from nomad_exporter.cluster.discovery.fleet import whole_fleet, without_duplicates
@@ -97,7 +97,7 @@ class Watcher:
         self.shown = without_duplicates(self.discovery, self.listed, polled)
         self.store.replace(whole_fleet(self.listed, [self.shown]))
         self.reader.regions.keep(self.store.regions())
-        self.reader.regions.configure(subjects(CONFIG, [self.shown]))
+        self.reader.regions.configure([node_subject(CONFIG, [self.shown])])
 
     def reload(self, *seeds):
         """Replace the seeds; return this watcher."""

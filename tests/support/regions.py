@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from nomad_exporter.app.subjects import subjects
+from nomad_exporter.app.job_subjects import job_subjects
+from nomad_exporter.app.node_subject import node_subject
 from nomad_exporter.cluster.regions.listing import AskedServer
 from nomad_exporter.cluster.regions.reader import RegionReader
 from nomad_exporter.cluster.regions.render import render_listing
@@ -18,10 +19,11 @@ CONFIG = build_config(settings(), ())
 ANY_SERVER = AskedServer(("default", "s1"), "id-s1", frozenset({"id-s1"}))
 
 
-def region_store(**changed):
+def region_store(*, has_jobs=False, **changed):
     """Return an empty store with the exporter's subjects, whose ``changed`` fields differ from the defaults."""
     store = RegionStore(render_listing)
-    store.configure(replace(subject, **changed) for subject in subjects(CONFIG))
+    subjects = [node_subject(CONFIG), *(job_subjects(CONFIG) if has_jobs else ())]
+    store.configure(replace(subject, **changed) for subject in subjects)
     return store
 
 

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
-from nomad_exporter.cluster.jobs.checks.source import Checks
-from nomad_exporter.cluster.jobs.checks.summary import SummedChecks
+from typing import TYPE_CHECKING
+
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.cluster.jobs.read.model import Capability, Jobs
 from nomad_exporter.cluster.regions.subject import RegionSource
+
+if TYPE_CHECKING:  # An exporter that reads no jobs does not load the code that reads checks.
+    from nomad_exporter.cluster.jobs.checks.source import Checks
+    from nomad_exporter.cluster.jobs.checks.summary import SummedChecks
 
 JOBS: RegionSource[Jobs, JudgedJobs] = RegionSource(name="jobs", permission=Capability.LIST_JOBS)
 

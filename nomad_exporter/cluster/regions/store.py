@@ -57,9 +57,9 @@ class RegionStore(Generic[R]):
         return subject is not None and subject.covers(region)
 
     def configure(self, subjects: Iterable[Subject[Any, Any, Any]]) -> None:
-        """Replace the subjects. Discard the listings of disabled subjects, and judge the other listings again."""
+        """Replace the subjects. Discard the listings of subjects that are gone, and judge the other listings again."""
         with self._lock:
-            self._subjects = {subject.source: subject for subject in subjects if subject.is_enabled}
+            self._subjects = {subject.source: subject for subject in subjects}
             for (region, source), entry in tuple(self._entries.items()):
                 subject = self._subjects.get(source)
                 if subject and subject.covers(region):

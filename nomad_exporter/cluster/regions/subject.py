@@ -1,4 +1,4 @@
-"""Subjects: what is read once for a whole region. ``app/subjects.py`` lists them."""
+"""Subjects: what is read once for a whole region. ``app/exporter.py`` lists them."""
 
 from __future__ import annotations
 
@@ -39,7 +39,6 @@ class Subject(Generic[A, J, M]):
     source: RegionSource[A, J]
     read: Callable[[Session, Snapshot, A | None], A | Failure]
     """Sends all requests of one read, given the session, the server that is asked, and the previous answer or None."""
-    is_enabled: bool
     clusters: frozenset[str] | None = None
     """The clusters whose regions are read, or None for all clusters."""
     has_jobs_token: bool = False

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from nomad_exporter.cluster.jobs.judge.all_jobs import is_selected, named_jobs
+from nomad_exporter.cluster.jobs.judge.patterns import is_selected, named_jobs
 from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob

@@ -89,6 +89,11 @@ class Recorder:
         self._steady_state = find_steady_state(self._record, found, step.record)
         return step
 
+    @property
+    def is_calm(self) -> bool:
+        """Whether the last step has found no fault, and no all-clear is waiting."""
+        return not self._trouble and not self._record.findings
+
     def record(self, known: Knowledge, now: Instant) -> Record:
         """Return the newest record. If that is missing or out of date, return a record that says so."""
         trouble = self._trouble  # Read it first, because ``step`` clears it last.

@@ -6,8 +6,7 @@ from typing import Any
 
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.checks.summary import as_outdated
-from nomad_exporter.cluster.jobs.read.check_results import RegionChecks
+from nomad_exporter.cluster.jobs.read.check_results import RegionChecks, as_outdated
 from nomad_exporter.cluster.jobs.subject import CHECKS
 from nomad_exporter.cluster.regions.choice import newest_failure
 from nomad_exporter.cluster.regions.store import RegionStore

@@ -18,6 +18,9 @@ from nomad_exporter.problems.situation.region_timelines import next_timelines
 CHECK_SECONDS = 5.0
 """How often the watch checks if no finished poll requests an earlier check."""
 
+CALM_CHECK_SECONDS = 15.0
+"""Replaces ``CHECK_SECONDS`` while the only agent is well. Each change of its answers still requests a check."""
+
 MAX_SILENT_AGENTS = 1000
 """If more agents than this do not respond, the watch checks only every ``CHECK_SECONDS``.
 

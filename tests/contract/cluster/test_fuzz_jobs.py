@@ -120,7 +120,7 @@ def check_pages(region):
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_mutated_responses_give_valid_pages_or_a_failure(seed):
     server = BrokenServer(seed)
-    store = region_store(is_enabled=True, clusters=None)
+    store = region_store(has_jobs=True, clusters=None)
     known = {}
     previous = None
     for is_broken in (seed % 2 == 0, True, False):

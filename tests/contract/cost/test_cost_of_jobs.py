@@ -13,7 +13,8 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter.agents.snapshot import Reading
-from nomad_exporter.app.subjects import REFRESH_INTERVALS, subjects
+from nomad_exporter.app.job_subjects import REFRESH_INTERVALS, job_subjects
+from nomad_exporter.app.node_subject import node_subject
 from nomad_exporter.cluster.jobs.checks.options import CheckOptions
 from nomad_exporter.cluster.jobs.checks.source import read_checks
 from nomad_exporter.cluster.jobs.judge.states import BROKEN, JobState
@@ -90,8 +91,8 @@ class Region:
         """Forget all earlier reads."""
         self.store = RegionStore(render_listing)
         self.store.configure(
-            replace(subject, is_enabled=True, clusters=frozenset({REGION.cluster}))
-            for subject in subjects(CONFIG, find_checks=self._find_checks)
+            replace(subject, clusters=frozenset({REGION.cluster}))
+            for subject in [node_subject(CONFIG), *job_subjects(CONFIG, find_checks=self._find_checks)]
         )
 
     @property

@@ -1,9 +1,10 @@
-"""The wiring: what a failed reload leaves unchanged."""
+"""The wiring: what a failed reload leaves unchanged, and how often the problems are looked for."""
 
 from __future__ import annotations
 
 import logging
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
@@ -14,10 +15,12 @@ from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.http_server.systemd import READY
 from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.site import ReloadError
-from tests.support.answers import AGENT
+from tests.support.answers import AGENT, REFUSED
+from tests.support.recordings import situation
 from tests.support.schedules import recorded_log
 from tests.support.sentences import RELOAD_FAILED_IN_LOG
 from tests.support.settings import settings
+from tests.support.simulated_exporter import SimulatedExporter
 from tests.support.waiting import eventually
 
 CONFIG = build_config(settings(), (AGENT,))
@@ -99,3 +102,19 @@ def test_end_of_a_reload_is_reported_until_systemd_takes_the_message() -> None:
         exporter.report_to_systemd()
 
     assert next(replies, None) is None
+
+
+@pytest.mark.no_cover  # The simulation runs on greenlets.
+@pytest.mark.parametrize(
+    ("names", "has_died", "seconds"), [("a", False, 15), ("a", True, 5), ("ab", False, 5)], ids=["calm", "dead", "two"]
+)
+def test_only_a_single_healthy_agent_is_checked_less_often(names, has_died, seconds):
+    answers = REFUSED if has_died else situation("2.0.5/healthy/c1-client")
+    with closing(SimulatedExporter(dict.fromkeys(names, answers))) as exporter:
+        exporter.run(60.5)
+        ages = []
+        for _ in range(30):
+            exporter.run(1.0)
+            ages.append(int(exporter.get("/health/problems").headers["Age"]))
+
+    assert max(ages) + 1 == seconds

@@ -10,7 +10,8 @@ from datetime import UTC, datetime
 import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.app.subjects import subjects
+from nomad_exporter.app.job_subjects import job_subjects
+from nomad_exporter.app.node_subject import node_subject
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.regions.listing import Listing
 from nomad_exporter.config.model import build_config
@@ -101,7 +102,8 @@ def test_only_a_recent_list_of_nodes_can_show_that_a_node_is_gone(age, missing):
     server.allocations["logs"] = [allocation("failed")]
     snapshot = Snapshot(AGENT).after(recorded(SELF, LEADER))
     listed_at = snapshot.last_poll_ended + -age
-    nodes_subject, jobs_subject, _ = subjects(CONFIG, find_nodes=lambda _: listing)
+    nodes_subject = node_subject(CONFIG)
+    jobs_subject, _ = job_subjects(CONFIG, find_nodes=lambda _: listing)
     listing = Listing(snapshot.server_region, nodes_subject, Nodes(listed=()), listed_at, listed_at, ANY_SERVER, None)
 
     jobs = jobs_subject.read(Session(server.send, lambda: server.now, 10.0), snapshot, None)

@@ -18,7 +18,6 @@ from nomad_exporter.cluster.jobs.checks.allocations import AllocationList, Check
 from nomad_exporter.cluster.jobs.read.check_results import Provider
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, Nanoseconds, escape, shown, to_seconds
 from nomad_exporter.cluster.jobs.read.endpoints.task_groups import (
-    DEFAULT_HEALTHY_DEADLINE,
     CheckBlock,
     GroupBlock,
     Lifecycle,
@@ -26,6 +25,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.task_groups import (
 )
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
+from nomad_exporter.cluster.jobs.read.troubles import DEFAULT_HEALTHY_DEADLINE
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 

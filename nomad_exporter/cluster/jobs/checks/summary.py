@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from itertools import takewhile
 from typing import NamedTuple
 
@@ -138,18 +138,6 @@ def _find_oldest_known(checks: Checks, provider: Provider) -> Instant | None:
 
 def _is_settled(job: JobChecks) -> bool:
     return all(group.passing == group.allocations and not group.recovered for group in job.groups)
-
-
-def as_outdated(checks: RegionChecks, failure: Failure | None) -> RegionChecks:
-    """Return what is left of results that are no longer read. All are unknown, but a fault stays a fault."""
-    by_job = {
-        key: JobChecks(
-            tuple(structs.replace(group, passing=0, starting=0, unknown=group.allocations) for group in job.groups),
-            failure,
-        )
-        for key, job in checks.by_job.items()
-    }
-    return replace(checks, by_job=by_job, is_current=False, failure=failure)
 
 
 def _look_up(allocation: CheckedAllocation, checks: Checks) -> list[_Seen]:

@@ -3,22 +3,18 @@
 from __future__ import annotations
 
 import math
-import re
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import fields, replace
-from fnmatch import fnmatchcase
-from functools import lru_cache
 from typing import NamedTuple
 
 from nomad_exporter.cluster.jobs.judge.awaited_checks import await_checks, await_first_checks
 from nomad_exporter.cluster.jobs.judge.one_job import judge_job
 from nomad_exporter.cluster.jobs.judge.patience import has_stayed_down
+from nomad_exporter.cluster.jobs.judge.patterns import is_selected, named_jobs
 from nomad_exporter.cluster.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs, tally_jobs, tally_namespaces
 from nomad_exporter.cluster.jobs.read.check_results import NO_CHECKS, JobChecks
 from nomad_exporter.cluster.jobs.read.model import JobKey, Jobs
-
-_WILDCARD = re.compile(r"[*?[]")
 
 
 class _Patterns(NamedTuple):
@@ -84,17 +80,6 @@ def _is_equal_except_for_jobs(new: Jobs, old: Jobs) -> bool:
     """Return whether two reads agree in everything but the jobs themselves."""
     names = (field.name for field in fields(Jobs) if field.name != "by_key")
     return all(getattr(new, name) == getattr(old, name) for name in names)
-
-
-def is_selected(key: JobKey, patterns: Iterable[str]) -> bool:
-    """Return whether one of these shell patterns over ``namespace/ID`` matches a job."""
-    return any(fnmatchcase(str(key), pattern) for pattern in patterns)
-
-
-@lru_cache(maxsize=1)  # Each job is looked up in the same patterns.
-def named_jobs(patterns: tuple[str, ...]) -> Collection[JobKey]:
-    """Return the jobs that these shell patterns name without a wildcard, in the order of the patterns."""
-    return dict.fromkeys(JobKey(*pattern.split("/", 1)) for pattern in patterns if not _WILDCARD.search(pattern))
 
 
 def _checks_of(jobs: Jobs, key: JobKey) -> JobChecks:

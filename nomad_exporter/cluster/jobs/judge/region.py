@@ -9,7 +9,7 @@ from nomad_exporter.agents.judge.verdict import describe_failure
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.cluster.jobs.read.model import Obstacle
-from nomad_exporter.cluster.jobs.read.source import OBSTACLES
+from nomad_exporter.cluster.jobs.read.obstacles import OBSTACLES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.output.reports.remedy import Remedy

@@ -10,10 +10,15 @@ from nomad_exporter.cluster.jobs.judge.causes import describe_trouble, placement
 from nomad_exporter.cluster.jobs.judge.diagnosis import Diagnosis
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.texts import format_time
-from nomad_exporter.cluster.jobs.read.endpoints.task_groups import DEFAULT_HEALTHY_DEADLINE
-from nomad_exporter.cluster.jobs.read.evidence import PLANNING_GRACE
 from nomad_exporter.cluster.jobs.read.model import DeploymentStatus, Group, Job
-from nomad_exporter.cluster.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
+from nomad_exporter.cluster.jobs.read.troubles import (
+    DEFAULT_HEALTHY_DEADLINE,
+    EVICTIONS,
+    PLANNING_GRACE,
+    Cause,
+    Phase,
+    Trouble,
+)
 
 START_PATIENCE: Mapping[Cause, float] = {
     Cause.TEMPLATE_WAITING: 60.0,

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum, auto
 
-from msgspec import Struct
-from msgspec.structs import replace
+from msgspec import Struct, structs
 
 from nomad_exporter.cluster.jobs.read.troubles import Origin
 from nomad_exporter.nomad.failures import Failure
@@ -67,7 +66,7 @@ class GroupChecks(Struct, frozen=True, kw_only=True, gc=False):
 
     def with_starting(self, number: int) -> GroupChecks:
         """Return the results with so many more allocations that are starting."""
-        return replace(self, allocations=self.allocations + number, starting=self.starting + number)
+        return structs.replace(self, allocations=self.allocations + number, starting=self.starting + number)
 
 
 class JobChecks(Struct, frozen=True, gc=False):
@@ -102,3 +101,15 @@ class RegionChecks:
     """Why there is no such list. None if there is a list, or if no read has failed."""
     is_token_passed_on: bool = False
     """Whether clients receive the jobs token, because ACLs are on and Nomad's own checks are read."""
+
+
+def as_outdated(checks: RegionChecks, failure: Failure | None) -> RegionChecks:
+    """Return what is left of results that are no longer read. All are unknown, but a fault stays a fault."""
+    by_job = {
+        key: JobChecks(
+            tuple(structs.replace(group, passing=0, starting=0, unknown=group.allocations) for group in job.groups),
+            failure,
+        )
+        for key, job in checks.by_job.items()
+    }
+    return replace(checks, by_job=by_job, is_current=False, failure=failure)

@@ -12,13 +12,11 @@ from nomad_exporter.cluster.jobs.read.endpoints.allocations import Allocation, A
 from nomad_exporter.cluster.jobs.read.endpoints.specification import Specification
 from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Lifecycle
 from nomad_exporter.cluster.jobs.read.model import Deployment, DeploymentStatus, Group, PlacementReason
-from nomad_exporter.cluster.jobs.read.troubles import Cause, Phase, TaskError, Trouble
+from nomad_exporter.cluster.jobs.read.troubles import PLANNING_GRACE, Cause, Phase, TaskError, Trouble
 
 LOOP_FAILURES = 2
 """So many failures of a task, between which it has not run well, are a crash loop."""
 
-PLANNING_GRACE = 30.0
-"""The seconds for which a loop outlasts the failure of its allocation. Nomad takes a moment to plan the replacement."""
 
 _SILENT_WAITS = (Wait.START, Wait.STOP)
 """The waits that the events do not explain. They count only after the job's specification has been read."""

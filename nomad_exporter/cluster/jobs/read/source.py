@@ -29,7 +29,6 @@ Nomad's ``/v1/jobs/statuses`` is not used, because it needs ``read-job`` and has
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
 from dataclasses import replace
 
 from nomad_exporter.cluster.jobs.read.answers import Answers
@@ -41,39 +40,21 @@ from nomad_exporter.cluster.jobs.read.endpoints.job_list import JobList, read_jo
 from nomad_exporter.cluster.jobs.read.endpoints.starts import read_starts
 from nomad_exporter.cluster.jobs.read.fact_kinds import JobFacts, read_job_facts
 from nomad_exporter.cluster.jobs.read.model import Capability, Jobs, Obstacle
+from nomad_exporter.cluster.jobs.read.obstacles import OBSTACLES, POLICY_REMEDY
 from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.jobs.read.run_lists import RunLists, read_run_lists
 from nomad_exporter.cluster.jobs.read.session import JobSession, is_denied
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.mistakes import RUN_INIT
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.versions import major_and_minor
 
-__all__ = ["OBSTACLES", "JobOptions", "is_too_old", "read_jobs"]
+__all__ = ["JobOptions", "is_too_old", "read_jobs"]
 
 OLDEST_VERSION = (1, 4)
 """The oldest Nomad whose jobs are read."""
 
-_POLICY_REMEDY = (
-    "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job. "
-    f"Do not give these capabilities to the token that clients receive. {RUN_INIT} "
-    "To monitor no jobs, set --no-poll.jobs."
-)
-
-OBSTACLES: Mapping[Obstacle, Failure] = {
-    Obstacle.PERMISSION: Failure(
-        FailureReason.UNAUTHORIZED, "no valid token has the capability list-jobs", remedy=_POLICY_REMEDY
-    ),
-    Obstacle.VERSION: Failure(
-        FailureReason.STATUS,
-        "Nomad is older than 1.4",
-        remedy="Upgrade the servers to Nomad 1.4 or later. To monitor no jobs, set --no-poll.jobs.",
-    ),
-}
-"""The cause and the remedy of each obstacle. If the user has asked for jobs, a read fails with this failure."""
-
 _SCALING_DENIED = Failure(
-    FailureReason.UNAUTHORIZED, "no token has the capability read-job or read-job-scaling", remedy=_POLICY_REMEDY
+    FailureReason.UNAUTHORIZED, "no token has the capability read-job or read-job-scaling", remedy=POLICY_REMEDY
 )
 
 

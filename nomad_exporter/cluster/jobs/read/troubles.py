@@ -6,6 +6,12 @@ from enum import Enum, StrEnum, auto
 
 from msgspec import Struct
 
+DEFAULT_HEALTHY_DEADLINE = 300.0
+"""The seconds that Nomad gives an allocation to become healthy, unless the job sets a ``healthy_deadline``."""
+
+PLANNING_GRACE = 30.0
+"""The seconds for which a loop outlasts the failure of its allocation. Nomad takes a moment to plan the replacement."""
+
 
 class Cause(StrEnum):
     """Why a job is broken. The value is the label ``cause`` of ``nomad_job_cause``."""

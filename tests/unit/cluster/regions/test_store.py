@@ -62,7 +62,7 @@ def test_only_the_regions_to_keep_remain():
 
 def test_disabled_subject_loses_its_listings_and_takes_no_new_ones():
     store = store_with(EAST)
-    store.configure(replace(subject, is_enabled=False) for subject in store.subjects)
+    store.configure([])
 
     assert store.record(WEST, Reading(NODES, ONE_NODE, NOW, 0.0), ANY_SERVER) is None
     assert store.fresh_entries(NOW) == []

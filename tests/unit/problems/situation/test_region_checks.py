@@ -7,7 +7,7 @@ import pytest
 from nomad_exporter.agents.metrics.render import render_agent
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
-from nomad_exporter.app.subjects import subjects
+from nomad_exporter.app.job_subjects import job_subjects
 from nomad_exporter.cluster.jobs.read.model import Jobs
 from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
 from nomad_exporter.cluster.regions.render import render_listing, render_regions
@@ -38,8 +38,10 @@ class Stores:
         for source in (HEALTH, SELF):
             self.agents.record(SERVER, recorded(source, "2.0.5/healthy/s2-leader"))
         self.regions = RegionStore(render_listing)
-        wired = subjects(CONFIG, find_checks=lambda key: region_checks(key, self.agents, self.regions, self.nomad.now))
-        self.regions.configure(replace(subject, is_enabled=True, clusters=None) for subject in wired)
+        wired = job_subjects(
+            CONFIG, find_checks=lambda key: region_checks(key, self.agents, self.regions, self.nomad.now)
+        )
+        self.regions.configure(replace(subject, clusters=None) for subject in wired)
         self.read_jobs()
 
     def read_jobs(self):

@@ -9,7 +9,7 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
 from nomad_exporter.cluster.jobs.judge.region import SWITCHED_OFF
 from nomad_exporter.cluster.jobs.read.model import Jobs, Obstacle
-from nomad_exporter.cluster.jobs.read.source import OBSTACLES
+from nomad_exporter.cluster.jobs.read.obstacles import OBSTACLES
 from nomad_exporter.cluster.jobs.subject import JOBS
 from nomad_exporter.nomad.agent import Address, Agent, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -28,7 +28,7 @@ def site():
     store = Store([SERVER], render_agent)
     for source in (HEALTH, SELF):
         store.record(SERVER, recorded(source, "2.0.5/healthy/s2-leader"))
-    return site_of(store, regions=region_store(is_enabled=True, clusters=frozenset({"default"}), max_age=MAX_AGE))
+    return site_of(store, regions=region_store(has_jobs=True, clusters=frozenset({"default"}), max_age=MAX_AGE))
 
 
 def read(site, jobs):

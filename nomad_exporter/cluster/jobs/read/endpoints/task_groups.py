@@ -9,9 +9,6 @@ from msgspec import Struct
 from nomad_exporter.cluster.jobs.read.check_results import Provider
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Name, Nanoseconds
 
-DEFAULT_HEALTHY_DEADLINE = 300.0
-"""The seconds that Nomad gives an allocation to become healthy, unless the job sets a ``healthy_deadline``."""
-
 
 class Lifecycle(Enum):
     """When a task is meant to run."""

@@ -4,8 +4,7 @@ import pytest
 
 from nomad_exporter.cluster.jobs.checks.allocations import RESCAN_SECONDS
 from nomad_exporter.cluster.jobs.checks.source import USAGE_SECONDS
-from nomad_exporter.cluster.jobs.checks.summary import as_outdated
-from nomad_exporter.cluster.jobs.read.check_results import Omission, RegionChecks
+from nomad_exporter.cluster.jobs.read.check_results import Omission, RegionChecks, as_outdated
 from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.nomad.reply import Reply
 from tests.support.answers import REFUSED

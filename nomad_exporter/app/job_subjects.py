@@ -1,33 +1,28 @@
-"""The subjects that the exporter reads from each region."""
+"""How the exporter reads the jobs of each region, and their service checks."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cluster.discovery.cluster import Discovery
-from nomad_exporter.cluster.discovery.node_names import node_names
 from nomad_exporter.cluster.jobs.checks.metrics import CHECK_METRICS
 from nomad_exporter.cluster.jobs.checks.options import CheckOptions, may_have_acls
 from nomad_exporter.cluster.jobs.checks.source import Checks, read_checks
 from nomad_exporter.cluster.jobs.checks.summary import sum_checks
-from nomad_exporter.cluster.jobs.judge.all_jobs import is_selected, judge_jobs, shift_jobs
+from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs, shift_jobs
+from nomad_exporter.cluster.jobs.judge.patterns import is_selected
 from nomad_exporter.cluster.jobs.metrics import job_metrics
 from nomad_exporter.cluster.jobs.read.check_results import RegionChecks
 from nomad_exporter.cluster.jobs.read.model import Jobs
 from nomad_exporter.cluster.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
-from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes, shift_nodes
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
-from nomad_exporter.cluster.nodes.metrics import MINIMAL_NODE_METRICS, NODE_METRICS
-from nomad_exporter.cluster.nodes.read.history_source import read_nodes
-from nomad_exporter.cluster.nodes.read.model import Nodes, with_names
+from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.source import read_node_list
-from nomad_exporter.cluster.nodes.subject import NODES
 from nomad_exporter.cluster.regions.listing import Listing
 from nomad_exporter.cluster.regions.metrics import SubjectMetrics
 from nomad_exporter.cluster.regions.subject import Subject
@@ -48,33 +43,19 @@ REFRESH_INTERVALS = 1.5
 """After how many intervals a client is asked again about passing checks. That is in every second read."""
 
 
-def subjects(
+def job_subjects(
     config: Config,
-    discoveries: Iterable[Discovery] = (),
     find_nodes: FindNodes = lambda _: None,
     find_checks: FindChecks = lambda _: RegionChecks(),
     consul: Send | None = None,
 ) -> list[Subject[Any, Any, SubjectMetrics[Any, Any]]]:
-    """Return all subjects under this configuration, including those that are switched off.
+    """Return the subjects of the jobs and of their service checks.
 
     ``consul`` sends a request to Consul, if Consul is configured.
     """
-    nodes = Subject(
-        source=NODES,
-        read=lambda session, _server, previous: read_nodes(session, previous),
-        is_enabled=True,
-        interval=config.poll.interval,
-        timeout=config.poll.timeout,
-        max_age=config.poll.max_age,
-        metrics=MINIMAL_NODE_METRICS if config.settings.minimal_client_metrics else NODE_METRICS,
-        annotate=partial(with_names, node_names(discoveries)),
-        judge=judge_nodes,
-        shift=shift_nodes,
-    )
     jobs = Subject(
         source=JOBS,
         read=partial(_read_jobs, config.jobs, find_nodes),
-        is_enabled=bool(config.jobs.clusters),
         clusters=config.jobs.clusters,
         has_jobs_token=True,
         interval=config.jobs.interval,
@@ -89,7 +70,6 @@ def subjects(
     checks = Subject(
         source=CHECKS,
         read=partial(_read_checks, config, consul),
-        is_enabled=jobs.is_enabled,
         clusters=jobs.clusters,
         interval=config.checks.interval,
         timeout=config.checks.timeout,
@@ -97,7 +77,7 @@ def subjects(
         metrics=CHECK_METRICS,
         judge=lambda answer, previous, _now: sum_checks(answer, previous),
     )
-    return [nodes, jobs, checks]
+    return [jobs, checks]
 
 
 def _read_jobs(

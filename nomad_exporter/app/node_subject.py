@@ -1,0 +1,33 @@
+"""How the exporter reads the nodes of each region."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import partial
+from typing import Any
+
+from nomad_exporter.cluster.discovery.cluster import Discovery
+from nomad_exporter.cluster.discovery.node_names import node_names
+from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes, shift_nodes
+from nomad_exporter.cluster.nodes.metrics import MINIMAL_NODE_METRICS, NODE_METRICS
+from nomad_exporter.cluster.nodes.read.history_source import read_nodes
+from nomad_exporter.cluster.nodes.read.model import with_names
+from nomad_exporter.cluster.nodes.subject import NODES
+from nomad_exporter.cluster.regions.metrics import SubjectMetrics
+from nomad_exporter.cluster.regions.subject import Subject
+from nomad_exporter.config.model import Config
+
+
+def node_subject(config: Config, discoveries: Iterable[Discovery] = ()) -> Subject[Any, Any, SubjectMetrics[Any, Any]]:
+    """Return the subject of the nodes, which get the names that these ``discoveries`` have given to their clients."""
+    return Subject(
+        source=NODES,
+        read=lambda session, _server, previous: read_nodes(session, previous),
+        interval=config.poll.interval,
+        timeout=config.poll.timeout,
+        max_age=config.poll.max_age,
+        metrics=MINIMAL_NODE_METRICS if config.settings.minimal_client_metrics else NODE_METRICS,
+        annotate=partial(with_names, node_names(discoveries)),
+        judge=judge_nodes,
+        shift=shift_nodes,
+    )
