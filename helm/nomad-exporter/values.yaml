@@ -29,15 +29,19 @@ serviceMonitor:
   # Create a ServiceMonitor for the Prometheus operator.
   enabled: false
   # Labels by which the operator selects the ServiceMonitor, such as `{release: kube-prometheus-stack}`.
-  labels: {}
-  # Additional fields of the ServiceMonitor's endpoint, such as `interval` and `metricRelabelings`.
+  additionalLabels: {}
+  # Time between two scrapes, such as `30s`. If it is empty, Prometheus uses its own default.
+  interval: ""
+  # Additional fields of the ServiceMonitor's endpoint, such as `scrapeTimeout` and `metricRelabelings`.
   endpoint: {}
 
 podMonitor:
   # Create a PodMonitor instead of a ServiceMonitor. The chart refuses to create both.
   enabled: false
   # Labels by which the operator selects the PodMonitor.
-  labels: {}
+  additionalLabels: {}
+  # Time between two scrapes, such as `30s`. If it is empty, Prometheus uses its own default.
+  interval: ""
   # Additional fields of the PodMonitor's endpoint.
   endpoint: {}
 
@@ -50,7 +54,7 @@ scrapeConfig:
   # The chart also creates a Secret with an empty token, which replaces the token of a [scrape class](#scrape-classes).
   enabled: false
   # Labels by which the operator selects the ScrapeConfigs.
-  labels: {}
+  additionalLabels: {}
   # Nomad regions of the agents. The list must not be empty.
   # If the agents use TLS, list every region, because the region is part of the name in their certificates.
   regions: [global]
@@ -65,7 +69,7 @@ prometheusRule:
   # Create a PrometheusRule with [the project's alerts](../../docs/runbooks.md).
   enabled: false
   # Labels by which the operator selects the PrometheusRule.
-  labels: {}
+  additionalLabels: {}
   # URL of the runbooks that the alerts and the dashboards link to, such as `https://wiki.example.org/nomad`.
   # If it is empty, they link to `/runbooks` of an exporter.
   runbooks: ""
@@ -137,9 +141,9 @@ podSecurityContext:
 
 # Scheduling
 
-# Number of exporters. Set 2 for [a redundant pair](../../docs/guide/install.md#which-layout).
+# Number of exporters. If it is not set, one exporter runs. Set 2 for [a redundant pair](../../docs/guide/install.md#which-layout).
 # Each exporter polls every agent.
-replicas: 1
+replicaCount: null
 
 # Constraints that spread the Pods over Kubernetes nodes or zones. The chart adds the `labelSelector`.
 topologySpreadConstraints: []

@@ -31,6 +31,7 @@ from tests.support.helm import (
     validate,
 )
 from tests.support.real_tools import require_tool
+from tools.public.declared import FORMER_CHART_VALUES
 from tools.rules import FILES, load_alerts, load_groups
 
 pytestmark = pytest.mark.slow
@@ -48,7 +49,7 @@ EVERYTHING: dict[str, Any] = {
         "verdict": {"max_apply_lag": 1000000, "trust_gossip": False},
     },
     "secrets": ["nomad", "another.secret"],
-    "replicas": 2,
+    "replicaCount": 2,
     "image": {"repository": "registry.example.org/nomad-exporter", "digest": f"sha256:{'0' * 64}"},
     "imagePullSecrets": [{"name": "registry"}],
     "extraArgs": ["--log.format=json"],
@@ -67,8 +68,8 @@ EVERYTHING: dict[str, Any] = {
     "podLabels": {"tier": "monitoring"},
     "podAnnotations": {"prometheus.io/scrape": "true"},
     "service": {"type": "NodePort", "annotations": {"note": "1"}},
-    "serviceMonitor": {"enabled": True, "labels": {"release": "prometheus"}, "endpoint": {"interval": "15s"}},
-    "prometheusRule": {"enabled": True, "labels": {"release": "prometheus"}},
+    "serviceMonitor": {"enabled": True, "additionalLabels": {"release": "prometheus"}, "interval": "15s"},
+    "prometheusRule": {"enabled": True, "additionalLabels": {"release": "prometheus"}},
     "scrapeConfig": {
         "enabled": True,
         "regions": ["eu", "US_1"],
@@ -239,6 +240,36 @@ def test_policy_budget_and_monitor_select_the_exporter() -> None:
         <= found["Service"]["metadata"]["labels"].items()
     )
     assert "PodDisruptionBudget" not in render(FLEET)
+
+
+@pytest.mark.parametrize(("former", "current"), FORMER_CHART_VALUES.items())
+def test_former_name_of_a_value_has_the_same_effect(former: str, current: str) -> None:
+    feature, _, _ = former.rpartition(".")
+    values = {**FLEET, feature: {"enabled": True}} if feature else FLEET
+    value = '{"release": "on"}' if feature else "2"
+
+    by_former, by_current = (template("helm4", values, f"--set-json={name}={value}") for name in (former, current))
+
+    assert by_former.returncode == 0, by_former.stderr
+    assert by_former.stdout == by_current.stdout != template("helm4", values).stdout
+
+
+@pytest.mark.parametrize(
+    ("values", "count"),
+    [({}, 1), ({"replicas": 0}, 0), ({"replicas": 2, "replicaCount": 1}, 1), ({"replicas": 1, "replicaCount": 0}, 0)],
+)
+def test_replica_count_takes_precedence_if_it_is_set(values: dict[str, int], count: int) -> None:
+    assert render({**FLEET, **values})["Deployment"]["spec"]["replicas"] == count
+
+
+def test_current_names_of_a_monitor_take_precedence() -> None:
+    former = {"labels": {"release": "old", "team": "a"}, "endpoint": {"interval": "1m", "scrapeTimeout": "5s"}}
+    current = {"additionalLabels": {"release": "new"}, "interval": "15s"}
+
+    monitor = render({**FLEET, "serviceMonitor": {"enabled": True, **former, **current}})["ServiceMonitor"]
+
+    assert monitor["metadata"]["labels"].items() >= {"release": "new", "team": "a"}.items()
+    assert monitor["spec"]["endpoints"] == [{"port": "http", "interval": "15s", "scrapeTimeout": "5s"}]
 
 
 def test_rules_and_dashboards_are_those_of_the_project() -> None:

@@ -17,6 +17,7 @@ import yaml
 
 from tests.support.helm import CHART, ROOT, VERSIONS, helm, manifests
 from tests.support.profiles import share
+from tools.public.declared import FORMER_CHART_VALUES
 
 RELEASED_VALUES = sorted((ROOT / "tests/chart_values").glob("*.yaml"))
 DEFAULTS = yaml.safe_load((CHART / "values.yaml").read_text())
@@ -25,6 +26,7 @@ AGENT = "--set=config.agents[0].address=https://10.0.0.1:4646"
 FEATURES = [name for name, value in DEFAULTS.items() if isinstance(value, dict) and "enabled" in value]
 CHANGES = [
     "replicas=2",
+    "replicaCount=2",
     "configSecret=agents",
     "config.discover[0].address=https://10.0.0.2:4646",
     *(f"{feature}.enabled=true" for feature in FEATURES),
@@ -75,6 +77,10 @@ def test_every_new_value_gets_its_default(program: str, upgraded_chart: Path) ->
     configmap.write_text('{{ include "nomad-exporter.setDefaults" . }}{{ toYaml .Values }}')
 
     [values] = manifests(render(program, upgraded_chart, "--show-only=templates/configmap.yaml"))
+    for former in FORMER_CHART_VALUES:
+        feature, _, key = former.rpartition(".")
+        parent = values[feature] if feature else values
+        parent.pop(key, None)
 
     assert values == DEFAULTS | kept_defaults(upgraded_chart), "repeat each new value in templates/_defaults.tpl"
 

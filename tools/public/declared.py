@@ -101,8 +101,19 @@ def alerts_file_keys() -> Iterator[str]:
     yield from (f"alerts.ALERT.SEVERITY.{key}" for key in alerts_file.ALERT_KEYS)
 
 
+FORMER_CHART_VALUES = {
+    "podMonitor.labels": "podMonitor.additionalLabels",
+    "prometheusRule.labels": "prometheusRule.additionalLabels",
+    "replicas": "replicaCount",
+    "scrapeConfig.labels": "scrapeConfig.additionalLabels",
+    "serviceMonitor.labels": "serviceMonitor.additionalLabels",
+}
+"""The current name of each renamed value. The chart accepts both, and documents only the current name."""
+
+
 def chart_values() -> Iterator[str]:
-    return (name for name, _, _ in documented_values())
+    yield from (name for name, _, _ in documented_values())
+    yield from FORMER_CHART_VALUES
 
 
 # Results.

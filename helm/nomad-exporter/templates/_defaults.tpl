@@ -7,18 +7,26 @@ Do not repeat the older values. If one of them is missing, the user has removed 
 {{- define "nomad-exporter.addedValues" -}}
 config:
   discover: []
+serviceMonitor:
+  additionalLabels: {}
+  interval: ""
+podMonitor:
+  additionalLabels: {}
+  interval: ""
 scrapeConfig:
   enabled: false
-  labels: {}
+  additionalLabels: {}
   regions: [global]
   tlsConfig: {}
   spec: {}
 prometheusRule:
+  additionalLabels: {}
   runbooks: ""
   ephemeralNodes:
     pools: []
     classes: []
   alerts: {}
+replicaCount: null
 {{- end }}
 
 {{/* Add the missing values to .Values. Every template calls this first, so that the order of rendering does not matter. */}}

@@ -4,7 +4,7 @@ kind: Deployment
 metadata:
   {{- include "nomad-exporter.metadata" (list . "" nil) | nindent 2 }}
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ include "nomad-exporter.replicaCount" . }}
   selector:
     matchLabels:
       {{- include "nomad-exporter.selectorLabels" . | nindent 6 }}

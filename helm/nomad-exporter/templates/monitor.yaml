@@ -6,17 +6,22 @@
 {{- range $kind, $monitor := $kinds }}
 {{- with index $monitor 0 }}
 {{- if .enabled }}
+{{- $labels := include "nomad-exporter.additionalLabels" . | fromJson }}
+{{- $endpoint := deepCopy (.endpoint | default dict) }}
+{{- with .interval }}
+  {{- $_ := set $endpoint "interval" . }}
+{{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: {{ $kind }}
 metadata:
-  {{- include "nomad-exporter.metadata" (list $ "" .labels) | nindent 2 }}
+  {{- include "nomad-exporter.metadata" (list $ "" $labels) | nindent 2 }}
 spec:
   selector:
     matchLabels:
       {{- include "nomad-exporter.selectorLabels" $ | nindent 6 }}
   {{ index $monitor 1 }}:
     - port: http
-      {{- with .endpoint }}
+      {{- with $endpoint }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
 {{- end }}

@@ -2,6 +2,7 @@
 {{- with .Values.scrapeConfig }}
 {{- if .enabled }}
 {{- $values := . }}
+{{- $labels := include "nomad-exporter.additionalLabels" . | fromJson }}
 {{- range $key, $_ := pick .spec "authorization" "basicAuth" "oauth2" }}
 {{- fail (printf "scrapeConfig.spec.%s: Nomad asks for no token there, and Prometheus would send it to every agent" $key) }}
 {{- end }}
@@ -19,7 +20,7 @@ items:
     kind: ScrapeConfig
     metadata:
       {{- $suffix := regexReplaceAll "[^a-z0-9]" (printf "-%s-%ss" $region $role | lower) "-" }}
-      {{- include "nomad-exporter.metadata" (list $ $suffix $values.labels) | nindent 6 }}
+      {{- include "nomad-exporter.metadata" (list $ $suffix $labels) | nindent 6 }}
     spec:
       httpSDConfigs:
         - url: {{ printf "%s/sd?role=%s" $exporter $role | quote }}

@@ -64,7 +64,7 @@ def test_every_value_is_documented_and_in_the_schema() -> None:
     documented = {row.split(" | ")[0].removeprefix("| ") for row in chart_values().splitlines()}
 
     assert list(undocumented(VALUES, documented)) == []
-    assert set(SCHEMA["properties"]) == {*VALUES, "global", "enabled"}
+    assert set(SCHEMA["properties"]) == {*VALUES, "global", "enabled", "replicas"}
 
 
 def test_every_template_first_sets_the_defaults() -> None:
