@@ -139,6 +139,27 @@ podSecurityContext:
   runAsNonRoot: true
   seccompProfile: {type: RuntimeDefault}
 
+# Changes to the exporter's own startup probe, which asks `/-/healthy`, such as `{failureThreshold: 150}`.
+# The chart merges them into its probe. Another handler, such as `tcpSocket`, replaces `httpGet`.
+startupProbe: {}
+
+# Changes to the exporter's own liveness probe, which asks `/-/healthy`.
+livenessProbe: {}
+
+# Changes to the exporter's own readiness probe, which asks `/-/ready`.
+readinessProbe: {}
+
+serviceAccount:
+  # Create a ServiceAccount for the Pods. The exporter needs no permissions in Kubernetes.
+  create: false
+  # Name of the Pods' ServiceAccount.
+  # If it is empty, a created account has the name of the other objects. Without `create`, the Pods then use `default`.
+  name: ""
+  # Annotations of the created ServiceAccount.
+  annotations: {}
+  # Mount the account's token into the Pods, for example for a Vault agent.
+  automountServiceAccountToken: false
+
 # Scheduling
 
 # Number of exporters. If it is not set, one exporter runs. Set 2 for [a redundant pair](../../docs/guide/install.md#which-layout).
@@ -163,8 +184,10 @@ priorityClassName: ""
 # Network
 
 service:
-  # Type of the Service, whose port is 9441.
+  # Type of the Service.
   type: ClusterIP
+  # Port of the Service. The port of the Pods is always 9441.
+  port: 9441
   # Annotations of the Service.
   annotations: {}
 
@@ -176,6 +199,9 @@ networkPolicy:
   from: [{podSelector: {}}]
 
 # Names and labels
+
+# Replacement for `nomad-exporter` in the names of the Kubernetes objects. It changes no label or selector.
+nameOverride: ""
 
 # Name of the Kubernetes objects. If it is empty, the chart derives the name from the name of the release.
 fullnameOverride: ""

@@ -63,6 +63,8 @@ EVERYTHING: dict[str, Any] = {
     "topologySpreadConstraints": [
         {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule"}
     ],
+    "serviceAccount": {"create": True, "name": "on", "annotations": {"note": "{{ a }}: 'b'"}},
+    "livenessProbe": {"initialDelaySeconds": 5},
     "priorityClassName": "monitoring",
     "commonLabels": {"team": "platform"},
     "podLabels": {"tier": "monitoring"},
@@ -190,6 +192,50 @@ def test_probes_ask_about_the_exporter_and_not_about_its_agents() -> None:
     assert container["startupProbe"]["httpGet"]["path"] == "/-/healthy"
     assert container["livenessProbe"]["httpGet"]["path"] == "/-/healthy"
     assert container["readinessProbe"]["httpGet"]["path"] == "/-/ready"
+
+
+def test_changes_are_merged_into_the_probes() -> None:
+    changes = {"livenessProbe": {"httpGet": {"scheme": "HTTPS"}}, "readinessProbe": {"tcpSocket": {"port": "http"}}}
+
+    [container] = render({**FLEET, **changes})["Deployment"]["spec"]["template"]["spec"]["containers"]
+
+    assert container["livenessProbe"]["httpGet"] == {"path": "/-/healthy", "port": "http", "scheme": "HTTPS"}
+    assert container["readinessProbe"].keys() == {"tcpSocket", "timeoutSeconds", "periodSeconds", "failureThreshold"}
+
+
+@pytest.mark.parametrize(
+    ("account", "used", "created"),
+    [
+        ({}, None, None),
+        ({"name": "vault"}, "vault", None),
+        ({"create": True}, "nomad-exporter", "nomad-exporter"),
+        ({"create": True, "name": "vault"}, "vault", "vault"),
+    ],
+)
+def test_both_pods_use_the_service_account(account: dict[str, Any], used: str | None, created: str | None) -> None:
+    found = render({**FLEET, "serviceAccount": {**account, "automountServiceAccountToken": True}})
+    accounts = [(pod.get("serviceAccountName"), pod["automountServiceAccountToken"]) for pod in pods([*found.values()])]
+
+    assert accounts == [(used, True)] * 2
+    assert found.get("ServiceAccount", {}).get("metadata", {}).get("name") == created
+
+
+def test_name_override_changes_no_selector() -> None:
+    renamed = render({**FLEET, "nameOverride": "watch"})
+
+    assert renamed["Deployment"]["spec"]["selector"] == render(FLEET)["Deployment"]["spec"]["selector"]
+
+
+def test_everything_follows_the_name_and_the_port_of_the_service() -> None:
+    values = {**EVERYTHING, "nameOverride": "watch", "service": {"port": 80}}
+
+    found = render(values, release="prod")
+    installed = helm("helm4", "install", "prod", CHART, "--dry-run=client", values=values).stdout
+
+    assert found["Service"]["spec"]["ports"] == [{"name": "http", "port": 80, "targetPort": "http"}]
+    assert set(re.findall(r"http://(\S+)\.\w+\.svc:(\d+)", installed)) == {("prod-watch", "80")}
+    assert "service/prod-watch 9441:80" in installed
+    assert "prod-nomad-exporter" not in installed
 
 
 def test_hanging_exporter_is_replaced_soon() -> None:

@@ -26,7 +26,18 @@ prometheusRule:
     pools: []
     classes: []
   alerts: {}
+startupProbe: {}
+livenessProbe: {}
+readinessProbe: {}
+serviceAccount:
+  create: false
+  name: ""
+  annotations: {}
+  automountServiceAccountToken: false
 replicaCount: null
+service:
+  port: 9441
+nameOverride: ""
 {{- end }}
 
 {{/* Add the missing values to .Values. Every template calls this first, so that the order of rendering does not matter. */}}

@@ -3,12 +3,23 @@
 {{/* The name of all objects: the release and the chart, unless the release already has the chart's name. */}}
 {{- define "nomad-exporter.fullname" -}}
 {{- $release := .Release.Name | replace "." "-" -}}
-{{- $name := contains .Chart.Name $release | ternary $release (printf "%s-%s" $release .Chart.Name) -}}
+{{- $chart := .Values.nameOverride | default .Chart.Name -}}
+{{- $name := contains $chart $release | ternary $release (printf "%s-%s" $release $chart) -}}
 {{- /* The name of a Service begins with a letter, that of a release may begin with a digit. */}}
-{{- $name = regexMatch "^[0-9]" $name | ternary (printf "%s-%s" .Chart.Name $release) $name -}}
+{{- $name = regexMatch "^[0-9]" $name | ternary (printf "%s-%s" $chart $release) $name -}}
 {{- .Values.fullnameOverride | default $name | trunc 63 | trimSuffix "-" -}}
 {{- end }}
 
+{{/* The name of the Pods' ServiceAccount, or nothing for the default of the namespace. */}}
+{{- define "nomad-exporter.serviceAccountName" -}}
+{{- if .Values.serviceAccount.name }}
+  {{- .Values.serviceAccount.name }}
+{{- else if .Values.serviceAccount.create }}
+  {{- include "nomad-exporter.fullname" . }}
+{{- end }}
+{{- end }}
+
+{{/* These labels ignore nameOverride, because the selector of a Deployment cannot be changed. */}}
 {{- define "nomad-exporter.selectorLabels" -}}
 app.kubernetes.io/name: {{ .Chart.Name | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
@@ -60,7 +71,10 @@ volumeMounts:
 
 {{/* What their Pods have in common. Volumes are mounted as folders: a file mounted with subPath never changes. */}}
 {{- define "nomad-exporter.pod" -}}
-automountServiceAccountToken: false
+automountServiceAccountToken: {{ .Values.serviceAccount.automountServiceAccountToken }}
+{{- with include "nomad-exporter.serviceAccountName" . }}
+serviceAccountName: {{ quote . }}
+{{- end }}
 # Variables such as NOMAD_EXPORTER_PORT would look like settings.
 enableServiceLinks: false
 securityContext:

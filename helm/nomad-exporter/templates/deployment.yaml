@@ -42,26 +42,7 @@ spec:
             {{- end }}
           ports:
             - {name: http, containerPort: 9441}
-          # About the exporter itself. /health/live and /health/ready are about the agents: an agent that is down must not
-          # take away the exporter that says so.
-          startupProbe:
-            httpGet: {path: /-/healthy, port: http}
-            timeoutSeconds: 5
-            # On a busy node, the start can take longer than the liveness probe would wait.
-            periodSeconds: 2
-            failureThreshold: 90
-            terminationGracePeriodSeconds: 2
-          livenessProbe:
-            httpGet: {path: /-/healthy, port: http}
-            timeoutSeconds: 5
-            # An exporter that hangs ignores SIGTERM, and would use up the Pod's 30 s.
-            terminationGracePeriodSeconds: 2
-          readinessProbe:
-            httpGet: {path: /-/ready, port: http}
-            timeoutSeconds: 5
-            # The first probe may come before the first polls have ended, and a new Pod waits for the next.
-            periodSeconds: 2
-            failureThreshold: 15
+          {{- include "nomad-exporter.probes" . | nindent 10 }}
           lifecycle:
             # The Service sends requests to a Pod for a moment after the Pod has been told to stop, so keep answering.
             # The action `sleep` would need Kubernetes 1.30.

@@ -10,6 +10,6 @@ metadata:
 spec:
   type: {{ .Values.service.type }}
   ports:
-    - {name: http, port: 9441, targetPort: http}
+    - {name: http, port: {{ .Values.service.port }}, targetPort: http}
   selector:
     {{- include "nomad-exporter.selectorLabels" . | nindent 4 -}}
