@@ -71,7 +71,7 @@ prometheusRule:
   # Labels by which the operator selects the PrometheusRule.
   additionalLabels: {}
   # URL of the runbooks that the alerts and the dashboards link to, such as `https://wiki.example.org/nomad`.
-  # If it is empty, they link to `/runbooks` of an exporter.
+  # If it is empty, they link to `/runbooks` of the Ingress, or else of an exporter.
   runbooks: ""
   ephemeralNodes:
     # Names of the node pools whose machines are
@@ -190,6 +190,18 @@ service:
   port: 9441
   # Annotations of the Service.
   annotations: {}
+
+ingress:
+  # Create [an Ingress](#ingress) for the status page.
+  enabled: false
+  # Name of the IngressClass. If it is empty, Kubernetes uses its default class.
+  className: ""
+  # Annotations of the Ingress.
+  annotations: {}
+  # Hosts of the Ingress, each with `host` and optionally `paths`. The default paths are `[{path: /, pathType: Prefix}]`.
+  hosts: []
+  # Certificates, in the format of an Ingress' `tls`.
+  tls: []
 
 networkPolicy:
   # Create a NetworkPolicy that restricts who may connect to the exporter. Outgoing connections are not restricted.

@@ -81,9 +81,9 @@ EVERYTHING: dict[str, Any] = {
     "networkPolicy": {"enabled": True},
 }
 
-SCRAPE_OF_README, ALERTS_OF_README = map(
+INGRESS_OF_README, SCRAPE_OF_README, ALERTS_OF_README = map(
     yaml.safe_load,
-    re.findall(r"```yaml\n((?:scrapeConfig|prometheusRule):.*?)```", (CHART / "README.md").read_text(), re.S),
+    re.findall(r"```yaml\n((?:ingress|scrapeConfig|prometheusRule):.*?)```", (CHART / "README.md").read_text(), re.S),
 )
 
 MATRIX: dict[str, dict[str, Any]] = {
@@ -92,6 +92,7 @@ MATRIX: dict[str, dict[str, Any]] = {
     "configuration in a Secret": {"configSecret": "nomad-exporter"},
     "PodMonitor": {**FLEET, "podMonitor": {"enabled": True, "endpoint": {"scrapeTimeout": "5s"}}},
     "other name": {**FLEET, "fullnameOverride": "monitor"},
+    "Ingress of the README": {**FLEET, **INGRESS_OF_README},
     "telemetry of the README": {**FLEET, **SCRAPE_OF_README},
     "alerts of the README": {**FLEET, **ALERTS_OF_README},
 }
@@ -227,14 +228,15 @@ def test_name_override_changes_no_selector() -> None:
 
 
 def test_everything_follows_the_name_and_the_port_of_the_service() -> None:
-    values = {**EVERYTHING, "nameOverride": "watch", "service": {"port": 80}}
+    values = {**EVERYTHING, **INGRESS_OF_README, "nameOverride": "watch", "service": {"port": 80}}
 
     found = render(values, release="prod")
     installed = helm("helm4", "install", "prod", CHART, "--dry-run=client", values=values).stdout
 
     assert found["Service"]["spec"]["ports"] == [{"name": "http", "port": 80, "targetPort": "http"}]
     assert set(re.findall(r"http://(\S+)\.\w+\.svc:(\d+)", installed)) == {("prod-watch", "80")}
-    assert "service/prod-watch 9441:80" in installed
+    [path] = found["Ingress"]["spec"]["rules"][0]["http"]["paths"]
+    assert path["backend"] == {"service": {"name": "prod-watch", "port": {"name": "http"}}}
     assert "prod-nomad-exporter" not in installed
 
 
@@ -405,6 +407,35 @@ def test_runbooks_are_at_another_address() -> None:
     assert changed == project, "something else has changed"
 
 
+def test_alerts_and_dashboards_link_to_the_ingress() -> None:
+    runbooks = "https://nomad-exporter.example.org/runbooks"
+
+    found = render({**EVERYTHING, **INGRESS_OF_README})
+
+    for (name, _), rule in alerts(found["PrometheusRule"]["spec"]).items():
+        assert rule["annotations"]["runbook_url"] == f"{runbooks}#{name}"
+    assert found["ConfigMapList"] == render({**EVERYTHING, "prometheusRule": {"runbooks": runbooks}})["ConfigMapList"]
+
+
+@pytest.mark.parametrize(
+    ("host", "link"),
+    [
+        ({"host": "on", "paths": [{"path": "/", "pathType": "ImplementationSpecific"}]}, "http://on"),
+        ({"host": "on", "paths": [{"path": "/health: #"}, {"path": "/", "pathType": "Exact"}]}, "{{ with"),
+        ({"host": "*.example.org"}, "{{ with"),
+    ],
+)
+def test_status_link_needs_a_host_with_all_paths(host: dict[str, Any], link: str) -> None:
+    ingress = {"enabled": True, "hosts": [host]}
+
+    found = render({**FLEET, "ingress": ingress, "prometheusRule": {"enabled": True, "runbooks": WIKI}})
+
+    validate(found["Ingress"], KUBERNETES[0])
+    annotations = alerts(found["PrometheusRule"]["spec"])["NomadQuorumLost", "critical"]["annotations"]
+    assert annotations["exporter_url"].startswith(link)
+    assert annotations["runbook_url"].startswith(WIKI)
+
+
 def test_changed_rules_are_valid(tmp_path: Path) -> None:
     file = tmp_path / "rules.yml"
     file.write_text(yaml.safe_dump(rules(runbooks=WIKI, alerts=CHANGED_ALERTS)))
@@ -560,6 +591,8 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     "one pool without a list": (with_ephemeral(pools="spot"), r"ephemeralNodes.pools.*array"),
     "empty name of a class": (with_ephemeral(classes=[""]), r"ephemeralNodes.classes.0"),
     "unknown kind of ephemeral nodes": (with_ephemeral(datacenters=["a"]), r"ephemeralNodes.*datacenters"),
+    "Ingress without a host": ({**FLEET, "ingress": {"enabled": True}}, r"ingress.hosts must have at least one"),
+    "template as a host": ({"ingress": {"hosts": [{"host": "{{ .a }}"}]}}, r"ingress.hosts.0.host"),
     "no region": ({**FLEET, "scrapeConfig": {"enabled": True, "regions": []}}, r"scrapeConfig.regions"),
     "two monitors": (
         {**FLEET, "serviceMonitor": {"enabled": True}, "podMonitor": {"enabled": True}},
@@ -628,10 +661,11 @@ def test_notes_advise_a_jobs_token_beside_a_token(config: dict[str, Any], is_adv
 
 
 def test_notes_have_the_commands_for_this_release() -> None:
-    notes = helm("helm4", "install", "prod", CHART, "--dry-run=client", "--namespace=nomad", values=FLEET).stdout
+    values = {**FLEET, "service": {"port": 80}}
+    notes = helm("helm4", "install", "prod", CHART, "--dry-run=client", "--namespace=nomad", values=values).stdout
 
     assert "helm test prod --namespace nomad --logs" in notes
-    assert "kubectl port-forward --namespace nomad service/prod-nomad-exporter 9441" in notes
+    assert "kubectl port-forward --namespace nomad service/prod-nomad-exporter 9441:80" in notes
 
 
 @pytest.mark.parametrize(("values", "is_warned"), [(FLEET, True), (EVERYTHING, False)])

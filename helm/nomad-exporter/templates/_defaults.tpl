@@ -37,6 +37,12 @@ serviceAccount:
 replicaCount: null
 service:
   port: 9441
+ingress:
+  enabled: false
+  className: ""
+  annotations: {}
+  hosts: []
+  tls: []
 nameOverride: ""
 {{- end }}
 

@@ -4,6 +4,7 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
 */}}
 {{- define "nomad-exporter.rules" -}}
 {{- $values := .Values.prometheusRule -}}
+{{- $ingressUrl := include "nomad-exporter.ingressUrl" . -}}
 {{- include "nomad-exporter.requireFiles" (list . "prometheusRule" "files/prometheus/*.rules.yml") -}}
 {{- $rules := .Files.Get "files/prometheus/nomad.rules.yml" | fromYaml -}}
 {{- $jobs := .Files.Get "files/prometheus/nomad-jobs.rules.yml" | fromYaml -}}
@@ -19,6 +20,10 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
     {{- end }}
     {{- $isEnabled := true }}
     {{- if $rule.alert }}
+      {{- /* Notifications also derive their link to the status page from this annotation. */}}
+      {{- with $ingressUrl }}
+        {{- $_ := set $rule.annotations "runbook_url" (printf "%s/runbooks#%s" . $rule.alert) }}
+      {{- end }}
       {{- /* From the general to the special: the last change counts. */}}
       {{- $ofAlert := get $values.alerts $rule.alert | default dict }}
       {{- $ofSeverity := get $ofAlert $rule.labels.severity | default dict }}

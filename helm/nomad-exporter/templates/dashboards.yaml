@@ -1,13 +1,17 @@
 {{- include "nomad-exporter.setDefaults" . -}}
 {{- if .Values.dashboards.enabled }}
 {{- include "nomad-exporter.requireFiles" (list . "dashboards" "files/grafana/*.json") }}
+{{- $runbooks := .Values.prometheusRule.runbooks }}
+{{- with include "nomad-exporter.ingressUrl" . }}
+  {{- $runbooks = $runbooks | default (printf "%s/runbooks" .) }}
+{{- end }}
 {{- with .Files.Glob "files/grafana/*.json" }}
 apiVersion: v1
 kind: ConfigMapList
 items:
   {{- range $path, $content := . }}
   {{- $dashboard := $content | toString | fromJson }}
-  {{- with $.Values.prometheusRule.runbooks }}
+  {{- with $runbooks }}
     {{- include "nomad-exporter.linkDashboard" (list $dashboard .) }}
   {{- end }}
   - apiVersion: v1
