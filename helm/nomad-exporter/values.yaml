@@ -3,7 +3,7 @@
 
 # What to monitor
 
-# Content of the exporter's [configuration file](../../docs/reference/configuration.md#many-agents).
+# Content of the exporter's configuration file, whose keys are in `docs/reference/configuration.md`.
 # The exporter applies a change without a restart.
 config:
   defaults: {}
@@ -66,7 +66,7 @@ scrapeConfig:
   spec: {}
 
 prometheusRule:
-  # Create a PrometheusRule with [the project's alerts](../../docs/runbooks.md).
+  # Create a PrometheusRule with the project's alerts.
   enabled: false
   # Labels by which the operator selects the PrometheusRule.
   additionalLabels: {}
@@ -74,8 +74,7 @@ prometheusRule:
   # If it is empty, they link to `/runbooks` of the Ingress, or else of an exporter.
   runbooks: ""
   ephemeralNodes:
-    # Names of the node pools whose machines are
-    # [expected to vanish](../../docs/guide/alerts.md#spot-and-autoscaled-fleets), such as `[spot]`.
+    # Names of the node pools whose machines are expected to vanish, such as `[spot]`.
     pools: []
     # Names of the node classes whose machines are expected to vanish.
     classes: []
@@ -123,7 +122,7 @@ extraVolumeMounts: []
 extraContainers: []
 
 # CPU and memory of the exporter's container.
-# The defaults fit about 300 clients and 1,000 jobs. For more, [raise the requests](../../docs/reference/performance.md).
+# The defaults fit about 300 clients and 1,000 jobs. For more, see `docs/reference/performance.md`.
 resources:
   requests: {cpu: 100m, memory: 128Mi}
 
@@ -162,7 +161,7 @@ serviceAccount:
 
 # Scheduling
 
-# Number of exporters. If it is not set, one exporter runs. Set 2 for [a redundant pair](../../docs/guide/install.md#which-layout).
+# Number of exporters. If it is not set, one exporter runs. Set 2 for a redundant pair.
 # Each exporter polls every agent.
 replicaCount: null
 

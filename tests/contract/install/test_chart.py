@@ -72,3 +72,7 @@ def test_every_template_first_sets_the_defaults() -> None:
     first_lines = {path.read_text().splitlines()[0] for path in templates}
 
     assert first_lines == {'{{- include "nomad-exporter.setDefaults" . -}}'}
+
+
+def test_readme_links_to_no_file_outside_the_package() -> None:
+    assert "](../" not in (CHART / "README.md").read_text()
