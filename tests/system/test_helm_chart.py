@@ -680,3 +680,15 @@ def test_packaged_chart_fits_into_a_release(tmp_path: Path) -> None:
     [package] = tmp_path.iterdir()
 
     assert package.stat().st_size < 1024 * 1024
+
+
+def test_notes_lead_to_a_script_in_the_package(tmp_path: Path) -> None:
+    helm("helm4", "package", CHART, "--destination", tmp_path).check_returncode()
+    [package] = tmp_path.iterdir()
+    values = {**FLEET, "image": {"repository": "registry.example.org/exporter", "tag": "1"}}
+
+    notes = helm("helm4", "install", "prod", package, "--dry-run=client", values=values).stdout
+
+    [script] = re.findall(r"sh (\S+) .* registry.example.org/exporter:1\n", notes)
+    with tarfile.open(package) as archive:
+        assert script in archive.getnames()

@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.add_probes import added_fields
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
 from tests.support.helm import ROOT, Manifest, budget, manifests, validate
@@ -80,15 +81,13 @@ def test_pod_monitor_of_the_documents_finds_the_exporters() -> None:
     assert monitor["spec"]["podMetricsEndpoints"] == [{"port": sidecar(TLS)["ports"][0]["name"]}]
 
 
-def test_probes_of_the_guide_are_those_of_the_example() -> None:
-    [text] = re.findall(r"```yaml\n(containers:.*?)```", (ROOT / "docs/guide/probes.md").read_text(), re.DOTALL)
-    [snippet] = manifests(text)
-    printed, _ = snippet["containers"]
-    example = nomad(WITH_LIVENESS)
+@pytest.mark.parametrize("probe", ["livenessProbe", "readinessProbe"])
+def test_probe_of_the_script_is_that_of_the_example(probe: str, tmp_path: Path) -> None:
+    assert nomad([added_fields(tmp_path)])[probe] == nomad(WITH_LIVENESS)[probe]
 
-    assert printed["livenessProbe"] == example["livenessProbe"]
-    assert printed["readinessProbe"] == example["readinessProbe"]
-    assert budget(printed["startupProbe"]) == budget(example["startupProbe"])
+
+def test_script_adds_valid_fields(tmp_path: Path) -> None:
+    validate({"apiVersion": "v1", "kind": "Pod", "spec": pod([added_fields(tmp_path)])}, "1.27")
 
 
 def test_only_the_image_must_be_edited() -> None:

@@ -64,12 +64,19 @@ labels:
   {{- end }}
 {{- end }}
 
+{{- define "nomad-exporter.image" -}}
+{{- $image := .Values.image }}
+{{- if $image.digest }}
+  {{- printf "%s@%s" $image.repository $image.digest }}
+{{- else }}
+  {{- printf "%s:%s" $image.repository ($image.tag | default .Chart.AppVersion) }}
+{{- end }}
+{{- end }}
+
 {{/* What the exporter and the test have in common: image, environment, mounts. */}}
 {{- define "nomad-exporter.container" -}}
-{{- with .Values.image -}}
-image: {{ printf "%s%s" .repository (empty .digest | ternary (printf ":%s" (.tag | default $.Chart.AppVersion)) (printf "@%s" .digest)) | quote }}
-imagePullPolicy: {{ .pullPolicy }}
-{{- end }}
+image: {{ include "nomad-exporter.image" . | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- with .Values.extraEnv }}
 env:
   {{- toYaml . | nindent 2 }}
