@@ -15,6 +15,8 @@ variable "driver" {
 job "nomad-exporter" {
   type = "system"
 
+  node_pool = "all" # Delete this line for Nomad 1.5, which has no node pools.
+
   group "exporter" {
     network {
       port "http" { static = 9441 }

@@ -10,6 +10,8 @@ variable "image" {
 job "nomad-exporter" {
   type = "system"
 
+  node_pool = "all" # Delete this line for Nomad 1.5, which has no node pools.
+
   group "exporter" {
     network {
       # A static port keeps Prometheus' instance label the same when an allocation is replaced.

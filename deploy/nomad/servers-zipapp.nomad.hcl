@@ -16,8 +16,10 @@ job "nomad-exporter-servers" {
   group "exporter" {
     count = 2
 
-    constraint {
-      distinct_hosts = true
+    # Prefer two clients. A constraint would leave this job degraded in a cluster with one client.
+    spread {
+      attribute = "${node.unique.id}"
+      weight    = 100
     }
 
     network {

@@ -45,6 +45,14 @@ def test_nomad_allows_a_slow_start_and_delays_the_stop(path: Path) -> None:
     assert '\n    shutdown_delay = "5s"\n' in job, "the services are the group's, so the group needs the delay"
 
 
+@each_job
+def test_nomad_job_fits_one_client_and_several_node_pools(path: Path) -> None:
+    job = path.read_text()
+
+    assert "distinct_hosts" not in job
+    assert ('node_pool = "all"' in job) == ('type = "system"' in job)
+
+
 def test_image_has_bytecode_of_the_standard_library() -> None:
     last_stage = (ROOT / "Dockerfile").read_text().rpartition("\nFROM ")[2]
     as_root = last_stage.partition("\nUSER ")[0]
