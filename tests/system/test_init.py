@@ -72,6 +72,24 @@ def test_odd_names_are_accepted_without_a_cluster_or_a_token(tmp_path):
     assert ended.stderr.count(f"{NOT_ASKED} (refused") == 2
 
 
+@pytest.mark.parametrize(("driver", "keys"), [("docker", {"image", "network_mode"}), ("exec", {"command", "args"})])
+def test_nomad_reads_the_job(tmp_path, driver, keys):
+    nomad = require_tool("nomad")
+    with refusing() as address:
+        run("init", str(tmp_path), "--nomad.discover", "--nomad.address", str(address))
+        variables = ["-var=client=c1", "-var=source=x", "-var=network=10.0.0.0/16", f"-var=driver={driver}"]
+        parse = [nomad, "job", "run", "-output", *variables, tmp_path / "nomad/exporter.nomad.hcl"]
+
+        job = json.loads(subprocess.check_output(parse, env={"NOMAD_ADDR": str(address)}))["Job"]
+
+    [task] = job["TaskGroups"][0]["Tasks"]
+    assert job["NodePool"] == "all"
+    assert [(each["LTarget"], each["RTarget"]) for each in job["Constraints"]] == [("${node.unique.name}", "c1")]
+    assert set(task["Config"]) == keys
+    assert bool(task["Artifacts"]) is (driver == "exec")
+    assert 'allow: ["10.0.0.0/16"]' in task["Templates"][0]["EmbeddedTmpl"]
+
+
 def test_walkthrough_fits_the_files(tmp_path):
     walkthrough = (ROOT / "docs/guide/getting-started.md").read_text()
     [receivers] = re.findall(r"```yaml\n(.+?)```", walkthrough, re.DOTALL)

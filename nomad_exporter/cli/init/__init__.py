@@ -8,6 +8,7 @@
 3. ``files.py`` builds the text of every file. ``scrape_jobs.py`` decides how the agents are scraped, and
    ``prometheus.py`` and ``grafana.py`` build the configurations of these programs with ``yaml_text.py``.
    ``rules.py`` changes the rule files with ``yaml_edit.py``, which keeps their comments.
+   ``job.py`` plans the exporter's own Nomad job with ``tokens.py``, and ``job_text.py`` turns it into HCL.
 4. ``writing.py`` writes the files.
 5. ``warnings.py`` says what was assumed or left to the user, and ``next_steps.py`` gives the next commands.
    ``side_effects.py`` warns of changes that can lose an alert, and ``outdated.py`` of files from an earlier release.

@@ -32,6 +32,17 @@ class Endpoint:
         """The URL that all paths start with, without a slash at its end."""
         return f"{self.scheme}://{self.address}{self.route_prefix}"
 
+    @property
+    def port(self) -> int:
+        """The port of the address."""
+        return int(self.address.rpartition(":")[2])
+
+    @property
+    def is_local(self) -> bool:
+        """Whether the address works only on the exporter's own machine."""
+        address = advertised_address("http", self.address)
+        return address is not None and address.is_local
+
 
 def parse_address(text: str) -> str:
     """Return the ``host:port`` in ``text``. Raises ValueError unless the text names one machine and a port."""

@@ -12,6 +12,8 @@ import click
 from nomad_exporter.cli.init.alerts_file import read_changes
 from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.grafana import format_dashboard_provider, format_data_source, link_dashboard
+from nomad_exporter.cli.init.job import Job, NoJob
+from nomad_exporter.cli.init.job_text import format_job
 from nomad_exporter.cli.init.prometheus import format_prometheus_config
 from nomad_exporter.cli.init.rules import CHANGED_MARK, RuleChanges, change_rules, list_alerts, list_severities
 from nomad_exporter.cli.init.scrape_jobs import plan_scrape_jobs
@@ -21,6 +23,7 @@ from nomad_exporter.cli.init.yaml_edit import parse_yaml
 
 POLICY = Path("nomad/policy.hcl")
 JOBS_POLICY = Path("nomad/jobs-policy.hcl")
+JOB = Path("nomad/exporter.nomad.hcl")
 TELEMETRY = Path("nomad/telemetry.hcl")
 PROMETHEUS_CONFIG = Path("prometheus/prometheus.yml")
 ALERTMANAGER_CONFIG = Path("alertmanager/alertmanager.yml")
@@ -73,7 +76,7 @@ def _has_changes(rule_file: Path) -> bool:
 
 
 def build_files(
-    directory: Path, endpoint: Endpoint, clusters: Sequence[Cluster], changes: RuleChanges
+    directory: Path, endpoint: Endpoint, clusters: Sequence[Cluster], job: Job | NoJob, changes: RuleChanges
 ) -> dict[Path, str]:
     """Return the text of each file, sorted by its path relative to ``directory``."""
     files = _read_setup_files()
@@ -86,6 +89,8 @@ def build_files(
     files[PROMETHEUS_CONFIG] = format_prometheus_config(endpoint, plan_scrape_jobs(clusters), rule_names)
     files[PROVISIONING / "dashboards/nomad-exporter.yml"] = format_dashboard_provider(directory / DASHBOARDS)
     files[PROVISIONING / "datasources/nomad-exporter.yml"] = format_data_source()
+    if isinstance(job, Job):
+        files[JOB] = format_job(job)
     return dict(sorted(files.items()))
 
 

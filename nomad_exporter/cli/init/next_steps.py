@@ -8,22 +8,14 @@ from __future__ import annotations
 import os
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from pathlib import Path
-from urllib.parse import quote_plus
 
 from nomad_exporter.cli.init import files
-from nomad_exporter.cli.init.endpoint import Endpoint
+from nomad_exporter.cli.init.endpoint import ADDRESS_FLAG, Endpoint
+from nomad_exporter.cli.init.job import VARIABLE, Job, NoJob
 from nomad_exporter.cli.init.survey import Cluster
-from nomad_exporter.cluster.discovery.trust import needs_allow
+from nomad_exporter.cli.init.tokens import suggest_token_files, would_need_allow
 from nomad_exporter.config.settings import SETTINGS
-from nomad_exporter.nomad.agent import Credentials
-
-SUGGESTED_TOKEN_FILE = Path("nomad-token")
-"""Where the token goes if flags or variables configure the cluster, and name no token file."""
-
-SUGGESTED_JOBS_TOKEN_FILE = Path("nomad-jobs-token")
-"""Where the jobs token goes in the same case."""
 
 STEPS_AFTER_UPDATE = """\
 # If Prometheus, Alertmanager or Grafana reads copies of the replaced files, copy the files again.
@@ -52,7 +44,13 @@ job "exporter-test" {
 
 
 def format_next_steps(
-    directory: Path, endpoint: Endpoint, clusters: Sequence[Cluster], flags: Sequence[str], *, is_listed_in_file: bool
+    directory: Path,
+    endpoint: Endpoint,
+    clusters: Sequence[Cluster],
+    job: Job | NoJob,
+    flags: Sequence[str],
+    *,
+    is_listed_in_file: bool,
 ) -> str:
     """Return the steps from the written files to a first notification.
 
@@ -61,7 +59,10 @@ def format_next_steps(
     """
     steps = {
         "Create the tokens": _create_tokens(directory, clusters, is_listed_in_file=is_listed_in_file),
-        "Start the exporter": _start_exporter(clusters, flags, is_listed_in_file=is_listed_in_file),
+        "Start the exporter": [
+            *_start_exporter(clusters, flags, is_listed_in_file=is_listed_in_file),
+            *_run_job(directory, job),
+        ],
         "Read the status page": _read_status_page(endpoint),
         "Start Prometheus": _start_prometheus(directory),
         "Start Alertmanager": _start_alertmanager(directory),
@@ -79,28 +80,12 @@ def _create_tokens(directory: Path, clusters: Sequence[Cluster], *, is_listed_in
         if not cluster.may_have_acls:
             yield f"# The cluster {cluster.name} has no ACLs, so it needs no tokens."
             continue
-        suggested = _suggest_files(cluster, is_listed_in_file=is_listed_in_file)
+        suggested = suggest_token_files(cluster, is_listed_in_file=is_listed_in_file)
         yield from _create_tokens_of(cluster, directory, suggested)
         if is_listed_in_file:
             yield from _edit_configuration(cluster, suggested)
         else:
             yield from _export_settings(cluster, suggested)
-
-
-def _suggest_files(cluster: Cluster, *, is_listed_in_file: bool) -> dict[str, Path]:
-    """Return a file for each token that the cluster may need and has no file for, by its key in the configuration."""
-    if not cluster.may_have_acls:
-        return {}
-    credentials = [agent.credentials for agent in cluster.agents]
-    suggested = {}
-    if not all(each.token_file for each in credentials):
-        suggested["token_file"] = SUGGESTED_TOKEN_FILE
-    if cluster.are_jobs_read and not any(each.jobs_token_file for each in credentials):
-        suggested["jobs_token_file"] = SUGGESTED_JOBS_TOKEN_FILE
-    if not is_listed_in_file:
-        return suggested
-    # Each cluster gets files of its own. They are absolute, because the configuration may be in another directory.
-    return {key: Path.cwd() / f"{file}-{quote_plus(cluster.name)}" for key, file in suggested.items()}
 
 
 def _create_tokens_of(cluster: Cluster, directory: Path, suggested: Mapping[str, Path]) -> Iterator[str]:
@@ -141,18 +126,9 @@ def _edit_configuration(cluster: Cluster, suggested: Mapping[str, Path]) -> Iter
 def _export_settings(cluster: Cluster, suggested: Mapping[str, Path]) -> Iterator[str]:
     for key, file in suggested.items():
         yield f'export {SETTINGS[key].own_variable}="$PWD/{file}"'
-    if _would_need_allow(cluster):
+    if would_need_allow(cluster):
         yield "# Without verified TLS, the tokens go only to networks that you name. Put in the network of your agents:"
         yield f"export {SETTINGS['allow'].own_variable}=10.0.0.0/16"
-
-
-def _would_need_allow(cluster: Cluster) -> bool:
-    """Return whether a seed names no network, although it needs one as soon as it has a token."""
-    for seed in cluster.seeds:
-        agent = replace(seed.agent, credentials=Credentials(token_file=SUGGESTED_TOKEN_FILE))
-        if not seed.allow and needs_allow(replace(seed, agent=agent), agent.address):
-            return True
-    return False
 
 
 def _start_exporter(clusters: Sequence[Cluster], flags: Sequence[str], *, is_listed_in_file: bool) -> Iterator[str]:
@@ -161,6 +137,24 @@ def _start_exporter(clusters: Sequence[Cluster], flags: Sequence[str], *, is_lis
     if any(cluster.may_have_acls for cluster in clusters):
         yield "# The empty NOMAD_TOKEN keeps your management token away from the exporter."
     yield _in_background(shlex.join(["NOMAD_TOKEN=", "nomad-exporter", *flags]), "exporter.log")
+
+
+def _run_job(directory: Path, job: Job | NoJob) -> Iterator[str]:
+    """Yield the other way to start the exporter. Its commands are comments, so that nobody pastes both ways."""
+    if isinstance(job, NoJob):
+        yield f"# init has written no Nomad job for the exporter, because {job.reason}."
+        return
+    yield f"# Or run it as a Nomad job. Put in your image, and the name of the client at {job.endpoint.address}:"
+    if job.files:
+        items = shlex.join(f"{item}=@{file}" for item, file in job.files.items())
+        yield f"#   nomad var put -out=none {VARIABLE} {items}"
+    variables = "-var client=CLIENT -var source=IMAGE"
+    if job.is_network_missing:
+        variables += f' -var network="${SETTINGS["allow"].own_variable}"'
+    yield f"#   nomad job run {variables} {_quote(directory / files.JOB)}"
+    if job.endpoint.is_local:
+        yield "# Prometheus finds that job only if both run on the same machine. For another client, first delete"
+        yield f"# the job's file and prometheus.yml, and run init again with {ADDRESS_FLAG} HOST:{job.endpoint.port}."
 
 
 def _read_status_page(endpoint: Endpoint) -> Iterator[str]:

@@ -33,6 +33,7 @@ REFUSED = Failure(FailureReason.REFUSED, "connection refused")
 WITH_ACLS = Reply(403, b"Permission denied")
 WITHOUT_ACLS = Reply(200, b'{"config": {"ACL": {"Enabled": false}}, "stats": {"nomad": {}}}')
 ALERTMANAGER = Path("setup/alertmanager/alertmanager.yml")
+JOB = Path("setup/nomad/exporter.nomad.hcl")
 WALKTHROUGH = (Path(__file__).parents[3] / "docs/guide/getting-started.md").read_text()
 IN_BACKGROUND = [">", "exporter.log", "2>&1", "&"]
 
@@ -284,6 +285,138 @@ def test_intervals_allow_the_documented_delays_of_alerts(init):
 
     config = yaml.safe_load(Path("setup/prometheus/prometheus.yml").read_text())
     assert all(durations.seconds(config["global"][key]) <= 30 for key in ("scrape_interval", "evaluation_interval"))
+
+
+# The exporter's Nomad job.
+
+
+def job_configuration():
+    return JOB.read_text().partition("<<-YAML\n")[2].partition("YAML\n")[0]
+
+
+def job_commands(output):
+    return re.findall(r"^#   (nomad .*)", output.out, re.MULTILINE)
+
+
+def test_job_has_the_settings_and_listens_where_prometheus_scrapes(init, nomad, monkeypatch):
+    nomad.replies = replies("global", agent_self=WITHOUT_ACLS)
+    monkeypatch.setenv("NOMAD_EXPORTER_NOMAD_DISCOVER_ALLOW", "10.0.0.0/16 fd00::/8")
+    file = config_file(poll={"interval": "90s"}, web={"external_url": "https://example.org/x"})
+
+    init(*PLAIN_SEED, file, "--nomad.cluster=007", "--no-poll.jobs", "--verdict.attempts=5", "--exporter-address=a:81")
+
+    assert yaml.safe_load(job_configuration()) == {
+        "discover": [{"address": "http://10.0.0.1:4646", "cluster": "007", "allow": ["10.0.0.0/16", "fd00::/8"]}],
+        "poll": {"interval": "1m30s", "jobs": False},
+        "verdict": {"failure_threshold": 5},
+        "web": {"listen_address": [":81"], "route_prefix": "/x"},
+    }
+    assert "static = 81 " in JOB.read_text()
+    assert '"/x/-/healthy"' in JOB.read_text()
+    assert "nomadVar" not in JOB.read_text()
+
+
+def test_job_gets_each_file_from_the_printed_variable(init):
+    write_credentials(Path(), trustme.CA())
+    Path("my token").write_text(TOKEN)
+    tls = ["--nomad.ca-file=ca.pem", "--nomad.cert-file=server.crt", "--nomad.key-file=server.key"]
+    consul = ["--consul.address=http://a:1", "--consul.token-file=my token"]
+
+    put, _ = job_commands(init(*TLS_SEED, *tls, *consul, "--nomad.token-file=my token"))
+
+    items = dict(word.split("=@") for word in shlex.split(put)[5:])
+    assert items == {
+        "token": "my token",
+        "jobs_token": "nomad-jobs-token",
+        "ca": "ca.pem",
+        "cert": "server.crt",
+        "key": "server.key",
+        "consul_token": "my token",
+    }
+    assert set(re.findall(r'"secrets/(\w+)"\n.*{{ \.\1 }}', JOB.read_text())) == set(items)
+    assert set(re.findall(r'_file: "\.\./secrets/(\w+)"', job_configuration())) == set(items)
+    assert TOKEN not in JOB.read_text()
+
+
+def test_job_leaves_out_the_tls_files_of_a_cluster_without_tls(init, monkeypatch):
+    monkeypatch.setenv("NOMAD_CACERT", TOKEN)
+
+    assert TOKEN not in init(*PLAIN_SEED).out
+    assert "ca_file" not in job_configuration()
+
+
+def test_odd_name_stays_text_in_the_job(init):
+    name = '%{if} $${ {{ "a" \\ @name #: é'
+
+    init(*TLS_SEED, "--nomad.cluster", name)
+
+    assert "{" not in job_configuration()
+    assert yaml.safe_load(job_configuration())["discover"][0]["cluster"] == name
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [("server.eu.nomad", 'client.{{ env "NOMAD_REGION" }}.nomad'), ("own.example", '"own.example"')],
+)
+def test_job_asks_its_own_client_instead_of_a_loopback_address(init, name, expected):
+    init("--nomad.discover", "--nomad.address=https://localhost:14646", "--nomad.server-name", name)
+
+    advertised = '{{ or (env "attr.unique.advertise.address") (env "attr.nomad.advertise.address") }}'
+    assert f'address: "https://{advertised}"' in job_configuration()
+    assert f"server_name: {expected}\n" in job_configuration()
+
+
+@pytest.mark.parametrize(("address", "is_local"), [("localhost:1", True), ("[::1]:1", True), ("10.0.0.5:1", False)])
+def test_steps_say_that_a_loopback_address_finds_no_job_elsewhere(init, address, is_local):
+    assert ("same machine" in init(*PLAIN_SEED, "--exporter-address", address).out) is is_local
+
+
+def test_job_requires_the_network_that_its_tokens_lack(init):
+    _, run = job_commands(init(*PLAIN_SEED))
+
+    assert "-var network=" in run
+    assert "var.network" in job_configuration()
+
+
+def test_commands_for_the_job_are_those_of_the_guide(init):
+    guide = (Path(__file__).parents[3] / "docs/guide/install.md").read_text()
+
+    put, run = job_commands(init(*PLAIN_SEED, "--nomad.discover-allow=10.0.0.0/16"))
+
+    assert put in guide
+    assert run.replace("CLIENT", "client-1").replace("IMAGE", "registry.example.org/nomad-exporter:VERSION") in guide
+
+
+@pytest.mark.parametrize(
+    ("variable", "value", "reason"),
+    [
+        ("NOMAD_EXPORTER_NOMAD_DISCOVER", "false", "needs --nomad.discover"),
+        ("NOMAD_EXPORTER_CONFIG_FILE", "exporter.yml", "lists the agents"),
+        ("NOMAD_HTTP_AUTH", f"u:{TOKEN}", "NOMAD_HTTP_AUTH"),
+        ("NOMAD_EXPORTER_NOMAD_PROXY", f"http://u:{TOKEN}@b:1", "a password in --nomad.proxy"),
+        ("NOMAD_EXPORTER_NOMAD_AGENT_NAME", "s1", "--nomad.agent-name"),
+        ("NOMAD_EXPORTER_CONSUL_ADDRESS", "unix:///consul.sock", "--consul.address"),
+        ("NOMAD_EXPORTER_WEB_LISTEN_ADDRESS", "127.0.0.1:9441", "--web.listen-address"),
+    ],
+)
+def test_no_job_is_written_that_would_lack_a_setting(init, monkeypatch, variable, value, reason):
+    config_file(discover=[{"address": "http://10.0.0.1:4646"}])
+    monkeypatch.setenv("NOMAD_EXPORTER_NOMAD_DISCOVER", "true")
+    monkeypatch.setenv(variable, value)
+
+    output = init("--nomad.address=https://10.0.0.1:4646")
+
+    assert re.search(f"no Nomad job .*{reason}", output.out)
+    assert not JOB.exists()
+
+
+def test_update_keeps_an_edited_job(init):
+    init(*PLAIN_SEED)
+    JOB.write_text("mine")
+
+    init(*PLAIN_SEED, "--update")
+
+    assert JOB.read_text() == "mine"
 
 
 # Rules and dashboards.
