@@ -47,7 +47,7 @@ def with_agent_labels(site: Site, request: Request, now: Instant) -> Request:
     fleet = [
         entry.snapshot for entry in site.store.entries() if not clusters or entry.snapshot.agent.cluster in clusters
     ]
-    found = find_by_nomad_name(unknown, fleet)
+    found = find_by_nomad_name(unknown, fleet, is_about_stop=request.path == "/health/quorum")
     if not found:
         return request
     labels = {name: snapshot.agent.name for name, snapshot in found.items()}

@@ -78,7 +78,7 @@ class Search:
     def _look_up_names(self, deadline: Instant, warn: Warn) -> None:
         """Replace each name that only Nomad has for an agent with the label of that agent."""
         fleet = ask_for_names(self.agents, deadline, warn)
-        found = find_by_nomad_name(self._unknown_names(), fleet)
+        found = find_by_nomad_name(self._unknown_names(), fleet, is_about_stop=self._question is Question.QUORUM)
         self.names = {found[name].agent.name if name in found else name for name in self.names}
         self.has_nameless_agents = not all(map(nomad_name, fleet))
 

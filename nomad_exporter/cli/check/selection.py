@@ -19,7 +19,7 @@ _QUESTIONS_OF_FLAGS: Mapping[str, tuple[str, ...]] = {
     "--region": (JOBS_QUESTION, DEPLOYMENT_QUESTION, DRAIN_QUESTION),
 }
 
-_OTHER_AGENTS = "; a name in Nomad works if it is unique and that agent answers, and --nomad.discover finds more agents"
+_OTHER_AGENTS = ". A name in Nomad works only if it is known to be unique. To find more agents, add --nomad.discover."
 
 
 @dataclass(frozen=True, slots=True)

@@ -34,6 +34,7 @@ FEDERATED = server(member(9, name="s1.west", region="west"))
         pytest.param("s1", [server(), SILENT], "host", id="gossip has the name of a silent server"),
         pytest.param("", [server(), SILENT], None, id="empty name"),
         pytest.param("s2", [server()], None, id="server that is not monitored"),
+        pytest.param("s1", [server(member(1, id="new", region="global"))], None, id="replaced elsewhere"),
         pytest.param("s1", [FEDERATED], None, id="same name in another region"),
         pytest.param("s1", [server(), in_lab(server())], None, id="same name in another cluster"),
         pytest.param("s1", [server(), in_lab(SILENT)], None, id="another cluster has told no name"),

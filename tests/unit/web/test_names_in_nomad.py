@@ -41,3 +41,10 @@ def test_name_of_another_node_does_not_select_the_agent(other_node, status):
 @pytest.mark.parametrize(("question", "status"), [("live", 200), ("ready", 404), ("quorum", 404)])
 def test_only_liveness_passes_before_the_names_are_known(question, status):
     assert ask(site_of(fleet("a1")), f"/health/{question}?agent=s2")[0] == status
+
+
+@pytest.mark.parametrize(("question", "status"), [("ready", 200), ("quorum", 404)])
+def test_client_alone_allows_no_stop_by_a_name_that_a_server_may_have(question, status):
+    site = site_of(store_of(*(recorded(source, "2.0.5/healthy/c1-client") for source in (HEALTH, SELF))))
+
+    assert ask(site, f"/health/{question}?agent=c1")[0] == status

@@ -132,8 +132,8 @@ def test_unknown_agent_is_refused_with_known_names(
     line = error_of("--config.file", fleet, "--agent", "s9")
 
     assert line == (
-        "--agent must be one of s1, s2, c1 (got 's9'); "
-        "a name in Nomad works if it is unique and that agent answers, and --nomad.discover finds more agents"
+        "--agent must be one of s1, s2, c1 (got 's9'). "
+        "A name in Nomad works only if it is known to be unique. To find more agents, add --nomad.discover."
     )
     assert polled == []
 
