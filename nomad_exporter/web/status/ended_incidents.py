@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import SymptomGroupKey
+from nomad_exporter.problems.record.confirmation import TOGETHER
 from nomad_exporter.problems.record.record import EndedProblem
+
+RECOVERY_SECONDS = 300.0
+"""An effect that outlasts its cause by more than this is an incident of its own."""
 
 
 class EndedIncident(NamedTuple):
@@ -31,18 +34,19 @@ def find_incidents(ended: Iterable[EndedProblem]) -> list[EndedIncident]:
     """Return incidents that have each problem once. An effect stands alone if its cause is not among the ``ended``."""
     incidents = []
     placed: dict[SymptomGroupKey, list[_Placed]] = defaultdict(list)
-    newest: dict[tuple[Kind, RegionKey], EndedIncident] = {}
+    newest: dict[Hashable, EndedIncident] = {}
     for each in sorted(ended, key=_causes_first):
         problem = each.problem
         incident = _incident_of_cause(each, placed)
         if incident:
             incident.effects.append(each)
         else:
-            incident = newest.get((problem.kind, problem.region))
+            fault = (problem.kind, problem.region, problem.reason, problem.about.driver)
+            incident = newest.get(fault)
             if incident is None or not _is_further_machine(each, incident):
                 incident = EndedIncident([], [])
                 incidents.append(incident)
-                newest[problem.kind, problem.region] = incident
+                newest[fault] = incident
             incident.causes.append(each)
         placed[problem.symptom_group_key].append((each, incident))
     return incidents
@@ -58,7 +62,7 @@ def _incident_of_cause(
     _, *causes = effect.problem.with_causes()
     for cause in causes:
         for candidate, incident in placed.get(cause.symptom_group_key, ()):
-            if _overlap(effect, candidate):
+            if _overlap(effect, candidate) and effect.ended.since(candidate.ended) <= RECOVERY_SECONDS:
                 return incident
     return None
 
@@ -69,7 +73,9 @@ def _is_further_machine(ended: EndedProblem, incident: EndedIncident) -> bool:
     first = incident.causes[0]
     if problem.about.job_key or problem.name == first.problem.name:
         return False
-    return _overlap(ended, first)
+    # Dead servers add up to one outage, however long apart they have died.
+    is_related = problem.kind is Kind.AGENT_SILENT or abs(ended.began.since(first.began)) <= TOGETHER
+    return is_related and _overlap(ended, first)
 
 
 def _overlap(one: EndedProblem, other: EndedProblem) -> bool:

@@ -7,12 +7,11 @@ from itertools import groupby
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.base.text import MAX_LISTED, format_list
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.record import EndedProblem
 from nomad_exporter.problems.record.recurrence import tell_returns
 from nomad_exporter.web.status.ended_incidents import EndedIncident, find_incidents
-from nomad_exporter.web.status.headline import cause_within_job, title
+from nomad_exporter.web.status.headline import MAX_NAMES, cause_within_job, title
 from nomad_exporter.web.status.times import Moment, duration_text, moment
 
 MAX_CONFIRMED = 20
@@ -68,8 +67,8 @@ def _row(incident: EndedIncident, now: Instant, *, has_several_regions: bool, ha
     causes = sorted(incident.causes, key=lambda each: each.problem.name)
     details = _describe(causes[0].problem)
     if len(causes) > 1:
-        durations = [f"{each.problem.name} {_duration([each])}" for each in causes]
-        details = f"{format_list(durations, limit=len(durations) if has_all_rows else MAX_LISTED)}."
+        described = causes if has_all_rows else causes[:MAX_NAMES]
+        details = " ".join(f"{each.problem.name} {_duration([each])}: {_describe(each.problem)}" for each in described)
     if not incident.is_confirmed:
         details += " It ended before it was confirmed."
     return EndedRow(
@@ -107,9 +106,14 @@ def _list_effects(effects: Iterable[EndedProblem], *, has_all_rows: bool) -> lis
 
 
 def _duration(problems: Sequence[EndedProblem]) -> str:
-    """Return the time from the first start to the last end, as in ``for 4m``."""
-    first = min(problems, key=lambda each: each.began.monotonic)
-    seconds = max(0.0, _last_end(problems).since(first.began))
+    """Return for how long at least one of the problems was present, as in ``for 4m``."""
+    first, *later = sorted(problems, key=lambda each: each.began.monotonic)
+    seconds = first.seconds
+    counted_until = first.ended.monotonic
+    for each in later:
+        start = max(each.began.monotonic, counted_until)
+        counted_until = max(each.ended.monotonic, start)
+        seconds += counted_until - start
     return duration_text(seconds, is_exact=first.is_start_exact)
 
 

@@ -66,7 +66,7 @@ def test_each_outage_is_one_row_with_its_effects():
     site = site_after(*outage(90), *outage(30))
 
     assert rows(site) == 2 * [
-        "s1, s2 do not respond · lasted for 10m · s1 for 10m, s2 for 2m. "
+        "s1, s2 do not respond · lasted for 10m · s1 for 10m: It is lost. s2 for 2m: It is lost. "
         "As a result: Cluster default/global has no quorum · lasted for 2m "
         "As a result: c1, s3 are not ready · lasted for 2m"
     ]
@@ -84,3 +84,19 @@ def test_jobs_without_a_common_cause_keep_their_own_rows():
     jobs = [replace(DOWN, name=name, cause=None) for name in ("shop/web", "shop/api")]
 
     assert len(rows(site_after(*map(ended, jobs)))) == 2
+
+
+def test_client_that_is_lost_for_hours_takes_in_no_later_loss():
+    assert len(rows(site_after(ended(LOST, minutes=600), ended(replace(LOST, name="c2"))))) == 2
+
+
+def test_effect_that_stays_long_after_its_cause_has_its_own_row():
+    site = site_after(ended(LOST), ended(DOWN, minutes_ago=20, minutes=50))
+
+    assert rows(site)[0] == "Job shop/web is down · lasted for 50m · Cause: client c1 is lost."
+
+
+def test_duration_of_an_effect_leaves_out_its_pauses():
+    site = site_after(ended(LOST, minutes=600), ended(DOWN, minutes_ago=300, minutes=3), ended(DOWN, minutes=3))
+
+    assert rows(site)[0].endswith("As a result: Job shop/web is down · lasted for 6m")
