@@ -96,7 +96,7 @@ def _yes(audible: Sequence[Problem], selected: Sequence[Problem], least: Severit
     sentences = ["No critical problem is confirmed." if least is Severity.CRITICAL else "No problem is confirmed."]
     confirmed = sum(bool(problem.is_confirmed) and not problem.about.is_muted for problem in selected)
     if confirmed:
-        sentences.append(f"This answer leaves out {format_count(confirmed, 'confirmed warning')}.")
+        sentences.append(f"The filter by severity leaves out {format_count(confirmed, 'confirmed warning')}.")
     waiting = sum(problem.severity is not Severity.NOTICE for problem in audible)
     if waiting:
         sentences.append(f"Normal work can still explain {format_count(waiting, 'problem')}.")

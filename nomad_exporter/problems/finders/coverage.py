@@ -26,7 +26,7 @@ def problems_of_coverage(situation: Situation) -> Iterator[Problem]:
             continue
         if cluster.quorum and cluster.quorum.unmonitored:
             names = format_names(cluster.quorum, cluster.quorum.unmonitored)
-            message = f"Gossip reports no failure of {names}, but only a poll could prove a server healthy."
+            message = f"The exporter does not poll {names}. Gossip reports no failure there."
             remedy = Remedy(MONITOR_WHOLE_CLUSTER)
             yield Problem(kind=Kind.SERVERS_NOT_MONITORED, region=cluster.key, message=message, remedy=remedy)
         elif cluster.name not in with_servers or _is_lone_server_with_more_clients(cluster, situation):

@@ -34,7 +34,7 @@ MAX_DELAY = 25.0
 START_SECONDS = 10.0
 """For how long after its start the exporter may lack first answers, before it says in detail what is unknown."""
 
-_NOT_YET = "The exporter still waits for its first answers from Nomad."
+_NOT_YET = "Not all of Nomad's first answers have arrived."
 _LATE = "The exporter's search for problems is late."
 _FAILED = "The exporter's search for problems has failed."
 

@@ -161,4 +161,4 @@ def test_long_lists_are_cut_and_counted():
 def test_yes_about_critical_problems_counts_the_warnings_that_it_leaves_out():
     _, report = ask(after_first_look(site_with(BROKEN)), "severity=critical")
 
-    assert "This answer leaves out 1 confirmed warning." in report["message"]
+    assert "The filter by severity leaves out 1 confirmed warning." in report["message"]
