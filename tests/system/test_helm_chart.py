@@ -300,6 +300,7 @@ def test_former_name_of_a_value_has_the_same_effect(former: str, current: str) -
 
     assert by_former.returncode == 0, by_former.stderr
     assert by_former.stdout == by_current.stdout != template("helm4", values).stdout
+    assert template("helm3", values, f"--set={former}=null").stdout == template("helm3", values).stdout != ""
 
 
 @pytest.mark.parametrize(

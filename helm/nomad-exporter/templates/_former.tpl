@@ -7,7 +7,7 @@ So a current name must have an empty default in values.yaml: a template cannot t
 {{- define "nomad-exporter.replicaCount" -}}
 {{- if not (kindIs "invalid" .Values.replicaCount) }}
   {{- .Values.replicaCount }}
-{{- else if hasKey .Values "replicas" }}
+{{- else if not (kindIs "invalid" .Values.replicas) }}
   {{- .Values.replicas }}
 {{- else }}
   {{- 1 }}
