@@ -6,6 +6,11 @@ on:
     - cron: "43 3 * * *" # daily
   workflow_dispatch:
   workflow_call:
+    inputs:
+      skip-searches:
+        description: Whether to leave out the searches with new random histories
+        type: boolean
+        default: false
 
 permissions:
   contents: read
@@ -47,6 +52,7 @@ jobs:
 
   # New random histories against the simulator, about agents and about jobs.
   simulate:
+    if: ${{ !inputs.skip-searches }}
     runs-on: ubuntu-latest
     timeout-minutes: 40
     container:
@@ -68,13 +74,7 @@ jobs:
       fail-fast: false
       matrix:
         nomad: ["1.4.14", "2.0.5"]
-        part: [faults, histories, normal-work]
-        include:
-          - part: histories
-            arguments: --scenarios histories
-          - part: normal-work
-            # These minutes are enough to reboot every agent.
-            arguments: --scenarios normal-work checks-without-acls --work-minutes 35
+        part: ${{ fromJSON(inputs.skip-searches && '["faults", "normal-work"]' || '["faults", "normal-work", "histories"]') }}
     container:
       image: python:3.11-bookworm
       options: --privileged --cgroupns=host # Nomad's clients create cgroups and mounts.
@@ -104,8 +104,15 @@ jobs:
           apt-get update --quiet
           apt-get install --quiet --yes --no-install-recommends prometheus prometheus-alertmanager
       - env:
-          ARGUMENTS: ${{ matrix.arguments }}
-        run: make drill-nomad ARGS="--save build/drill $ARGUMENTS"
+          PART: ${{ matrix.part }}
+        run: |
+          case "$PART" in
+            faults) arguments="" ;;
+            # These minutes are enough to reboot every agent.
+            normal-work) arguments="--scenarios normal-work checks-without-acls --work-minutes 35" ;;
+            histories) arguments="--scenarios histories" ;;
+          esac
+          make drill-nomad ARGS="--save build/drill $arguments"
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v7
         with:

@@ -18,6 +18,8 @@ env:
 jobs:
   full:
     uses: ./.github/workflows/full.yml
+    with:
+      skip-searches: true # They run daily. What they find by chance must not block a release.
     permissions:
       contents: read
 

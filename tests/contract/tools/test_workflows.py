@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import re
 from pathlib import Path
 
 import pytest
@@ -48,6 +50,17 @@ def test_nothing_is_published_before_the_full_tests_have_passed() -> None:
     assert release["full"]["uses"].endswith("/full.yml")
     assert "full" in release["push"]["needs"]
     assert "push" in release["release"]["needs"]
+
+
+def test_release_skips_only_the_random_searches() -> None:
+    conditions = {name: job["if"] for name, job in FULL.items() if "if" in job}
+    choice = re.search(r"\(inputs.skip-searches && '(.*)' \|\| '(.*)'", FULL["nomad"]["strategy"]["matrix"]["part"])
+    assert choice
+    in_release, daily = map(json.loads, choice.groups())
+
+    assert WORKFLOWS["release.yml"]["full"]["with"] == {"skip-searches": True}
+    assert conditions == {"simulate": "${{ !inputs.skip-searches }}"}
+    assert daily == [*in_release, "histories"]
 
 
 @pytest.mark.parametrize("workflow", WORKFLOWS)
