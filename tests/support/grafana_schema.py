@@ -287,6 +287,10 @@ class SortBy(Strict, tag_field="id", tag="sortBy"):
     options: dict[Literal["sort"], list[dict[Literal["field"], str]]]
 
 
+class RenameByRegex(Strict, tag_field="id", tag="renameByRegex"):
+    options: dict[Literal["regex", "renamePattern"], str]
+
+
 class Matrix(Strict, tag_field="id", tag="groupingToMatrix"):
     options: Text
 
@@ -339,7 +343,7 @@ class StatOptions(Strict):
 
 class Stat(Panel, tag_field="type", tag="stat"):
     options: StatOptions
-    transformations: list[Merge | CalculateField] = []
+    transformations: list[Merge | CalculateField | RenameByRegex] = []
 
 
 class TimeSeriesOptions(Strict):
@@ -349,6 +353,7 @@ class TimeSeriesOptions(Strict):
 
 class TimeSeries(Panel, tag_field="type", tag="timeseries"):
     options: TimeSeriesOptions
+    transformations: list[RenameByRegex] = []
 
 
 class StateTimelineOptions(Strict):
@@ -363,6 +368,7 @@ class StateTimelineOptions(Strict):
 
 class StateTimeline(Panel, tag_field="type", tag="state-timeline"):
     options: StateTimelineOptions
+    transformations: list[RenameByRegex] = []
 
 
 class Sort(Strict):

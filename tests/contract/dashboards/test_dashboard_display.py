@@ -159,3 +159,22 @@ def test_every_query_about_agents_checks_their_role(role):
         # The queries for missing data return no agents, and only keep a panel from being green.
         about_agents = [target["expr"] for target in panel["targets"] if not FOR_MISSING_DATA.match(target["expr"])]
         assert all(f'role=~".*{role}.*"' in expr for expr in about_agents), panel["title"]
+
+
+@pytest.mark.parametrize(("cluster", "region"), [("eu", "eu"), ("prod", "eu"), ("prod-eu", "eu"), ("eu", "eu-2")])
+def test_series_omits_its_region_only_if_its_cluster_has_the_same_name(cluster, region):
+    labels = {"nomad_cluster": cluster, "nomad_region": region}
+    legends = [(panel, target.get("legendFormat", "")) for panel in PANELS for target in panel["targets"]]
+    with_region = [(panel, legend) for panel, legend in legends if "{{nomad_region}}" in legend]
+
+    def fill(legend):
+        # A job that is named after its namespace must keep both names.
+        return re.sub(r"{{(\w+)}}", lambda label: labels.get(label[1], "web"), legend)
+
+    assert with_region
+    for panel, legend in with_region:
+        [step] = steps(panel, "renameByRegex")
+        shown = re.sub(f"^{step['regex']}$", step["renamePattern"].replace("$", "\\"), fill(legend))
+        expected = re.sub(" ?/ ?{{nomad_region}}", "", legend) if cluster == region else legend
+
+        assert shown == fill(expected)

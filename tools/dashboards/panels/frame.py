@@ -16,6 +16,7 @@ from grafana_foundation_sdk.cog.variants import Dataquery
 from grafana_foundation_sdk.models import common
 from grafana_foundation_sdk.models.dashboard import (
     DashboardSpecialValueMapOptions,
+    DataTransformerConfig,
     SpecialValueMap,
     SpecialValueMatch,
     Threshold,
@@ -59,6 +60,9 @@ DATA_SOURCE = common.DataSourceRef(type_val="prometheus", uid="${datasource}")
 
 FULL_WIDTH = 24
 
+# Unlike PromQL, Grafana's patterns can refer to an earlier group. Grafana matches the whole name of a series.
+_DOUBLE_NAME = r"(.* in )?([^/]+) ?/ ?\2(: [^/]*)?"
+
 
 def framed(panel: P, title: str, description: str, needs: str, width: int, height: int) -> P:
     """Return the panel with its texts and its size. ``needs`` tells a user who sees no data what to check."""
@@ -78,6 +82,13 @@ def targets(queries: Queries) -> list[prometheus.Dataquery]:
         prometheus.Dataquery().expr(expr).ref_id(letter).legend_format(name)
         for letter, (name, expr) in lettered(by_name(queries).items())
     ]
+
+
+def shorten_names(panel: Stat | StateTimeline | TimeSeries, queries: Queries) -> None:
+    """Let the panel name a series "east" instead of "east/east" if its cluster and its region are equal."""
+    if any("{{nomad_region}}" in name for name in by_name(queries)):
+        options = {"regex": _DOUBLE_NAME, "renamePattern": "$1$2$3"}
+        panel.with_transformation(DataTransformerConfig("renameByRegex", options=options))
 
 
 def table_targets(queries: Iterable[str]) -> list[Builder[Dataquery]]:

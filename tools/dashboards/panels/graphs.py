@@ -86,6 +86,7 @@ def graph(
             panel.override_by_name(name, [DynamicConfigValue("color", {"mode": "fixed", "fixedColor": color})])
     if left_out:
         panel.override_by_name(NOTE, [DynamicConfigValue(name, value) for name, value in _ONLY_IN_LEGEND.items()])
+    frame.shorten_names(panel, queries)
     return frame.framed(panel, title, description, needs, width, 8)
 
 
@@ -158,6 +159,7 @@ def timeline(
     )
     if is_coarse:
         panel.max_data_points(COARSE_POINTS)
+    frame.shorten_names(panel, queries)
     return frame.framed(panel, title, description, needs, FULL_WIDTH, height)
 
 

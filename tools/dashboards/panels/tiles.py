@@ -67,6 +67,7 @@ def tile(
         panel.text_mode(common.BigValueTextMode.VALUE_AND_NAME)
     if link:
         panel.override_by_regexp(".*", [DynamicConfigValue("links", [link._asdict()])])
+    frame.shorten_names(panel, queries)
     return frame.framed(_showing(panel, frame.by_number(states)), title, description, needs, width, _HEIGHT)
 
 
