@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.traits import NEVER
 from tests.contract.dashboards.test_problems_dashboard import EAST, of_job, of_kind, problem, selector
@@ -122,6 +123,16 @@ def test_exporter_that_is_cut_off_blames_only_the_monitoring(tmp_path: Path) -> 
     seen = {selector("nomad_agent_ready", nomad_cluster="prod", agent="s1", instance="a"): 1}
 
     expect(during({**measured(), **seen, **cut_off}), {**summaries(OK), "The monitoring": PROBLEM}, tmp_path)
+
+
+@pytest.mark.parametrize("status", ClusterStatus)
+def test_control_planes_are_red_only_without_a_leader(status: ClusterStatus, tmp_path: Path) -> None:
+    shown = {"ok": OK, "unknown": UNKNOWN, "no_leader": DOWN, "quorum_lost": DOWN}.get(status, PROBLEM)
+    series = during({**measured(), **measured(WEST)})
+    series[selector("nomad_cluster_state", **WEST, instance="a", state=status)] = "0x32 1 0x6"
+    series[selector("nomad_cluster_state", **WEST, instance="a", state="ok")] = f"1x32 {int(shown == OK)} 1x6"
+
+    expect(series, {**summaries(OK), "All control planes": shown}, tmp_path)
 
 
 def test_mass_failure_names_the_longest_new_problems_of_each_group(tmp_path: Path) -> None:

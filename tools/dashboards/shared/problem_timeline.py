@@ -59,6 +59,10 @@ def _in_step(series: str) -> str:
 
 # Summaries. They do not read the problems, so they are not green if Prometheus lacks that metric.
 
+# Either metric is enough, in case Prometheus lacks the other.
+_OF_SERVERS = ", ".join(['__name__=~"nomad_cluster_(quorum_size|voters)"', *CLUSTER_AND_REGION])
+_ALL_REGIONS = f"last_over_time({{{_OF_SERVERS}}}{WHOLE_RANGE})"
+
 
 def _summary(faults: str, known: str, working: str) -> str:
     """Return one line for all regions.
@@ -66,20 +70,17 @@ def _summary(faults: str, known: str, working: str) -> str:
     It shows a problem if ``faults`` has a series, and is unknown while a region lacks the series ``known``.
     It is green only while ``working``, which must read the same metric as ``faults``, has a series.
     """
-    # Either metric is enough, in case Prometheus lacks the other.
-    of_servers = ", ".join(['__name__=~"nomad_cluster_(quorum_size|voters)"', *CLUSTER_AND_REGION])
-    regions = f"last_over_time({{{of_servers}}}{WHOLE_RANGE})"
-    gaps = f"present_over_time(group({regions} unless on ({CLUSTER}) {known})[{STEP}:1m])"
+    gaps = f"present_over_time(group({_ALL_REGIONS} unless on ({CLUSTER}) {known})[{STEP}:1m])"
     return f"{_PROBLEM} * group({faults}) or {_UNKNOWN} * {gaps} or {_OK} * group({working})"
 
 
-_ALWAYS_OK = f'min_over_time(nomad_cluster_state{{state="ok", {JOINED}}}[{STEP}]) == 1'
+def _control_planes() -> str:
+    """Return one line for the region that is worst off. A region has the best state that an exporter knows."""
+    patterns = {_OK: "ok", _PROBLEM: "degraded|no_tolerance|conflicting", _DOWN: "no_leader|quorum_lost"}
+    views = " or ".join(f"{number} * ({clusters.in_state(states)})" for number, states in patterns.items())
+    regions = f"min by ({CLUSTER}) ({views}) or {_UNKNOWN} * group by ({CLUSTER}) ({_ALL_REGIONS})"
+    return f"max_over_time(max({regions})[{STEP}:15s])"
 
-_CONTROL_PLANE = _summary(
-    f'max_over_time(nomad_cluster_state{{state!~"ok|unknown"}}[{STEP}]) == 1 unless on ({CLUSTER}) {_ALWAYS_OK}',
-    known=f'nomad_cluster_state{{state!="unknown", {JOINED}}} == 1',
-    working='nomad_cluster_state{state="ok"} == 1',
-)
 
 _CLIENTS = _summary(
     _in_step(clusters.LOST_NODES),
@@ -103,6 +104,8 @@ def _regions(state: int, problems: str, refuted: str) -> str:
 def _regions_by_kind(problems: str) -> _Lines:
     return {_REGION + ": {{kind}}": f"{_PROBLEM} * group by ({CLUSTER}, kind) ({_in_step(problems)})"}
 
+
+_ALWAYS_OK = f'min_over_time(nomad_cluster_state{{state="ok", {JOINED}}}[{STEP}]) == 1'
 
 _LEADERLESS = f'max_over_time(nomad_cluster_state{{state!~"{clusters.STATES_WITH_LEADER}"}}[{STEP}])'
 
@@ -218,7 +221,7 @@ def _timeline(description: str, lines: _Lines, height: int) -> Builder[Panel]:
 def all_problems_timeline() -> Builder[Panel]:
     """Return a timeline of all problems."""
     lines = {
-        "All control planes": _CONTROL_PLANE,
+        "All control planes": _control_planes(),
         "All clients": _CLIENTS,
         "All jobs": _JOBS,
         **_REGIONS,
