@@ -26,7 +26,7 @@ groups:
             {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             had this problem when it was last seen, and no repair has been seen since.
             {{- end }}
           description: &remedy >-
@@ -154,7 +154,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The jobs of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are not read, so their state is unknown.
+            The jobs of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not read, so their state is unknown.
           description: >-
             A job that is down raises no NomadJobDown. First look: `curl -s localhost:9441/health/jobs` on the exporter,
             which names the remedy.
@@ -184,7 +184,7 @@ groups:
             {{ if printf `nomad_exporter_build_info{job=%q} unless on (job) nomad:exporter_settled:bool` $labels.job | query -}}
             No alert about a job can fire until you load nomad.rules.yml.
             {{- else -}}
-            Facts about jobs of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are not read
+            Facts about jobs of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not read
             {{- with printf `nomad_cluster_jobs_incomplete{job=%q, nomad_cluster=%q, nomad_region=%q}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}: {{ . | first | label "reason" }}{{ end }}.
             {{- with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="checks_unknown"}`

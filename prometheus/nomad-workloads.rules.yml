@@ -208,7 +208,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             has allocations that wait for a client: {{ $value }}.
           description: >-
             {{ $job := printf `{nomad_cluster=%q, nomad_region=%q, namespace=%q, exported_job=~%q}`
@@ -240,7 +240,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             has allocations that are placed and do not start: {{ $value }}.
           description: >-
             A task may wait for a template, an image, a volume or its next restart.
@@ -268,7 +268,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             has not recovered from failed allocations: {{ $value }} in the last day.
           description: >-
             Telemetry does not tell how many allocations should run, or whether Nomad will replace the failed ones.
@@ -293,7 +293,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             lost allocations with their client: {{ $value }} in 15 minutes.
           description: >-
             If the client is only cut off, they may still run there, beside any replacements.
@@ -321,7 +321,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             has allocations on disconnected clients, and not all have a replacement. Unknown allocations: {{ $value }}.
           description: >-
             Nomad does not know whether they still run. If the job must not run twice, start no copy before you know.
@@ -347,7 +347,7 @@ groups:
         annotations:
           summary: >-
             Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} restarted {{ $value }} times in an hour.
+            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} restarted {{ $value }} times in an hour.
           description: >-
             Nomad restarts a task on the same client until its allocation fails, and may show the job as running meanwhile.
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
@@ -397,7 +397,7 @@ groups:
         annotations:
           summary: >-
             Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} was killed for lack of memory in the last hour.
+            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} was killed for lack of memory in the last hour.
             Kills so far: at least {{ $value }}.
           description: >-
             The task has reached its memory limit, or its client has run out of memory.
@@ -422,7 +422,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Evaluations of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} wait for a scheduler: {{ $value }}.
+            Evaluations of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} wait for a scheduler: {{ $value }}.
           description: >-
             New jobs and replacements may be placed late. A restart of the leader does not shorten the queue.
             First look: `nomad eval list -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -namespace '*' -status pending`.
@@ -450,7 +450,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has
+            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has
             {{ $value | humanizePercentage }} of its memory left.
           description: >-
             The kernel may kill tasks. Nomad's scheduler does not consider how much memory is really in use.
@@ -470,7 +470,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Disk {{ $labels.disk }} of client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            Disk {{ $labels.disk }} of client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             is {{ $value | printf "%.0f" }}% full.
           description: >-
             Tasks may fail when the space or the inodes run out. Nomad's scheduler does not consider how full a disk is.
@@ -513,7 +513,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Prometheus cannot scrape {{ $value }} of the running agents of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
+            Prometheus cannot scrape {{ $value }} of the running agents of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
           description: >-
             Alerts that need their telemetry cannot fire. The alerts from the exporter's metrics do not need these scrapes.
             First look: the error of each target in Prometheus, under Status.
@@ -542,7 +542,7 @@ groups:
           cause: no_job_summary
         annotations:
           summary: >-
-            The telemetry of the leader of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} lacks series about jobs.
+            The telemetry of the leader of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} lacks series about jobs.
           description: >-
             NomadAllocationsQueued, NomadAllocationsPending, NomadAllocationsFailing, NomadAllocationsLost and
             NomadAllocationsUnknown need these series. First look: the `telemetry` block of the servers. `prefix_filter` and
@@ -565,7 +565,7 @@ groups:
           cause: no_broker_series
         annotations:
           summary: >-
-            The telemetry of the leader of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} lacks series about evaluations.
+            The telemetry of the leader of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} lacks series about evaluations.
           description: >-
             NomadEvaluationsWaiting cannot fire. First look: the `telemetry` block of the servers. `prefix_filter` and
             `filter_default` must let nomad.nomad.broker pass, and `use_node_name` must not be combined with `disable_hostname`.
@@ -591,7 +591,7 @@ groups:
           cause: no_host_series
         annotations:
           summary: >-
-            Clients of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} whose telemetry lacks series about their machine:
+            Clients of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} whose telemetry lacks series about their machine:
             {{ $value }}.
           description: >-
             NomadNodeMemoryLow and NomadNodeDiskLow need these series. If a filter hides nomad.client.allocs, too,
@@ -627,7 +627,7 @@ groups:
           cause: no_labels
         annotations:
           summary: >-
-            The servers or the clients of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are not scraped with the labels
+            The servers or the clients of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not scraped with the labels
             that the rules need, and some of Nomad's telemetry arrives without these labels.
           description: >-
             The alerts about allocations and evaluations need the telemetry of the servers. The alerts about tasks, memory

@@ -341,9 +341,9 @@ groups:
         annotations:
           summary: >-
             {{ if ge $value 0.0 -}}
-            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} had lost its quorum.
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} had lost its quorum.
             {{- else -}}
-            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has no quorum:
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has no quorum:
             {{ with printf "nomad:cluster_servers_live:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
             of
             {{ with printf "nomad:cluster_servers:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
@@ -377,7 +377,7 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has no leader. Nomad cannot place or replace
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has no leader. Nomad cannot place or replace
             allocations.
           description: >-
             {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
@@ -400,7 +400,7 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            The leader of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} responds, but applies no changes. Nomad
+            The leader of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} responds, but applies no changes. Nomad
             cannot place or replace allocations.
           description: >-
             Restart the leader, and no other server.
@@ -455,7 +455,7 @@ groups:
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
             {{ if and (eq $labels.nomad_fault "servers") (ne (. | first | label "cause") "ended") }}Server {{ end }}{{ . | first | label "summary" }}
             {{- else -}}
-            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
+            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
             not respond to any exporter{{ if eq $labels.nomad_fault "servers" }}: no other server may stop{{ end }}.
             {{- end }}
           description: >-
@@ -480,7 +480,7 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
             not reach the leader, although another server does.
           description: >-
             Stop no other server, because the quorum cannot rely on this one. Check port 4647 between this server and the
@@ -502,7 +502,7 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             responds, but does not keep up with the Raft log.
           description: >-
             Stop no other server, because the quorum cannot rely on this one. Its disk may be full or slow.
@@ -549,7 +549,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            {{ $value }} servers of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} claim to be the leader. Each
+            {{ $value }} servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} claim to be the leader. Each
             of them may place the same Nomad jobs.
           description: >-
             Either two clusters have this name, or the cluster was bootstrapped twice. Stop no server before you know which
@@ -575,7 +575,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has changed or lost its leader
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has changed or lost its leader
             {{ $value | printf "%.0f" }} times in half an hour.
           description: >-
             A server or its network may be too slow for Raft. Restart no server, because that can cause another election.
@@ -596,7 +596,7 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has just enough healthy voters for its quorum:
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has just enough healthy voters for its quorum:
             no further server may stop.
           description: >-
             {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
@@ -618,7 +618,7 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has fewer voters ({{ $value }}) than its
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has fewer voters ({{ $value }}) than its
             bootstrap_expect.
           description: >-
             A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server.
@@ -636,7 +636,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Healthy servers of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} report different leaders or
+            Healthy servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} report different leaders or
             voters, so the exporter cannot tell whether a server may stop.
           description: >-
             Two clusters may have this name, or a server may belong to another cluster. Stop no server before that is clear.
@@ -664,7 +664,7 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Other servers of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} report the server
+            Other servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} report the server
             {{ $labels.member }} as failed.
           description: >-
             Start the server, or open port 4648 to it. First look: `nomad server members`.
@@ -685,7 +685,7 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            One server of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} knows {{ $value }} alive servers, but
+            One server of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} knows {{ $value }} alive servers, but
             another server knows fewer.
           description: >-
             The servers may not reach each other on port 4648, or may have different gossip keys.
@@ -727,7 +727,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} runs {{ $value }} versions of Nomad.
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} runs {{ $value }} versions of Nomad.
           description: >-
             Finish the upgrade, servers before clients. First look: `nomad server members` and
             `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -verbose`.
@@ -823,7 +823,7 @@ groups:
             {{ with printf "nomad:cluster_clients_not_ready:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
             of
             {{ with printf "nomad:cluster_clients:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            clients of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are down or do not reach the servers.
+            clients of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are down or do not reach the servers.
           description: &what_clients_share >-
             {{ with printf "topk(5, nomad:client_not_ready:info{job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
             them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
@@ -847,7 +847,7 @@ groups:
         annotations:
           summary: >-
             {{ $value | humanizePercentage }} of the running clients of
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are ineligible or draining, so they take no new
+            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are ineligible or draining, so they take no new
             allocations.
           description: >-
             {{ with printf "topk(5, group by (agent) (nomad_node_condition{condition=~\"ineligible|draining\", job=%q, nomad_cluster=%q, nomad_region=%q}))" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
@@ -880,7 +880,7 @@ groups:
         annotations:
           summary: >-
             {{ $value }} {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} cannot be polled, although the servers receive
+            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} cannot be polled, although the servers receive
             heartbeats.
           description: >-
             {{ with printf "topk(5, nomad:client_unreachable:info{job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
@@ -1035,7 +1035,7 @@ groups:
             {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} was missing when the nodes
+            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} was missing when the nodes
             were last read.
             {{- end }}
           description: &node_remedy >-
@@ -1076,7 +1076,7 @@ groups:
             {{ with printf `{%[1]s, cause!="ended"} or on () {%[1]s}` $about | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} could not start
+            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} could not start
             allocations when the jobs were last read.
             {{- end }}
           description: >-
@@ -1101,7 +1101,7 @@ groups:
             task driver {{ $labels.driver }} is unhealthy
             {{- range $i, $each := sortByLabel "agent" $broken }}{{ if lt $i 3 }}{{ if $i }},{{ else }} on{{ end }}
             {{ .Labels.agent }}{{ end }}{{ end }}{{ if gt (len $broken) 3 }} and {{ len (slice $broken 3) }} more{{ end }}
-            in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
+            in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
           # A driver that has gone has a remedy with a command for its client.
           description: >-
             {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q, cause!="ended", summary=~".+no longer detects.+"}`
@@ -1136,7 +1136,7 @@ groups:
           summary: >-
             {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "summary" }}
-            {{- else }}Work waited for the scheduler of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} when it was last seen.{{ end }}
+            {{- else }}Work waited for the scheduler of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} when it was last seen.{{ end }}
           description: >-
             {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "remedy" }}{{ end }}
@@ -1168,7 +1168,7 @@ groups:
             {{ with printf `{%[1]s, cause!="ended"} or on () {%[1]s}` $about | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            Jobs of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} had failed because of a dependency
+            Jobs of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} had failed because of a dependency
             ({{ $labels.nomad_fault }}) when they were last read.
             {{- end }}
           description: >-
@@ -1193,7 +1193,7 @@ groups:
             {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             had this problem when it was last seen, and no repair has been seen since.
             {{- end }}
           description: &remedy >-
@@ -1323,7 +1323,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} misses
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} misses
             gossip probes, and may report healthy servers as failed.
           description: >-
             Its gossip health score is {{ $value }}, and 0 is healthy. First look: `uptime` and `netstat -su` on this server,
@@ -1346,7 +1346,7 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
             not encrypt its gossip, although another server of the cluster does.
           description: >-
             First look: `nomad server members`. Add the gossip key as `encrypt` to the block `server`, which needs a restart.
@@ -1414,7 +1414,7 @@ groups:
         annotations:
           summary: >-
             An exporter of the scrape job {{ $labels.job }} is missing, and no other exporter polls {{ $value }}
-            {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
+            {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
             {{- if not (printf "nomad_cluster_jobs{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query) }}
             No exporter reads the Nomad jobs.{{ end }}
           description: >-
@@ -1523,7 +1523,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The exporters of the scrape job {{ $labels.job }} see {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            The exporters of the scrape job {{ $labels.job }} see {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             in {{ $value }} different states.
           description: >-
             An exporter may be cut off, or may monitor other agents. Its view can prevent a critical alert.
@@ -1558,7 +1558,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The exporter has discovered no agent of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}, so the
+            The exporter has discovered no agent of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}, so the
             cluster is not monitored.
           description: >-
             All servers may be down, or only the exporter may be unable to read them.
@@ -1576,7 +1576,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The discovery of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} fails, so new agents are not monitored.
+            The discovery of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} fails, so new agents are not monitored.
           description: >-
             The exporter still polls the agents that it knows. Do not restart the exporter, because it would forget them.
             First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
@@ -1594,7 +1594,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            No seed of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} answers. After a restart, the exporter
+            No seed of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} answers. After a restart, the exporter
             would find no agent.
           description: >-
             Discovery goes on through the servers that the exporter already knows. Do not restart the exporter before a seed
@@ -1612,7 +1612,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The exporter refuses to poll {{ $value }} of the agents of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }},
+            The exporter refuses to poll {{ $value }} of the agents of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }},
             with the reason {{ $labels.reason }}.
           description: >-
             The exporter sends these agents no token. Find out whose they are before you allow them.
@@ -1692,7 +1692,7 @@ groups:
         annotations:
           summary: >-
             Polls of {{ $value }} {{ if eq $value 1.0 }}agent{{ else }}agents{{ end }} of
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} fail with the reason {{ $labels.reason }}.
+            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} fail with the reason {{ $labels.reason }}.
           description: >-
             The exporter lacks some of the data that it needs, and has no evidence that these agents are dead. Do not restart
             them for this alert. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
@@ -1728,7 +1728,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The exporter gets no answer from any agent of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}, so the
+            The exporter gets no answer from any agent of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}, so the
             state of Nomad is unknown. Polls fail because of TLS, credentials, DNS, a proxy or an internal error.
           description: >-
             The exporter will soon report all agents as not ready, and a load balancer that asks the exporter will stop using
@@ -1748,7 +1748,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has
+            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has
             ACLs disabled, although another agent of the cluster has them enabled.
           description: >-
             The agent may accept requests without a token. Set `enabled = true` in its block `acl`, which needs a restart.
@@ -1766,7 +1766,7 @@ groups:
         annotations:
           summary: &certificate_expires >-
             The certificate of {{ or $labels.member $labels.agent }} of
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
           description: &renew_certificate >-
             Whoever verifies the certificate cannot connect to this agent after the expiry. Renew the certificate, then run
@@ -1801,7 +1801,7 @@ groups:
             $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            The exporter's token for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            The exporter's token for {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
             {{- end }}
           description: >-
@@ -1818,7 +1818,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: &client_certificate_expires >-
-            The exporter's client certificate for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            The exporter's client certificate for {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
           description: &replace_client_certificate >-
             Agents that verify the certificate reject all polls after the expiry. Replace the files of the certificate and its

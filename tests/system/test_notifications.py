@@ -153,6 +153,10 @@ TITLES = {
     "[WARNING] 12 jobs of prod/eu find no client with free resources": [
         job_down(f"job-{number}", "capacity") for number in range(12)
     ],
+    "[WARNING] 2 jobs of eu find no client with free resources": [
+        job_down(job, "capacity", nomad_cluster="eu") for job in "ab"
+    ],
+    "[ENDING] Job shop/web in eu: “job down” is no longer reported": [over(job_down("web", "job", nomad_cluster="eu"))],
     "[WARNING] Job shop/big is down": [job_down("big", "capacity")],
     "[WARNING] Client c2 is down (and 2 more)": [dead_client("c1"), dead_client("c2", 1), dead_client("c3")],
     "[WARNING] Job shop/web is down (and 1 more)": [job_down("web", "job"), OF_TELEMETRY],

@@ -444,7 +444,25 @@ def test_any_region_stays_text_in_a_command(tmp_path):
     assert shlex.split(command) == ["nomad", "operator", "raft", "list-peers", "-region", region]
 
 
+@pytest.mark.parametrize(("region", "name"), [("east", "east"), ("west", "east/west")])
+def test_summary_has_one_name_if_cluster_and_region_are_equal(tmp_path, region, name):
+    case = CASES_BY_NAME["NomadLeaderContactLost warning"]
+    series = {
+        re.sub(r'nomad_cluster="\w+"', 'nomad_cluster="east"', key).replace('"global"', f'"{region}"'): values
+        for key, values in incident(case).items()
+    }
+
+    [(_, texts)] = firing_alerts(series, [case.alert], case.fires, tmp_path)
+
+    assert f" of {name} " in texts["summary"]
+
+
 # The files.
+
+
+@pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
+def test_no_text_joins_cluster_and_region_without_comparing_them(file) -> None:
+    assert "nomad_cluster }}/" not in file.read_text()
 
 
 def test_promtool_finds_no_fault() -> None:
