@@ -7,7 +7,7 @@ from dataclasses import replace
 from nomad_sim.model import job_loop, operations, raft_loop
 from nomad_sim.model.jobs import catalogue, store, versions
 from nomad_sim.model.jobs.specs import Behavior, Key, Spec
-from nomad_sim.model.jobs.state import FAILED, Job
+from nomad_sim.model.jobs.state import DEAD, FAILED, Job
 from nomad_sim.model.jobs.store import JobStore
 from nomad_sim.model.world import World
 
@@ -118,7 +118,7 @@ class JobOperator:
         self._write(versions.register(self.store.by_key.get(spec.key), spec, self._world.now, self.store.next_index))
 
     def _pass_on_to_runs(self, spec: Spec) -> None:
-        active = (run for run in self.store.runs_of(spec.key) if run.live)
+        active = (run for run in self.store.runs_of(spec.key) if run.status != DEAD)
         self._write(*(versions.with_behavior(run, replace(run.spec, groups=spec.groups)) for run in active))
 
     def _write(self, *jobs: Job) -> None:
