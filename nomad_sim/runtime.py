@@ -27,7 +27,7 @@ class ClusterServer:
     """The HTTP servers of the agents of ``api``.
 
     ``clock`` returns Unix time. ``tokens`` are the secrets of the ACL tokens by name. ``on_change`` is called when an
-    agent is added or permanently removed.
+    agent is added, removed or taken back.
     """
 
     def __init__(self, api: NomadApi, clock: Callable[[], float], tokens: Mapping[str, str] | None = None) -> None:
@@ -37,7 +37,7 @@ class ClusterServer:
         self._clock = clock
         self._tokens = tokens or {}
         self._initial_setups = {name: agent.setup for name, agent in api.cluster.world.agents.items()}
-        self._removed: set[str] = set()
+        self._removed: list[str] = []
         self._listeners = {name: self._create_listener(setup) for name, setup in self._initial_setups.items()}
         self._lock = asyncio.Lock()
 
@@ -50,6 +50,11 @@ class ClusterServer:
     def monitored(self) -> Sequence[Setup]:
         """The initial setups of the agents that the exporter monitors: all that were not removed."""
         return tuple(setup for name, setup in self._initial_setups.items() if name not in self._removed)
+
+    @property
+    def removed(self) -> Sequence[Setup]:
+        """The initial setups of the removed agents, in the order of their removal."""
+        return tuple(self._initial_setups[name] for name in self._removed)
 
     async def tick(self) -> None:
         """Advance the cluster to the present; start and stop listeners accordingly. Raises ListenError."""
@@ -87,8 +92,14 @@ class ClusterServer:
     async def remove(self, name: str) -> None:
         """Kill an agent for good; it stays in the state of the other agents until they remove it."""
         self.cluster.kill(name)
-        self._removed.add(name)
+        if name not in self._removed:
+            self._removed.append(name)
         await self.tick()
+        self.on_change(self.monitored)
+
+    def take_back(self, name: str) -> None:
+        """Let the exporter monitor a removed agent again. The agent is not started."""
+        self._removed.remove(name)
         self.on_change(self.monitored)
 
     async def restart(self, name: str, **changes: Any) -> None:

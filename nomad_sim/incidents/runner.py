@@ -19,6 +19,7 @@ from nomad_sim.incidents.roles import RoleAgent, RoleMap, assign_roles, role_age
 from nomad_sim.incidents.scenario import ADD, BOOTSTRAP, Action, ApiCall, Incident, Role, Step
 from nomad_sim.job_faults import JOB_FAULTS
 from nomad_sim.model.agents import Agent
+from nomad_sim.repair import repair_everything
 from nomad_sim.runtime import ClusterServer
 from nomad_sim.sockets import ListenError
 
@@ -108,6 +109,13 @@ class IncidentRunner:
             self._task.cancel()
             await asyncio.gather(self._task, return_exceptions=True)
         await self.observer.stop()
+
+    async def repair(self) -> None:
+        """End the incident, if any, and every fault. Raises ConflictError if the port of an agent is in use."""
+        async with self._busy:
+            await self.stop()
+            self.progress = None
+            await repair_everything(self.server)
 
     def _check_free(self) -> None:
         if self._task is not None and self.is_running:

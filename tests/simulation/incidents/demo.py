@@ -84,6 +84,10 @@ class SimulatedDemo:
         else:
             _run_without_waiting(inject(self._server, self.agents[name].name, fault))
 
+    def repair(self) -> None:
+        """Repair everything, as the button of the control page does. No time passes."""
+        _run_without_waiting(self._runner.repair())
+
     def pass_time(self, seconds: float) -> None:
         """Let the cluster and the exporter run."""
         self._loop.run_until(self.now + seconds)
