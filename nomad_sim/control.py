@@ -11,11 +11,13 @@ from urllib.parse import urlsplit
 from nomad_sim import listing
 from nomad_sim.asgi import Application, Message, Receive, Send
 from nomad_sim.faults import FAULTS, ConflictError, inject, inject_job_fault
+from nomad_sim.headline import Headline, read_headline
 from nomad_sim.incidents.catalogue import INCIDENTS
+from nomad_sim.incidents.observer import Fetch
 from nomad_sim.incidents.requirements import cluster_shape, missing_requirements
 from nomad_sim.incidents.runner import IncidentRunner
 from nomad_sim.job_faults import JOB_FAULTS
-from nomad_sim.page import NO_REFRESH, View, render_page
+from nomad_sim.page import Choices, View, parse_choices, render_page
 
 TextResponse = tuple[HTTPStatus, str]
 """A status and the text of the body."""
@@ -42,24 +44,30 @@ class NotFound(Exception):
     """An agent, fault, incident or step that does not exist."""
 
 
-def control_page(runner: IncidentRunner, exporter: str = "") -> Application:
-    """Return the application of the control page; ``exporter`` is the URL of the exporter.
+def control_page(runner: IncidentRunner, exporter: str = "", fetch: Fetch | None = None) -> Application:
+    """Return the application of the control page. ``exporter`` is the exporter's URL, and ``fetch`` gets its pages.
 
     ``GET /`` lists the agents, with buttons for faults and incidents in a browser; ``GET /incidents`` lists the
     incidents. ``POST /AGENT/FAULT`` injects a fault, such as ``/s1/kill``. ``POST /incidents/NAME`` runs an
     incident, ``POST /incidents/NAME/N`` only its step N. ``GET /jobs`` lists the jobs of the first region, and
-    ``POST /jobs/FAULT`` breaks or repairs them.
+    ``POST /jobs/FAULT`` breaks or repairs them. ``POST /repair`` ends the incident and every fault.
     """
 
     async def respond(scope: Message, _: Receive, send: Send) -> None:
         await runner.server.tick()
         headers = {name.decode("latin-1"): value.decode("latin-1") for name, value in scope["headers"]}
-        response = await _respond_text(runner, scope["method"], scope["path"], headers)
-        if "text/html" in headers.get("accept", ""):
-            query = f"?{scope['query_string'].decode('latin-1')}"
-            status, text, headers_out = _render_html(runner, exporter, scope["method"], query, response)
+        status, text = await _respond_text(runner, scope["method"], scope["path"], headers)
+        choices = parse_choices(scope["query_string"].decode("latin-1"))
+        if "text/html" not in headers.get("accept", ""):
+            headers_out = _TEXT
+        elif scope["method"] == "POST" and status is HTTPStatus.OK:
+            status = HTTPStatus.SEE_OTHER
+            text = ""
+            headers_out = {**_TEXT, "location": f"/{choices.query}"}
         else:
-            status, text, headers_out = *response, _TEXT
+            notice = "" if status is HTTPStatus.OK else text
+            headline = await read_headline(fetch)
+            text, headers_out = _render_html(runner, exporter, headline, notice, choices)
         await _send(send, status, "" if scope["method"] == "HEAD" else text, headers_out)
 
     return respond
@@ -83,6 +91,8 @@ def _find_action(runner: IncidentRunner, target: str, action_name: str = "", ste
     """Return the action of a path. Raises NotFound."""
     if rest or (step and target != "incidents"):
         raise NotFound("not found")
+    if target == "repair" and not action_name:
+        return partial(_repair, runner)
     if target == "incidents":
         return _find_incident_action(runner, action_name, step)
     if target == "jobs":
@@ -135,6 +145,11 @@ async def _inject_job_fault(runner: IncidentRunner, name: str) -> str:
     return f"{name}: {JOB_FAULTS[name].effect}\n"
 
 
+async def _repair(runner: IncidentRunner) -> str:
+    await runner.repair()
+    return "all faults are ended; the cluster is recovering\n"
+
+
 async def _run_step(runner: IncidentRunner, name: str, number: int) -> str:
     await runner.run_step(INCIDENTS[name], number)
     return listing.format_progress(runner)
@@ -166,13 +181,9 @@ def _is_address(host: str) -> bool:
 
 
 def _render_html(
-    runner: IncidentRunner, exporter: str, method: str, query: str, response: TextResponse
-) -> tuple[HTTPStatus, str, Headers]:
-    """Render the response for a browser: a redirect to the page after an action, else the page with any error."""
-    status, text = response
-    has_refresh = query != NO_REFRESH
-    if method == "POST" and status is HTTPStatus.OK:
-        return HTTPStatus.SEE_OTHER, "", {**_TEXT, "location": "/" if has_refresh else f"/{NO_REFRESH}"}
+    runner: IncidentRunner, exporter: str, headline: Headline, notice: str, choices: Choices
+) -> tuple[str, Headers]:
+    """Return the page for a browser, and its headers. ``notice`` is the error of the request, if any."""
     world = runner.server.cluster.world
     agents = tuple(runner.agents.values())
     shape = cluster_shape(runner.agents)
@@ -186,11 +197,12 @@ def _render_html(
             is_running=runner.is_running,
             observations=runner.observer.observations,
             exporter=exporter,
-            notice="" if status is HTTPStatus.OK else text,
-            has_refresh=has_refresh,
+            headline=headline,
+            notice=notice,
+            choices=choices,
         )
     )
-    return status, page, {**_HTML, **headers}
+    return page, {**_HTML, **headers}
 
 
 async def _send(send: Send, status: HTTPStatus, text: str, headers: Headers) -> None:

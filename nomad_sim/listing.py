@@ -28,6 +28,7 @@ POST /jobs/FAULT            break or repair a job
 GET  /incidents             list the incidents, and the progress of the last one
 POST /incidents/NAME        run an incident
 POST /incidents/NAME/STEP   run one step of an incident, from 1
+POST /repair                end the incident and every fault
 
 {_FAULT_NAMES}
 """
@@ -39,6 +40,8 @@ class JobRow(NamedTuple):
     key: Key
     kind: str
     state: str
+    running: int
+    """The number of running allocations."""
 
 
 def list_agents(runner: IncidentRunner) -> str:
@@ -64,7 +67,15 @@ def list_jobs(runner: IncidentRunner) -> str:
 def job_rows(cluster: Cluster) -> list[JobRow]:
     """Return the jobs of the first region, sorted, without the runs of other jobs."""
     jobs = sorted(cluster.jobs_of_first_region().store.by_key.items())
-    return [JobRow(key, _kind(job), _job_state(cluster.world, job)) for key, job in jobs if not job.spec.parent_id]
+    return [
+        JobRow(key, _kind(job), _job_state(cluster.world, job), _running(job))
+        for key, job in jobs
+        if not job.spec.parent_id
+    ]
+
+
+def _running(job: Job) -> int:
+    return sum(each.status == RUNNING for each in job.allocations)
 
 
 def _kind(job: Job) -> str:
@@ -79,7 +90,7 @@ def _job_state(world: World, job: Job) -> str:
     if job.spec.is_template:
         parts.append(f"active runs: {job.runs.get(RUNNING, 0)}")
     else:
-        parts.append(f"running allocations: {sum(each.status == RUNNING for each in job.allocations)}")
+        parts.append(f"running allocations: {_running(job)}")
     checked = (each for each in job.allocations if has_checks(job, each))
     failing = sum(last_run(each, world.now, world.timing).has_failed for each in checked)
     if failing:

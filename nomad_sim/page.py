@@ -1,17 +1,18 @@
-"""The control page in a browser: agents and jobs with buttons for faults, and incidents with their steps."""
+"""The control page in a browser: the exporter's headline, three faults to try, and tabs with all the others."""
 
 from __future__ import annotations
 
 import base64
 import hashlib
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from functools import cache
 from importlib.resources import files
-from typing import TYPE_CHECKING
-from urllib.parse import urlencode
+from typing import TYPE_CHECKING, NamedTuple
+from urllib.parse import parse_qsl, urlencode
 
 from nomad_sim.faults import FAULTS, available_faults
+from nomad_sim.headline import NO_EXPORTER, Headline
 from nomad_sim.incidents.describe import describe_actions
 from nomad_sim.incidents.observer import Observation
 from nomad_sim.incidents.runner import Progress
@@ -21,6 +22,7 @@ from nomad_sim.layout import exporter_name
 from nomad_sim.listing import JobRow, problems, role
 from nomad_sim.model.agents import Agent
 from nomad_sim.model.drivers import Health
+from nomad_sim.model.jobs.catalogue import PAYMENTS
 
 if TYPE_CHECKING:
     from jinja2 import Template
@@ -30,8 +32,40 @@ REFRESH_SECONDS = 3
 NOTICE_SECONDS = 15
 """How long an error is shown."""
 
-NO_REFRESH = "?refresh=off"
-"""The query with which the page does not reload itself; its buttons keep the query."""
+TABS = {"": "Start", "agents": "Agents", "jobs": "Jobs", "incidents": "Incidents"}
+"""The title of each tab, by its value in the query."""
+
+
+@dataclass(frozen=True, slots=True)
+class Choices:
+    """What the reader has chosen. It is kept in the query, so that it outlasts each reload and each button."""
+
+    tab: str = ""
+    has_refresh: bool = True
+
+    @property
+    def query(self) -> str:
+        """The query with its ``?``, or an empty text for the defaults."""
+        parameters = {"tab": self.tab} if self.tab else {}
+        if not self.has_refresh:
+            parameters["refresh"] = "off"
+        return f"?{urlencode(parameters)}" if parameters else ""
+
+
+def parse_choices(query: str) -> Choices:
+    """Return the choices in a query. Ignore unknown parameters and values."""
+    parameters = dict(parse_qsl(query))
+    tab = parameters.get("tab", "")
+    return Choices(tab if tab in TABS else "", has_refresh=parameters.get("refresh") != "off")
+
+
+class Suggestion(NamedTuple):
+    """A fault on the first tab, with the true state of what it breaks. ``path`` is empty if it is impossible now."""
+
+    label: str
+    path: str
+    question: str
+    state: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,9 +82,38 @@ class View:
     """What the exporter is expected to show after the last step."""
     exporter: str = ""
     """The URL of the exporter; empty without one."""
+    headline: Headline = NO_EXPORTER
     notice: str = ""
     """The error of the last request."""
-    has_refresh: bool = True
+    choices: Choices = field(default_factory=Choices)
+
+    def suggestions(self) -> list[Suggestion]:
+        """Return a fault of a server, of a client and of a job, all in the first region."""
+        local = [agent for agent in self.agents if agent.setup.region == self.agents[0].setup.region]
+        servers = [agent for agent in local if agent.server]
+        leaders = [agent for agent in servers if role(agent) == "leader"]
+        clients = [agent for agent in local if not agent.server]
+        job = next((job for job in self.jobs if job.key == PAYMENTS.key), None)
+        return [
+            Suggestion(
+                "Kill the leader",
+                _kill_path(leaders),
+                "Can the other servers elect a new one?",
+                _count_running(servers, "servers"),
+            ),
+            Suggestion(
+                "Kill a client",
+                _kill_path(clients),
+                "Which jobs lose their allocations?",
+                _count_running(clients, "clients"),
+            ),
+            Suggestion(
+                "Crash a job",
+                "jobs/crash-all" if job and job.running and leaders else "",
+                "Does the exporter find the cause?",
+                f"Running allocations: {job.running if job else 0}",
+            ),
+        ]
 
     def faults(self, agent: Agent) -> list[str]:
         """Return the faults that can be applied to an agent now."""
@@ -74,14 +137,23 @@ class View:
         return exporter_name(agent.setup, len({each.setup.region for each in self.agents}) > 1)
 
 
+def _kill_path(agents: Sequence[Agent]) -> str:
+    """Return the path that kills the first running agent, or an empty text if none runs."""
+    return next((f"{agent.name}/kill" for agent in agents if agent.is_running), "")
+
+
+def _count_running(agents: Sequence[Agent], noun: str) -> str:
+    return f"Running {noun}: {sum(agent.is_running for agent in agents)} of {len(agents)}"
+
+
 def render_page(view: View) -> tuple[str, Mapping[str, str]]:
     """Return the page and its headers."""
     available = {name for agent in view.agents for name in view.faults(agent)}
     page = _template().render(
         view=view,
         style=_style(),
-        query="" if view.has_refresh else NO_REFRESH,
-        no_refresh=NO_REFRESH,
+        tabs=TABS,
+        replace=replace,
         faults={name: fault for name, fault in FAULTS.items() if name in available},
         job_faults=JOB_FAULTS,
         role=role,
@@ -89,7 +161,7 @@ def render_page(view: View) -> tuple[str, Mapping[str, str]]:
         actions=list(describe_actions(view.progress.step, view.progress.role_map)) if view.progress else (),
     )
     seconds = NOTICE_SECONDS if view.notice else REFRESH_SECONDS
-    refresh = {"refresh": f"{seconds}; url=/"} if view.has_refresh else {}
+    refresh = {"refresh": f"{seconds}; url=/{view.choices.query}"} if view.choices.has_refresh else {}
     return page, {**_security_headers(), **refresh}
 
 

@@ -150,7 +150,7 @@ async def _start_cluster(
     runner = IncidentRunner(server, api, options.pace, print_line, fetch, alert_seconds)
     stack.push_async_callback(runner.stop)
     exporter = _url(options, options.exporter_port) if options.exporter else ""
-    listener = Listener(control_page(runner, exporter), Address(options.host, options.control_port))
+    listener = Listener(control_page(runner, exporter, fetch), Address(options.host, options.control_port))
     stack.push_async_callback(listener.stop)
     await listener.start()
     return runner

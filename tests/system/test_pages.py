@@ -15,6 +15,7 @@ from nomad_exporter.cluster.jobs.judge.region import GapReason
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.web.status.page import status
+from nomad_sim.page import TABS
 from tests.support.browser import NARROW, TABLET, WIDE, ColorScheme, browser, opened
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import running
@@ -179,18 +180,28 @@ def test_refresh_keeps_what_the_reader_does_and_says_when_it_fails(demo: Demo, c
 
 
 @pytest.mark.parametrize(("width", "scheme"), [(WIDE, "dark"), (NARROW, "light")])
+@pytest.mark.parametrize("tab", TABS)
 def test_control_page_is_accessible_fits_and_asks_for_nothing(
-    demo: Demo, chromium: Browser, width: int, scheme: ColorScheme
+    demo: Demo, chromium: Browser, tab: str, width: int, scheme: ColorScheme
 ) -> None:
-    url = f"{demo.control}/?refresh=off"
+    url = f"{demo.control}/?tab={tab}&refresh=off"
     with opened(chromium, url, width, scheme) as page:
         assert page.accessibility_problems() == []
         assert (page.requests, page.console) == ([url], [])
         assert page.width <= width
 
 
+def test_control_page_has_the_headline_and_the_repair_on_the_first_screen(demo: Demo, chromium: Browser) -> None:
+    eventually(lambda: demo.get(f"{demo.exporter}/").text.startswith("Status: critical"))
+    with opened(chromium, f"{demo.control}/?refresh=off", NARROW) as page:
+        [repair] = boxes(page.page.get_by_role("button", name="Repair everything"))
+
+        assert page.page.get_by_role("heading", name="critical Cluster global").count() == 1
+        assert repair["bottom"] <= 640
+
+
 def test_control_page_shows_what_the_exporter_has_shown(demo: Demo, chromium: Browser) -> None:
-    with opened(chromium, f"{demo.control}/?refresh=off") as page:
+    with opened(chromium, f"{demo.control}/?tab=incidents&refresh=off") as page:
         expected = page.page.get_by_role("listitem").filter(has_text="s1, s2 live: unresponsive")
 
         def is_met() -> bool:
@@ -201,11 +212,11 @@ def test_control_page_shows_what_the_exporter_has_shown(demo: Demo, chromium: Br
 
 
 def test_button_changes_the_cluster(demo: Demo, chromium: Browser) -> None:
-    with opened(chromium, f"{demo.control}/?refresh=off") as page:
+    with opened(chromium, f"{demo.control}/?tab=agents&refresh=off") as page:
         page.page.get_by_role("button", name="pause c2").click()
 
         assert page.page.get_by_role("row", name="c2").get_by_text("paused").count() == 1
-        assert page.page.url.endswith("/?refresh=off")
+        assert page.page.url.endswith("/?tab=agents&refresh=off")
 
 
 def test_name_with_markup_stays_text(chromium: Browser, tmp_path: Path) -> None:

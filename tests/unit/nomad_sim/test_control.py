@@ -103,9 +103,9 @@ def test_job_is_broken_and_repaired() -> None:
 def test_browser_gets_jobs_with_buttons_and_links_to_their_verdicts() -> None:
     async def scenario(harness: SimHarness) -> None:
         await harness.later(20.0)
-        page = (await harness.ask("GET", "/", accept=BROWSER)).text
+        page = (await harness.ask("GET", "/?tab=jobs", accept=BROWSER)).text
 
-        assert 'action="/jobs/crash-all"' in page
+        assert 'action="/jobs/crash-all?tab=jobs"' in page
         assert "/health/jobs?cluster=global&amp;namespace=shop&amp;job=payments" in page
         assert "transcode/dispatch-" not in page
 
@@ -130,13 +130,36 @@ def test_agents_are_listed_with_their_problems() -> None:
         await harness.ask("POST", f"/{full}/fill-disk")
         await harness.ask("POST", f"/{hung}/hang-state-machine")
         await harness.later(20.0)
-        page, browser = await harness.ask("GET", "/"), await harness.ask("GET", "/", accept=BROWSER)
+        page, browser = await harness.ask("GET", "/"), await harness.ask("GET", "/?tab=agents", accept=BROWSER)
 
         assert re.search(rf"^{full} +follower +running, disk full ", page.text, re.MULTILINE)
         assert re.search(rf"^{hung} +leader +running, state machine hung, writes wait ", page.text, re.MULTILINE)
         assert '<span class="problem">writes wait</span>' in browser.text
-        assert f'action="/{full}/free-disk"' in browser.text
-        assert f'action="/{full}/fill-disk"' not in browser.text
+        assert f'action="/{full}/free-disk?tab=agents"' in browser.text
+        assert f'action="/{full}/fill-disk?tab=agents"' not in browser.text
+
+    run_with_harness(scenario)
+
+
+def test_first_tab_has_three_faults_and_the_repair() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        await harness.later(20.0)
+        page = (await harness.ask("GET", "/", accept=BROWSER)).text
+
+        paths = re.findall(r'action="(.*?)"', page)
+        assert paths == [f"/{leader(harness.cluster)}/kill", "/c1/kill", "/jobs/crash-all", "/repair"]
+
+    run_with_harness(scenario)
+
+
+def test_tab_outlasts_buttons_errors_and_reloads() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        pressed = await harness.ask("POST", "/c1/kill?tab=agents", accept=BROWSER, origin=OWN)
+        refused = await harness.ask("POST", "/c1/kill?tab=agents", accept=BROWSER, origin=OWN)
+        shown = await harness.ask("GET", pressed.headers["location"], accept=BROWSER)
+
+        assert refused.headers["refresh"] == "15; url=/?tab=agents"
+        assert shown.headers["refresh"] == "3; url=/?tab=agents"
 
     run_with_harness(scenario)
 

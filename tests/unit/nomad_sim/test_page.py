@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from nomad_sim.certificates import CertificateFiles
+from nomad_sim.headline import Headline
 from nomad_sim.incidents.catalogue import INCIDENTS
 from nomad_sim.incidents.observer import Observation
 from nomad_sim.incidents.roles import assign_roles
@@ -22,7 +23,7 @@ from nomad_sim.model.agents import Agent
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.timing import Timing
 from nomad_sim.options import Options
-from nomad_sim.page import View, render_page
+from nomad_sim.page import TABS, Choices, View, parse_choices, render_page
 from tests.support.clusters import calm_cluster
 
 KILLED = INCIDENTS["leader-killed"]
@@ -40,14 +41,14 @@ def view(**changes: Any) -> View:
     return replace(default, **changes)
 
 
-def page_of(**changes: Any) -> str:
-    """Return the page with these changes of the data."""
-    return render_page(view(**changes))[0]
+def page_of(tab: str = "agents", **changes: Any) -> str:
+    """Return a tab with these changes of the data."""
+    return render_page(view(choices=Choices(tab), **changes))[0]
 
 
 def actions(page: str) -> list[str]:
     """Return the paths of the buttons."""
-    return re.findall(r'<form method="post" action="([^"]+)"><button', page)
+    return re.findall(r'<form method="post" action="([^"?]+)[^"]*"><button', page)
 
 
 class BalancedParser(HTMLParser):
@@ -65,9 +66,10 @@ class BalancedParser(HTMLParser):
         assert self.open.pop() == tag
 
 
-def test_tags_are_balanced() -> None:
+@pytest.mark.parametrize("tab", TABS)
+def test_tags_are_balanced(tab: str) -> None:
     parser = BalancedParser()
-    parser.feed(page_of(notice="no", progress=PROGRESS))
+    parser.feed(page_of(tab, notice="no", progress=PROGRESS))
 
     assert not parser.open
 
@@ -115,7 +117,7 @@ def test_exporter_links_include_region_if_there_are_several(tmp_path: Path) -> N
 
 
 def test_incident_runs_as_a_whole_or_step_by_step() -> None:
-    found = [path for path in actions(page_of()) if "incidents" in path]
+    found = [path for path in actions(page_of("incidents")) if "incidents" in path]
 
     assert found == ["/incidents/leader-killed", "/incidents/leader-killed/1"]
 
@@ -130,21 +132,24 @@ def test_buttons_are_explained() -> None:
 def test_page_shows_when_each_expectation_was_met() -> None:
     sample = SampleExpectation("up")
     observations = [Observation(("c1",), sample, "ready: no", 23.4), Observation(("s1", "s2"), sample, "up 1")]
-    text = " ".join(re.sub("<[^>]*>", "", page_of(progress=PROGRESS, observations=observations)).split())
+    page = page_of("incidents", progress=PROGRESS, observations=observations)
+    text = " ".join(re.sub("<[^>]*>", "", page).split())
 
     assert "Expected of the exporter: +23 s ✓ c1 ready: no … s1, s2 up 1 Next step" in text
+    assert "up 1" not in page_of("", progress=PROGRESS, observations=observations)
 
 
 def test_reload_can_be_switched_off() -> None:
-    page, headers = render_page(view(has_refresh=False))
+    page, headers = render_page(view(choices=Choices(has_refresh=False)))
 
     assert "refresh" not in headers
-    assert "/s1.global/kill?refresh=off" in actions(page)
+    assert 'action="/c1/kill?refresh=off"' in page
+    assert "may be out of date" in page
     assert render_page(view())[1]["refresh"] == "3; url=/"
 
 
 def test_unsuitable_incident_shows_requirements() -> None:
-    page = page_of(incidents=[(KILLED, "ACLs (--acl)")])
+    page = page_of("incidents", incidents=[(KILLED, "ACLs (--acl)")])
 
     assert "requires ACLs (--acl)" in page
     assert not [found for found in actions(page) if "incidents" in found]
@@ -167,10 +172,19 @@ def test_running_or_complete_incident_has_no_next_step(changes: dict[str, Any]) 
 
 def test_text_is_escaped() -> None:
     evil = Incident("a<b", "<i>.", (Step("<u>."),))
-    page = page_of(notice="<b>", incidents=[(evil, "")], progress=Progress(evil, {}, 1))
+    headline = Headline("ok", "<b>", "<i>")
+    page = page_of("incidents", headline=headline, notice="<b>", incidents=[(evil, "")], progress=Progress(evil, {}, 1))
 
     assert not re.findall(r"<[biu]>", page)
 
 
 def test_page_renders_without_agents() -> None:
     assert "<caption>Agents</caption>" in page_of(agents=())
+
+
+def test_first_tab_offers_no_fault_without_its_target() -> None:
+    assert actions(page_of("", agents=())) == ["/repair"]
+
+
+def test_unknown_choices_are_dropped() -> None:
+    assert parse_choices("tab=%0d%0aother&refresh=1&more").query == ""
