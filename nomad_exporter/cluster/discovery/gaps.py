@@ -13,6 +13,7 @@ from nomad_exporter.cluster.discovery.clones import FormerAddress
 from nomad_exporter.cluster.discovery.cluster import Discovery, Region
 from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent
 from nomad_exporter.cluster.discovery.trust import REFUSAL_REMEDIES, Refusal
+from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.output.reports.remedy import Remedy
@@ -128,7 +129,8 @@ def find_failures(discovery: Discovery) -> Iterator[Gap]:
         return
     for region in discovery.regions_without_seed:
         failure = discovery.first_seed_failure(region)
-        yield Gap(f"No seed of {cluster}/{region} answers{in_brackets(failure)}.", Remedy(NO_SEED_REMEDY))
+        place = RegionKey(cluster, region).place
+        yield Gap(f"No seed of {place} answers{in_brackets(failure)}.", Remedy(NO_SEED_REMEDY))
     for address, failure in discovery.failed_seeds.items():
         # Report a seed that never answered: it may be the only seed of its region.
         if address not in discovery.seed_infos:
