@@ -210,4 +210,4 @@ def test_demo_runs_with_closed_standard_streams() -> None:
 def test_help_of_exporter_lists_demo() -> None:
     result = subprocess.run(command("--help"), env=environment(), capture_output=True, text=True, check=True)
 
-    assert re.search("demo +Run a simulated cluster[.]", result.stdout)
+    assert re.search("demo +Try the exporter on a simulated cluster, without Nomad[.]", result.stdout)
