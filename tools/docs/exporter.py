@@ -91,7 +91,7 @@ def essential_metrics() -> str:
 
 def exported_kinds() -> list[Kind]:
     """Return the kinds of problems that can have a series. Leave out a kind that has the label of another."""
-    return [kind for kind in Kind if kind.value.wait != NEVER and kind.label == kind.name.lower()]
+    return [kind for kind in Kind if kind.value.wait != NEVER]
 
 
 def problem_kinds() -> str:

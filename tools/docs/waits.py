@@ -115,8 +115,5 @@ def waits() -> str:
             by_wait[wait, situation].append(kind)
     rows = [*EVIDENCE, *(Evidence(wait, kinds, situation) for (wait, situation), kinds in by_wait.items())]
     rows.sort(key=lambda row: row.seconds)
-    cells = [
-        (durations.text(row.seconds), code_list(dict.fromkeys(kind.label for kind in row.kinds)), row.situation)
-        for row in rows
-    ]
+    cells = [(durations.text(row.seconds), code_list(kind.label for kind in row.kinds), row.situation) for row in rows]
     return format_table(("Wait", "[Kinds](#kinds)", "When"), cells)
