@@ -23,7 +23,7 @@ from nomad_exporter.problems.situation.silent_clients import node_id_of
 from nomad_exporter.problems.traits import Area, Severity
 from nomad_exporter.web.health import json_response
 from nomad_exporter.web.health_jobs import STATUSES, parse_selection, single_value
-from nomad_exporter.web.selection import select_agents, selected_clusters
+from nomad_exporter.web.selection import nodes_of, select_agents, selected_clusters
 from nomad_exporter.web.site import Site
 
 
@@ -95,10 +95,9 @@ def _select_machines(site: Site, request: Request, now: Instant) -> _Machines | 
         return None
     clusters = request.query_params.get("cluster", ())
     unpolled = {name for name in names if not site.store.find(name)}
-    regions = [nodes for region, nodes in site.nodes(now).items() if not clusters or region.cluster in clusters]
-    nodes = (
-        [judged.node for each in regions for judged in each.nodes if judged.node.name in unpolled] if unpolled else []
-    )
+    nodes = []
+    if unpolled:
+        nodes = [judged.node for _, judged in nodes_of(site, clusters, now) if judged.node.name in unpolled]
     polled = names - {node.name for node in nodes}
     snapshots = [entry.snapshot for entry in select_agents(site, request, now, polled)] if polled else []
     return _Machines(

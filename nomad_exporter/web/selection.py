@@ -51,7 +51,7 @@ def with_agent_labels(site: Site, request: Request, now: Instant) -> Request:
     if not found:
         return request
     labels = {name: snapshot.agent.name for name, snapshot in found.items()}
-    for _, judged in _nodes_of(site, clusters, now):
+    for _, judged in nodes_of(site, clusters, now):
         node = judged.node
         if node.name in found and node.id != node_id_of(found[node.name]):
             labels.pop(node.name, None)  # A client that is not polled has this name, too.
@@ -106,13 +106,14 @@ def _require_agent(site: Site, name: str, clusters: Collection[str], now: Instan
 
 def _describe_unpolled_node(site: Site, name: str, clusters: Collection[str], now: Instant) -> str:
     """Return what the servers of these clusters say about the node with this name. Empty if they list no such node."""
-    for region, judged in _nodes_of(site, clusters, now):
+    for region, judged in nodes_of(site, clusters, now):
         if judged.node.name == name:
             return f"{describe_node(judged)} {node_remedy(judged, region.name)}"
     return ""
 
 
-def _nodes_of(site: Site, clusters: Collection[str], now: Instant) -> Iterator[tuple[RegionKey, JudgedNode]]:
+def nodes_of(site: Site, clusters: Collection[str], now: Instant) -> Iterator[tuple[RegionKey, JudgedNode]]:
+    """Yield the nodes of these clusters with their regions, or all nodes if ``clusters`` is empty."""
     for region, nodes in site.nodes(now).items():
         if not clusters or region.cluster in clusters:
             yield from ((region, judged) for judged in nodes.nodes)
