@@ -179,7 +179,7 @@ class ClusterState:
 
     @property
     def visible_status(self) -> ClusterStatus | None:
-        """The ``status``, except that servers which the configuration omits are no fault while gossip calls them alive.
+        """The status if each server that the configuration omits counts as healthy while gossip calls it alive.
 
         This decides whether the cluster has a problem. It must never decide whether a server may stop.
         """

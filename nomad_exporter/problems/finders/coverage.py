@@ -18,7 +18,7 @@ from nomad_exporter.problems.situation.situation import Situation
 def problems_of_coverage(situation: Situation) -> Iterator[Problem]:
     """Yield a notice for each cluster without discovery of which only a part is monitored.
 
-    Whoever has listed all of several servers knows how to add agents, and gets no notice about the clients.
+    A user who has listed several servers knows how to add agents, and gets no notice about omitted clients.
     """
     with_servers = {cluster.name for cluster in situation.clusters if cluster.status}
     for cluster in situation.clusters:

@@ -32,7 +32,7 @@ MAX_DELAY = 25.0
 """By how many seconds a step may be late, in addition to twice its pause, until the record no longer counts."""
 
 START_SECONDS = 10.0
-"""For how long after its start the exporter may lack first answers, before it says in detail what is unknown."""
+"""For how long the exporter may say "starting". After this time, it names each answer that it still lacks."""
 
 _NOT_YET = "Not all of Nomad's first answers have arrived."
 _LATE = "The exporter's search for problems is late."

@@ -31,7 +31,7 @@ _Placed = tuple[EndedProblem, EndedIncident]
 
 
 def find_incidents(ended: Iterable[EndedProblem]) -> list[EndedIncident]:
-    """Return incidents that have each problem once. An effect stands alone if its cause is not among the ``ended``."""
+    """Group problems into incidents. An effect whose cause is not among the ``ended`` is an incident of its own."""
     incidents = []
     placed: dict[SymptomGroupKey, list[_Placed]] = defaultdict(list)
     newest: dict[Hashable, EndedIncident] = {}
@@ -68,7 +68,7 @@ def _incident_of_cause(
 
 
 def _is_further_machine(ended: EndedProblem, incident: EndedIncident) -> bool:
-    """Return whether another machine has had the incident's problem at the same time. Each job has its own cause."""
+    """Return whether another machine has had the incident's problem at the same time. Jobs are never joined."""
     problem = ended.problem
     first = incident.causes[0]
     if problem.about.job_key or problem.name == first.problem.name:

@@ -112,7 +112,7 @@ class QuorumState:
 
     @property
     def has_no_doubt_but_unmonitored(self) -> bool:
-        """Whether some voters are ``unmonitored``, and that explains every voter that is neither healthy nor lost."""
+        """Whether ``unmonitored`` voters are the only reason why the health of some voters is unknown."""
         unhealthy = {voter for voter, evidence in self.evidence.items() if is_unhealthy(evidence)}
         unmonitored = set(self.unmonitored)
         if unhealthy - self.lost.keys() or self.has_conflict or not unmonitored:

@@ -99,7 +99,7 @@ def describe_limits(survey: Survey, selection: JobSelection) -> Iterator[str]:
 
 
 def describe_regions(survey: Survey) -> str:
-    """Return the names of the regions that were read, after a noun that tells them from namespaces."""
+    """Return the regions that were read, as in ``cluster default``. The name alone would look like a namespace."""
     noun = "cluster" if len(survey.read) == 1 else "clusters"
     return f"{noun} {format_list([region.place for region in survey.read])}"
 
