@@ -90,7 +90,7 @@ def essential_metrics() -> str:
 
 
 def exported_kinds() -> list[Kind]:
-    """Return the kinds of problems that can have a series. Leave out a kind that has the label of another."""
+    """Return the kinds of problems that can have a series."""
     return [kind for kind in Kind if kind.value.wait != NEVER]
 
 
