@@ -18,6 +18,7 @@ MAX_ALLOCATIONS = 12
 
 def start(world: World) -> None:
     """Start the recurring writes."""
+    world.schedule(world.now + world.timing.barrier_interval, lambda: _write_barriers(world))
     world.schedule(world.now + world.draw(world.timing.write_interval), lambda: _write(world))
 
 
@@ -87,6 +88,14 @@ def _write(world: World) -> None:
         if world.server(name).is_leader:
             _write_on(world, name)
     world.schedule(world.now + world.draw(world.timing.write_interval), lambda: _write(world))
+
+
+def _write_barriers(world: World) -> None:
+    """Write a barrier on each leader, and schedule the next barriers."""
+    for name in world.running():
+        if world.server(name).is_leader:
+            raft_loop.propose(world, name)
+    world.schedule(world.now + world.timing.barrier_interval, lambda: _write_barriers(world))
 
 
 def _write_on(world: World, leader: str) -> None:

@@ -51,6 +51,8 @@ class Timing:
     """Time that the allocations on a disconnected client may outlast its heartbeats, as their job sets it."""
     retry_join_interval: float = 30.0
     """Interval at which a server that could not join any member retries."""
+    barrier_interval: float = 60.0
+    """Interval between two barriers, which a leader commits even if nothing else is written."""
     write_interval: Range = (2.0, 10.0)
     """Interval between two writes in a region: evaluations, and changes to allocations."""
     drain_duration: float = 4.0

@@ -5,6 +5,7 @@ The polls are greenlets, so tests that use this module need the mark ``no_cover`
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any
@@ -111,4 +112,10 @@ class RecordedTransport:
             loop.sleep(seconds)
             return Failure(FailureReason.TIMEOUT, f"no complete response within {durations.text(seconds)}")
         loop.sleep(recorded.seconds)
-        return Reply(recorded.status, recorded.body)
+        return Reply(recorded.status, _with_barriers(recorded.body, int(loop.now - START) // 60))
+
+
+def _with_barriers(body: bytes, barriers: int) -> bytes:
+    """Return a body whose Raft indexes have grown by so many entries, as those of an idle cluster do each minute."""
+    pattern = rb'("(?:commit|applied|last_log)_index": ?")(\d+)'
+    return re.sub(pattern, lambda found: b"%s%d" % (found[1], int(found[2]) + barriers), body)
