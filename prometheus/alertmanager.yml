@@ -111,23 +111,23 @@ inhibit_rules:
     target_matchers: [alert_source="nomad-exporter", alertname="NomadNoLeader"]
     equal: [cluster, job, nomad_cluster, nomad_region]
 
-  # Without a leader, no client is ready, and these alerts about servers add nothing. The alerts about certificates are
+  # Without a leader, these alerts about servers add nothing. The alerts about certificates are
   # still sent, because an expired certificate may be the cause. So is NomadAgentNotLive: the last dead server returns
   # after the quorum, so its inhibited alert would be sent after the repair.
   - source_matchers: [alert_source="nomad-exporter", alertname=~"NomadQuorumLost|NomadNoLeader", nomad_cluster!=""]
     target_matchers:
       - alert_source="nomad-exporter"
-      - alertname=~"NomadClientsNotReady|NomadLeaderContactLost|NomadApplyLag|NomadGossipUnhealthy|NomadServerFailed|NomadServersNotConverging|NomadNoFailureTolerance|NomadVotersMissing|NomadLeaderFlapping|NomadRegionLost"
+      - alertname=~"NomadLeaderContactLost|NomadApplyLag|NomadGossipUnhealthy|NomadServerFailed|NomadServersNotConverging|NomadNoFailureTolerance|NomadVotersMissing|NomadLeaderFlapping|NomadRegionLost"
     equal: [cluster, job, nomad_cluster, nomad_region]
 
-  # Without a working leader, jobs cannot be read, and nothing is scheduled.
+  # Without a working leader, jobs cannot be read, nothing is scheduled, and heartbeats may be lost.
   - source_matchers:
       - alert_source="nomad-exporter"
       - alertname=~"NomadQuorumLost|NomadNoLeader|NomadLeaderHangs"
       - nomad_cluster!=""
     target_matchers:
       - alert_source="nomad-exporter"
-      - alertname=~"NomadJobsUnread|NomadJobsIncomplete|NomadSchedulingStalled"
+      - alertname=~"NomadJobsUnread|NomadJobsIncomplete|NomadSchedulingStalled|NomadClientsNotReady"
     equal: [cluster, job, nomad_cluster, nomad_region]
 
   # If nothing is scheduled, the telemetry shows work that waits. Alerts from telemetry have no label `job`.

@@ -343,17 +343,19 @@ groups:
             {{ if ge $value 0.0 -}}
             Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} had lost its quorum.
             {{- else -}}
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has no quorum:
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has no quorum
+            that an exporter can see:
             {{ with printf "nomad:cluster_servers_live:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
             of
             {{ with printf "nomad:cluster_servers:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            servers respond. Nomad cannot place or replace allocations.
+            servers respond. Without a quorum, Nomad cannot place or replace allocations.
             {{- end }}
           description: >-
             {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Start the servers that are down, and restart no server that runs.
-            First look: `nomad server members`.
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}A split network looks the same, so ask on other servers' machines
+            whether the cluster has a leader. First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+            If there is a leader, check only the network and the servers' disks. Otherwise start the servers that are down, and restart no server that runs.
             If too many servers are lost for good, follow https://developer.hashicorp.com/nomad/docs/manage/outage-recovery
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadQuorumLost'
 
@@ -383,15 +385,19 @@ groups:
             {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
             {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs. The servers
-            elect a leader when most of them reach each other.
+            elect a leader when most of them reach each other. Ask on several machines, because the exporter may see only one side of a split network.
             First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -stale=true`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoLeader'
 
-      # The servers still reach the leader, so they start no election by themselves.
+      # The leader still sends its heartbeats, so the servers start no election by themselves. An exporter that does not
+      # see the leader cannot notice the fault, so only an exporter that knows the health of all voters prevents the alert.
       - alert: NomadLeaderHangs
         expr: |
-          min by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_state{state="no_leader"}[3m])) == 1
-          and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 1
+          group by (job, nomad_cluster, nomad_region) (
+            last_over_time(nomad_cluster_state{state="no_leader"}[3m]) == 1
+            and on (job, instance, nomad_cluster, nomad_region) last_over_time(nomad_cluster_has_leader[3m]) == 1
+          )
+          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_state{state=~"ok|degraded|no_tolerance"}[3m]) == 1
           or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadLeaderHangs"})
         for: 2m
         labels:
@@ -400,10 +406,20 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="leader_hangs", summary!=""}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
             The leader of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} responds, but applies no changes. Nomad
             cannot place or replace allocations.
+            {{- end }}
           description: >-
-            Restart the leader, and no other server.
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="leader_hangs", remedy!=""}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
+            {{ . | first | label "remedy" }}
+            {{- else -}}
+            Restart no server but the leader.
+            {{- end }}
             First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`,
             which names the leader.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderHangs'
@@ -460,16 +476,23 @@ groups:
             {{- end }}
           description: >-
             The agent, its machine or the network to it may be down. First look: `systemctl status nomad` on its machine.
+            If the agent works there, check the firewall between the exporter and its HTTP port (4646).
             Restart a running server only if this command on the exporter's machine allows it:
             `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentNotLive'
 
       # If no server has a leader, NomadNoLeader fires instead. After an election, a server needs a moment to follow.
+      # If no follower reaches the leader, NomadLeaderHangs fires instead. Nomad Enterprise keeps spare servers as non-voters.
       - alert: NomadLeaderContactLost
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (
             nomad:agent_problem:confirmed{kind="agent_not_ready", cause=~"leader_contact_lost|leader_unreachable|no_leader"}
+            or nomad:agent_problem:confirmed{kind="agent_not_ready", cause="not_yet_voter"} unless on (job, nomad_cluster, agent) (
+              nomad_agent_info{role!="client", version=~".+[+]ent.*"}
+              and on (job, nomad_cluster, nomad_region) nomad:cluster_voters:count >= nomad:cluster_voters_expected:best
+            )
           )
+          unless on (job, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="leader_hangs"}
           and on (job, nomad_cluster, nomad_region, agent, member) nomad:agent_ready:best{role!="client"} == 0
           and on (job, nomad_cluster, nomad_region) min_over_time(nomad:cluster_has_leader:best[1m]) == 1
           or group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadLeaderContactLost"})
@@ -480,11 +503,22 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind="agent_not_ready", remedy!=""}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
+            Server {{ . | first | label "summary" }}
+            {{- else -}}
             Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
-            not reach the leader, although another server does.
+            not reach the leader or has no vote, although the cluster has a leader.
+            {{- end }}
           description: >-
-            Stop no other server, because the quorum cannot rely on this one. Check port 4647 between this server and the
-            leader. First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+            Stop no other server, because the quorum cannot rely on this one.
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind="agent_not_ready", remedy!=""}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
+            {{ . | first | label "remedy" }}
+            {{- else -}}
+            Check the ports 4647 and 4648 between this server and the leader.
+            {{- end }}
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderContactLost'
 
       # The causes are a full disk, a state machine that hangs, or a backlog above --verdict.max-apply-lag.
@@ -505,7 +539,8 @@ groups:
             Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             responds, but does not keep up with the Raft log.
           description: >-
-            Stop no other server, because the quorum cannot rely on this one. Its disk may be full or slow.
+            Stop no other server, because the quorum cannot rely on this one. Its disk may be full or slow, or the network
+            from the leader may lose large packets.
             First look: `df -h` on this server.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadApplyLag'
 
@@ -920,6 +955,8 @@ groups:
               nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"driver_unhealthy|node_failing", cause!="ended"}
               or nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"node_lost|node_disconnected", cause!="ended"}
                 unless on (job, nomad_cluster, nomad_region, agent) last_over_time(nomad:node_ephemeral:info[5m])
+                # A leader that nobody reaches calls every client lost.
+                unless on (job, instance, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="leader_hangs"}
               or nomad_problem_start_timestamp_seconds and on (job, nomad_cluster, nomad_region, agent, kind, driver) nomad:node_problem:confirmed
             )
             and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes
@@ -1683,6 +1720,10 @@ groups:
               * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_poll_failed:view
             )
             unless on (job, nomad_cluster, nomad_region, agent, member, role, exporter) nomad:agent_silent:info
+            # A machine that was rebuilt and has not joined also has its own alert.
+            unless on (job, nomad_cluster, agent, reason) label_replace(
+              last_over_time(nomad_problem_start_timestamp_seconds{cause=~"not_yet_voter|not_registered"}[3m]), "reason", "other_agent", "", ""
+            )
           )
           or group by (job, nomad_cluster, nomad_region, reason) (nomad:alert:held{alertname="NomadPollFailing"})
         for: 2m

@@ -33,6 +33,20 @@ def is_answer_of(registration: Registration, answer: AgentSelf) -> bool:
     return member.name == registration.name and not has_other_id
 
 
+def is_rebuilt(snapshot: Snapshot) -> bool:
+    """Return whether an agent with the expected name and role, but a new ID, answers and has joined no cluster."""
+    answer = snapshot.other_agent
+    registration = snapshot.agent.registration
+    if answer is None or registration is None or registration.role not in answer.roles:
+        return False
+    # A client that takes its name from its host reports only its ID.
+    if answer.name not in (answer.node_id, registration.name):
+        return False
+    if registration.role is Role.SERVER:
+        return not answer.configuration and not answer.leader_address
+    return not answer.numbers.get("client.heartbeat_ttl")
+
+
 def attribute(snapshot: Snapshot, reading: Reading[Any]) -> tuple[Snapshot, Reading[Any]]:
     """Return the snapshot and the reading after checking which agent answers at the address.
 

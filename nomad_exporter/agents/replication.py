@@ -3,7 +3,7 @@
 A server with a full disk or a hung state machine answers heartbeats, knows its leader and passes Nomad's health check,
 but acknowledges no entry. Only its Raft indexes and the queue of its state machine show the fault.
 
-This module detects three faults:
+This module detects four faults:
 
 - A follower *lags* if it has not stored what its leader had committed a second earlier. After one such answer, the
   follower counts as unknown. After two in a row, it is unhealthy and not ready.
@@ -12,6 +12,8 @@ This module detects three faults:
   hangs, the cluster has the state ``no_leader``, and only the leader may be stopped.
 - A leader is *stalled* if it has stored an entry and cannot commit it, because too few voters acknowledge the entry.
   After a second, no server may be stopped. After ten seconds, the quorum counts as lost.
+- A server's commit index *stands still* for longer than ``progress.py`` allows. A leader then hangs, unless it is
+  stalled. A follower that cannot be compared with its leader then lags, although the fault may be the leader's.
 
 Right after the exporter starts, and during an election, the leader's commit index of a second earlier is not known. A
 server is then compared with the leader's answer of the same moment, or with the leader's next answer. If the server has
@@ -23,9 +25,10 @@ unless the user trusts gossip alone. ``agents/judge/quorum/`` draws these conclu
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from nomad_exporter.agents.progress import Progress
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.stats import Number
@@ -104,6 +107,8 @@ class Replication:
     lagging_answers: int = 0
     """The number of answers in a row for which that comparison showed missing entries."""
     queue: Queue = Queue()
+    progress: Progress = field(default_factory=Progress)
+    is_leader: bool = False
     uncommitted: SeenIndex | None = None
     """An entry that this leader has stored but not committed. The leader has committed nothing since it was seen."""
     delayed_index: Number | None = None
@@ -123,12 +128,17 @@ class Replication:
         if answer.is_leader:
             uncommitted = self._find_uncommitted(stored, commit_index, at)
             delayed_index = self._find_delayed_index()
+        # A leader that waits for its followers is not to blame for its commit index.
+        is_waiting = uncommitted is not None and uncommitted == self.uncommitted
+        progress = Progress() if is_waiting else self.progress.after(answer, at)
         return Replication(
             commits=_add_commit(self.commits, commit_index, at),
             stored=stored,
             is_compared=stored is not None and required_index is not None,
             lagging_answers=self._count_lagging_answers(stored, required_index),
             queue=self.queue.after(answer, at),
+            progress=progress,
+            is_leader=answer.is_leader,
             uncommitted=uncommitted,
             delayed_index=delayed_index,
             answered_at=at,
@@ -210,7 +220,7 @@ class Replication:
     @property
     def keeps_up(self) -> bool:
         """Whether the server stores and applies what its leader commits, as far as that is known."""
-        return not (self.lagging_answers or self.is_hanging)
+        return not (self.lagging_answers or self.is_hanging or self.is_still)
 
     @property
     def is_stalled(self) -> bool:
@@ -242,8 +252,18 @@ class Replication:
 
     @property
     def is_hanging(self) -> bool:
-        """Whether the state machine has applied nothing for so long that it hangs."""
-        return self._has_lasted(self.queue.full_since, HANG_SECONDS)
+        """Whether the state machine has applied nothing, or this leader has committed nothing, for too long."""
+        return self._has_lasted(self.queue.full_since, HANG_SECONDS) or (self.is_leader and self.is_still)
+
+    @property
+    def is_still(self) -> bool:
+        """Whether the commit index stands still, and no comparison with a leader shows whose fault that is."""
+        return self.progress.is_still and (self.is_leader or not self.is_compared)
+
+    @property
+    def has_committed_late(self) -> bool:
+        """Whether this leader has hung until its newest commit, so that only its next commit shows a recovery."""
+        return self.is_leader and self.progress.was_late
 
     @property
     def may_hang(self) -> bool:

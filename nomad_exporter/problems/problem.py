@@ -112,6 +112,9 @@ class Problem:
     own_title: str = ""
     """The title with its placeholders, in lower case. Empty if the usual title of the kind applies."""
 
+    own_plural_title: str = ""
+    """The same for several problems that all have this ``own_title``."""
+
     cause: Problem | None = None
     """The problem of which this problem is an effect, if there is evidence for that."""
 
@@ -161,8 +164,8 @@ class Problem:
         """Return the title with its placeholders. ``is_first`` says that the title begins a sentence."""
         row = self.kind.value
         template = self.own_title or row.of_one
-        if is_plural and row.of_several:
-            template = row.of_several
+        if is_plural:
+            template = self.own_plural_title or row.of_several or template
         # The capital is set before a name is filled in, because a name must keep its case.
         return template[0].upper() + template[1:] if is_first else template
 
@@ -197,6 +200,11 @@ class Problem:
         if self.about.node or self.about.is_only_client:
             return (Area.CLIENTS,)
         return self.kind.value.areas
+
+    @property
+    def root_cause(self) -> Problem:
+        """The last problem in the chain of causes. That is this problem if it has no cause."""
+        return self.cause.root_cause if self.cause else self
 
     def with_causes(self) -> Iterator[Problem]:
         """Yield this problem, its cause, the cause of that cause, and so on."""

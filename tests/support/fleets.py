@@ -20,7 +20,7 @@ from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import (
     AgentSelf,
     Autopilot,
@@ -44,6 +44,7 @@ WITH_AUTOPILOT = Thresholds(autopilot=True)
 GOSSIP = Thresholds(trust_gossip=True)
 
 NO_LEADER = Check(ok=False, message="no leader")
+TIMED_OUT = Failure(FailureReason.TIMEOUT, "no connection within 4s")
 
 Fleet = Mapping[str, Snapshot]
 
@@ -158,10 +159,33 @@ def leaderless(snapshot: Snapshot) -> Snapshot:
     return after_poll(snapshot, HEALTH, health({Role.SERVER: NO_LEADER}))
 
 
-def cut_off(snapshot: Snapshot) -> Snapshot:
+def cut_off(snapshot: Snapshot, ago: float = 0.0) -> Snapshot:
     """Return the snapshot after the server has reported that it cannot reach the leader that it knows."""
     stale, plain = HealthAnswer(200, {Role.SERVER: HEALTHY}), HealthAnswer(500, {Role.SERVER: NO_LEADER})
-    return after_poll(snapshot, HEALTH, Health(plain, stale, leader_reachable=False))
+    return after_poll(snapshot, HEALTH, Health(plain, stale, leader_reachable=False), ago)
+
+
+def _polled_before(number: int, voters: int, ago: float) -> Snapshot:
+    """Return a server of a healthy cluster that was last polled so many seconds ago."""
+    snapshot = after_poll(Snapshot(agent(f"s{number}")), HEALTH, health({Role.SERVER: HEALTHY}), ago)
+    return after_poll(snapshot, SELF, self_answer(number, raft(*range(1, voters + 1))), ago)
+
+
+def behind_firewall(
+    *numbers: int, seconds: float = 20.0, failure: Failure = TIMED_OUT, **others: Iterable[int]
+) -> dict[str, Snapshot]:
+    """Return a ``cluster`` of three in which these servers have not responded for so many seconds."""
+    fleet = cluster(3, **others)
+    for number in numbers:
+        silent = after_poll(_polled_before(number, 3, seconds + 1), HEALTH, failure, seconds)
+        fleet[f"s{number}"] = after_poll(silent, HEALTH, failure)
+    return fleet
+
+
+def with_blocked_leader(voters: int = 3) -> dict[str, Snapshot]:
+    """Return a cluster whose followers have not reached their healthy leader for ten seconds."""
+    followers = {f"s{number}": _polled_before(number, voters, 11) for number in range(2, voters + 1)}
+    return cluster(voters) | {name: cut_off(cut_off(follower, 10)) for name, follower in followers.items()}
 
 
 def confirmed(fleet: Fleet, *names: str) -> dict[str, Snapshot]:
@@ -230,18 +254,24 @@ class Timeline:
         self._agents = {number: agent(f"s{number}") for number in monitored or self._numbers}
         self._store: Store[None] = Store(self._agents.values(), lambda *_: None)
         self._at = 0.0
+        self._silent: set[int] = set()
+
+    def silence(self, number: int, at: float) -> None:
+        """Let the polls of a server's health time out from second ``at`` on."""
+        self._silent.add(number)
+        self.record(number, at, HEALTH, TIMED_OUT)
 
     def poll(self, number: int, at: float, index: int, leader: int | None = 1, **stats: int) -> None:
         """Poll a server at second ``at``: it reports ``index`` as its newest entry, and ``stats`` of raft besides.
 
-        All servers are polled for their health then, and are healthy.
+        All servers are polled for their health then, and are healthy unless they are silenced.
         """
         indexes = {"last_log_index": index, "commit_index": index, "applied_index": index, **stats}
         numbers = {"nomad.leader": int(number == leader), "raft.term": 2}
         numbers |= {f"raft.{name}": value for name, value in indexes.items()}
         answer = self_answer(number, raft(*self._numbers), leader, numbers=numbers)
         for each in self._agents:
-            self.record(each, at, HEALTH, health({Role.SERVER: HEALTHY}))
+            self.record(each, at, HEALTH, TIMED_OUT if each in self._silent else health({Role.SERVER: HEALTHY}))
         self.record(number, at, MEMBERS, gossip(*self._numbers))
         self.record(number, at, SELF, answer)
 

@@ -207,8 +207,7 @@ def _status_of_group(quorum: QuorumState, has_leader: bool) -> ClusterStatus:
         return ClusterStatus.CONFLICTING
     if quorum.is_quorum_lost:
         return ClusterStatus.QUORUM_LOST
-    # A leader whose state machine hangs still answers, but the cluster takes no writes.
-    if not has_leader or quorum.hanging_leader is not None:
+    if not has_leader or quorum.has_useless_leader:
         return ClusterStatus.NO_LEADER
     if not quorum.is_current or quorum.voters_by_health[VoterHealth.UNKNOWN] > 0:
         return ClusterStatus.UNKNOWN

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from functools import cache, partial
 
-from nomad_exporter.agents.attribution import OTHER_AGENT
+from nomad_exporter.agents.attribution import OTHER_AGENT, is_rebuilt
 from nomad_exporter.agents.judge.live import failed_poll_verdict
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
@@ -31,13 +31,38 @@ HEALTH_MESSAGES = {
 """For each role, the lower-case phrases in Nomad's message about a failed health check, and the reasons they mean."""
 
 NOT_STORING = Remedy(
-    "Check the server's disk first (df -h), then its log. Free the disk or repair it, then restart the server. Stop no "
+    "Check the server's disk first (df -h), then its log. Free the disk or repair it, then restart the server. If the "
+    "disk works, check whether the network from the leader loses large packets (MTU). Stop no "
     "other server until this one is ready."
 )
 """The remedy if a server stores no new entries."""
 
 NOT_APPLYING = Remedy("Save the server's log, then restart the server. Stop no other server until this one is ready.")
 """The remedy if the state machine of a server hangs."""
+
+NOT_COMMITTING = Remedy(
+    "Check whether the leader's disk hangs (dmesg). Restart the leader, and no other server, so that the other voters "
+    "can elect a new leader."
+)
+"""The remedy if the commit index of a leader stands still."""
+
+COMPARE_WITH_LEADER = Remedy(
+    "Compare commit_index on this server and on its leader (nomad agent-info). If they are equal, check the disk of "
+    "the leader. Otherwise check the disk of this server, and the network from the leader."
+)
+"""The remedy if the commit index of a follower stands still, and the exporter does not see the leader."""
+
+JOIN_THE_SERVER = Remedy(
+    "Check the server's gossip key (encrypt), its addresses to join (server_join), and the gossip port (4648, TCP and "
+    "UDP). Its log says why the join fails (journalctl -u nomad)."
+)
+"""The remedy if a new or rebuilt server has not joined the other servers."""
+
+REGISTER_THE_CLIENT = Remedy(
+    "Check the client's addresses of servers (nomad node config -servers), its region, its TLS certificate, and the "
+    "servers' RPC port (4647). Its log says why it cannot join (journalctl -u nomad)."
+)
+"""The remedy if a rebuilt client has not registered."""
 
 SHORT_ID = 8
 """The length of an ID in a message, in characters, as in Nomad's own output."""
@@ -140,6 +165,8 @@ def _find_health_poll_problem(snapshot: Snapshot, now: Instant, thresholds: Thre
 def find_identity_problem(question: Question, snapshot: Snapshot) -> Verdict | None:
     """Return a problem if an agent other than the discovered one answers at the address, or several agents do."""
     agent = snapshot.agent
+    if is_rebuilt(snapshot):
+        return _rebuilt_verdict(question, snapshot)
     # An answer to health has no ID, but it shows if a client answers in place of a discovered server.
     has_other_role = agent.is_discovered and not agent.is_client and snapshot.roles == {Role.CLIENT}
     if snapshot.other_agent or has_other_role:
@@ -150,6 +177,16 @@ def find_identity_problem(question: Question, snapshot: Snapshot) -> Verdict | N
         message = f"Several agents answer at the agent's address (IDs {ids})."
         return Verdict(question, VerdictReason.SEVERAL_AGENTS, message)
     return None
+
+
+def _rebuilt_verdict(question: Question, snapshot: Snapshot) -> Verdict:
+    agent = snapshot.agent
+    message = f"{agent.name} was rebuilt: it answers with a new ID, and has not joined the cluster."
+    remedy = REGISTER_THE_CLIENT if agent.is_client else JOIN_THE_SERVER
+    if question is Question.QUORUM:
+        return Verdict(question, VerdictReason.SEVERAL_AGENTS, message, remedy)
+    reason = VerdictReason.NOT_REGISTERED if agent.is_client else VerdictReason.NOT_YET_VOTER
+    return Verdict(question, reason, message, remedy)
 
 
 def _find_health_problem(health: Health | None) -> Verdict | None:
@@ -272,6 +309,10 @@ def _find_replication_problem(replication: Replication, thresholds: Thresholds) 
     if replication.lagging_answers >= thresholds.lagging_answers:
         message = "The server responds, but does not store the entries that its leader commits."
         return _not_ready(VerdictReason.RAFT_APPLY_LAG, message, NOT_STORING)
+    if replication.is_still:
+        message = "The server responds, but has committed no Raft entry for more than a minute."
+        remedy = NOT_COMMITTING if replication.is_leader else COMPARE_WITH_LEADER
+        return _not_ready(VerdictReason.RAFT_APPLY_LAG, message, remedy)
     if replication.is_hanging:
         message = "The server responds, but its state machine applies nothing."
         return _not_ready(VerdictReason.RAFT_APPLY_LAG, message, NOT_APPLYING)

@@ -16,6 +16,12 @@ from nomad_exporter.output.reports.report import OK_REASON
 
 OUTAGE_RECOVERY_GUIDE = "https://developer.hashicorp.com/nomad/docs/manage/outage-recovery"
 
+ASK_ELSEWHERE = (
+    "First ask on the other servers' machines whether the cluster has a leader (nomad operator raft list-peers). If "
+    "it has, repair only the network."
+)
+"""The beginning of each remedy for a quorum that may only be hidden. A recovery would then create a second cluster."""
+
 LAST_RESORT = (
     f"Only if too many servers are lost for good, follow Nomad's outage recovery guide ({OUTAGE_RECOVERY_GUIDE})."
 )
@@ -159,15 +165,16 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         (Question.READY, Question.QUORUM),
         "The server knows no leader, or the leader that it knows is not healthy: for example, it responds but applies "
         "nothing.",
-        "Wait a few seconds for an election. If the reason persists, check which servers are down or cut off (nomad "
-        "server members) and bring them back. Do not restart servers that are running. But if /health/quorum says that "
-        "the leader applies nothing, restart only that leader.",
+        "Ask on another server's machine whether the cluster has a leader (nomad server members). If it has, this "
+        "server is cut off: check the RPC port (4647), the gossip port (4648), the gossip key and the certificates. "
+        "Otherwise bring back the servers that are down or cut off. Do not restart servers that are running. But if "
+        "/health/quorum says that the leader applies nothing, restart only that leader.",
     ),
     VerdictReason.LEADER_UNREACHABLE: ReasonRow(
         _READY,
         "The server knows a leader but cannot reach it.",
-        "Wait a few seconds for an election. If the reason persists, check the leader (nomad server members), then the "
-        "network from this server to the leader's RPC port (4647).",
+        "Find the leader (nomad server members), then check the network from this server to the leader's RPC port "
+        "(4647). If no follower reaches that port, look for the fault on the leader's machine.",
     ),
     VerdictReason.SERVERS_UNREACHABLE: ReasonRow(
         _READY,
@@ -198,9 +205,10 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         _READY,
         "The server responds, but does not keep up with its leader. It may be unable to store what the leader commits, "
         "as with a full disk. Or its state machine hangs, or has more than --verdict.max-apply-lag committed entries "
-        "left to apply. Such a server does not count as a healthy voter.",
-        "Wait if the server has just started. If the reason persists, check the server's disk (df -h), its log and its "
-        "load. Stop no other server until this one is ready.",
+        "left to apply. Or its commit index has stood still for more than a minute. "
+        "Such a server does not count as a healthy voter.",
+        "Wait if the server has just started. If the reason persists, check the server's disk (df -h), its log, its "
+        "load and the network from its leader. Stop no other server until this one is ready.",
     ),
     VerdictReason.NOT_REGISTERED: ReasonRow(
         _READY,
@@ -219,6 +227,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         _QUORUM,
         "Healthy servers reported different leaders or voters in two polls in a row, or more than four sets of voters "
         "at once.",
+        "If a server has just returned or was just elected, ask again in 15 seconds. "
         "If the servers belong to several Nomad clusters, give each cluster its own name. To do that, set the key "
         "cluster in each agent's entry in --config.file. If they belong to one cluster, compare the peers on each "
         "server (nomad operator raft list-peers -stale). If the peers differ, the cluster may have split in two: stop "
@@ -228,8 +237,8 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         _QUORUM,
         "So many voters have stopped responding or storing Raft entries that the rest is not a quorum. The cluster "
         "takes no writes until more voters return, unless the voters are cut off only from the exporter.",
-        "Stop no server. Bring back the voters that do not respond, and do not restart a server that only lacks a "
-        f"leader. {LAST_RESORT}",
+        f"{ASK_ELSEWHERE} Otherwise bring back the voters that do not respond, and do not restart a server that only "
+        f"lacks a leader. {LAST_RESORT}",
     ),
     VerdictReason.INSUFFICIENT_EVIDENCE: ReasonRow(
         _QUORUM,

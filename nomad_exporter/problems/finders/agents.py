@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from nomad_exporter.agents.attribution import is_rebuilt
 from nomad_exporter.agents.judge.cluster import cluster_verdict
 from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
 from nomad_exporter.agents.judge.reasons import VerdictReason
@@ -15,7 +16,8 @@ from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.reports.remedy import Remedy
-from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.finders.running_servers import with_evidence_of_cluster
+from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About, Problem, Since, since_instant, since_last_change
 from nomad_exporter.problems.situation.silent_clients import Silence, node_id_of
 from nomad_exporter.problems.situation.situation import Situation
@@ -41,11 +43,20 @@ def problems_of_agents(situation: Situation) -> Iterator[Problem]:
         if verdict:
             problem = _verdict_problem(evaluation, verdict, failures, situation, are_all_dead=are_all_dead)
             explained.add(problem.reason)
-            yield problem
+            if is_rebuilt(evaluation.snapshot):
+                explained.add(FailureReason.OTHER_AGENT)
+            yield _with_evidence(problem, evaluation.snapshot, situation)
         for failure, sources in failures.items():
             if explained.isdisjoint([failure.reason, poll_reason(failure)]):
                 explained.add(failure.reason)
                 yield _failed_poll(evaluation.snapshot, failure, sources, situation)
+
+
+def _with_evidence(problem: Problem, snapshot: Snapshot, situation: Situation) -> Problem:
+    for cluster in situation.clusters:
+        if cluster.key == problem.region and problem.name in cluster.agents:
+            return with_evidence_of_cluster(problem, snapshot, cluster)
+    return problem
 
 
 def are_all_agents_dead(situation: Situation) -> bool:
@@ -80,6 +91,11 @@ def _verdict_problem(
     if reason is VerdictReason.POLL_ERROR and failures:
         reason = next(iter(failures)).reason  # It is more specific, and has the same remedy.
 
+    is_confirmed = None
+    if reason is VerdictReason.NOT_YET_VOTER and since:
+        # A new server must first receive a snapshot, which can take as long as a reboot.
+        is_confirmed = situation.now.wall - since.time >= REBOOT
+
     region = region_of(snapshot, situation)
     return Problem(
         kind=kind,
@@ -92,6 +108,7 @@ def _verdict_problem(
         details=_tell_tolerance(region, situation) if Role.SERVER in snapshot.known_roles else "",
         remedy=verdict.remedy,
         reason=reason,
+        is_confirmed=is_confirmed,
         is_excused=_is_hiccup(kind, evaluation, since, situation.now),
     )
 

@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.cluster import ClusterState
+from nomad_exporter.agents.judge.quorum.count import is_unhealthy
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
@@ -92,7 +93,8 @@ def _broken_server(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of the first server without whose fault the cluster would be better off."""
     for name in sorted(_missed_servers(problem.kind, index.cluster_of(problem))):
         fault = index.find([Kind.AGENT_SILENT, Kind.AGENT_NOT_READY], problem.region, name)
-        if fault and fault.reason not in _REASONS_WITHOUT_LEADER:
+        # During an outage, a server without a leader is an effect. At any other time, that server is cut off.
+        if fault and not (problem.kind in OUTAGES and fault.reason in _REASONS_WITHOUT_LEADER):
             return fault
     return None
 
@@ -108,7 +110,12 @@ def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
         # A stalled leader proves the loss, too, but does not show which voters fail to acknowledge its entries.
         are_enough_left = quorum.count.total - len(lost_voters) >= quorum.count.quorum_size
         return [] if are_enough_left else lost_voters
-    return lost_voters or list(quorum.absent)
+    unhealthy = {voter for voter, evidence in quorum.evidence.items() if is_unhealthy(evidence)}
+    doubtful = [quorum.names[voter] for voter in (unhealthy | quorum.unreachable) - quorum.lost.keys()]
+    if kind is Kind.CLUSTER_UNKNOWN:
+        return doubtful
+    non_voters = [name for name in cluster.agents if name not in quorum.names.values()]
+    return lost_voters or doubtful or non_voters
 
 
 def _unseen_server(problem: Problem, index: _ProblemIndex) -> Problem | None:
@@ -140,6 +147,20 @@ def _missing_leader(problem: Problem, index: _ProblemIndex) -> Problem | None:
     if outage is None or index.cluster_of(outage).has_leader:
         return None
     return outage
+
+
+def _blocked_leader(problem: Problem, index: _ProblemIndex) -> Problem | None:
+    """Return the problem of a leader that nobody reaches, for the machines that have lost their contact since."""
+    outage = index.find([Kind.LEADER_HANGS], problem.region)
+    if outage is None or outage.reason is not VerdictReason.LEADER_UNREACHABLE:
+        return None
+    if problem.kind is Kind.AGENT_NOT_READY and problem.reason not in _REASONS_WITHOUT_LEADER:
+        return None
+    if index.find([Kind.CLIENT_SILENT, Kind.AGENT_SILENT], problem.region, problem.name):
+        return None  # A closed port of the leader does not make a machine silent.
+    began = outage.since
+    is_older = began and began.is_exact and problem.since and problem.since.time < began.time - NOTICE_SECONDS
+    return None if is_older else outage
 
 
 def _lost_only_server(problem: Problem, index: _ProblemIndex) -> Problem | None:
@@ -237,6 +258,7 @@ _BROKEN_JOBS = frozenset(
 """The kinds in which the allocations of a job can show a fault outside the job."""
 
 _WITH_REMEDY_OF_CAUSE = (
+    _blocked_leader,
     _unseen_server,
     _failed_discovery,
     _lost_only_server,
@@ -256,9 +278,12 @@ class _Rule(NamedTuple):
 
 _RULES = (
     _Rule(
-        (*OUTAGES, Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED), [Kind.AGENT_SILENT, Kind.AGENT_NOT_READY], _broken_server
+        (*OUTAGES, Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED, Kind.CLUSTER_UNKNOWN),
+        [Kind.AGENT_SILENT, Kind.AGENT_NOT_READY],
+        _broken_server,
     ),
     _Rule([Kind.AGENT_NOT_READY, Kind.NODES_UNREAD, Kind.JOBS_UNREAD], OUTAGES, _missing_leader),
+    _Rule([Kind.AGENT_NOT_READY, *_MISSING_NODES], [Kind.LEADER_HANGS], _blocked_leader),
     _Rule([Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD], [Kind.AGENT_SILENT, Kind.AGENT_UNKNOWN], _unseen_server),
     _Rule([Kind.JOBS_UNREAD], [Kind.NOT_DISCOVERED], _failed_discovery),
     _Rule([Kind.DISCOVERY_FAILING], [Kind.QUORUM_LOST], _lost_only_server),

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus, cluster_verdict
-from nomad_exporter.agents.judge.quorum.messages import describe_visible_voters, describe_voters
+from nomad_exporter.agents.judge.quorum.messages import describe_visible_voters, describe_voters, format_names
+from nomad_exporter.agents.judge.quorum.remedies import unreachable_remedy
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
@@ -28,6 +29,9 @@ _RESTORE_VOTERS = "Bring back or replace each voter that is not healthy, before 
 _ONLY_SERVER_LOST = "the only server of {regions} does not work"
 """The title of a lost quorum for somebody who has never needed a majority."""
 
+_NO_QUORUM_IN_SIGHT = "cluster {regions} has no quorum that the exporter can see"
+_LEADER_BLOCKED = "no follower reaches the leader of {regions}"
+
 
 def problems_of_clusters(situation: Situation) -> Iterator[Problem]:
     """Yield at most one problem for each cluster and region, with the message and the remedy of its quorum verdict."""
@@ -42,28 +46,45 @@ def problems_of_clusters(situation: Situation) -> Iterator[Problem]:
         if is_only_degraded:
             remedy = Remedy(_RESTORE_VOTERS, nomad_command("server members", region=cluster.region))
         quorum = cluster.quorum
+        if quorum and quorum.unreachable and verdict.ok:
+            remedy = unreachable_remedy(format_names(quorum, quorum.unreachable))
         if quorum and kind is Kind.NO_TOLERANCE and verdict.reason is VerdictReason.WOULD_LOSE_QUORUM:
             message = describe_voters(quorum)  # The verdict's message answers a question that nobody has asked here.
         if quorum and cluster.has_omitted_servers:
             message = describe_visible_voters(quorum)
-        is_only_server_lost = kind is Kind.QUORUM_LOST and cluster.has_single_server
+        reason = None if is_only_degraded else verdict.reason
+        if quorum and quorum.blocked_leader and kind is Kind.LEADER_HANGS:
+            reason = VerdictReason.LEADER_UNREACHABLE
         yield Problem(
             kind=kind,
-            own_title=_ONLY_SERVER_LOST if is_only_server_lost else "",
+            own_title=_find_own_title(kind, cluster),
             region=cluster.key,
             since=since_last_change(situation.timeline_of_cluster(cluster), situation.now),
             message=message,
             details=message,
             remedy=remedy,
-            reason=None if is_only_degraded else verdict.reason,
+            reason=reason,
         )
+
+
+def _find_own_title(kind: Kind, cluster: ClusterState) -> str:
+    quorum = cluster.quorum
+    if quorum is None:
+        return ""
+    if kind is Kind.LEADER_HANGS and quorum.blocked_leader:
+        return _LEADER_BLOCKED
+    if kind is Kind.QUORUM_LOST and quorum.has_single_server:
+        return _ONLY_SERVER_LOST
+    if kind is Kind.QUORUM_LOST and not cluster.has_leader:
+        return _NO_QUORUM_IN_SIGHT
+    return ""
 
 
 def _find_kind(cluster: ClusterState, verdict: Verdict) -> Kind | None:
     if cluster.is_as_planned:
         return None
     kind = _KINDS.get(cluster.visible_status)
-    if kind is Kind.NO_LEADER and cluster.quorum and cluster.quorum.hanging_leader:
+    if kind is Kind.NO_LEADER and cluster.quorum and cluster.quorum.has_useless_leader:
         return Kind.LEADER_HANGS
     # Even if some voters are unknown, enough may be known about the others to be sure.
     if kind is Kind.CLUSTER_UNKNOWN and verdict.reason is VerdictReason.WOULD_LOSE_QUORUM and not cluster.is_small:

@@ -48,7 +48,7 @@ def to_findings(problems: Sequence[Problem]) -> list[Finding]:
     affected_jobs: dict[ProblemKey, list[Problem]] = defaultdict(list)
     for problem in audible:
         if problem.cause and problem.about.job:
-            affected_jobs[problem.cause.key].append(problem)
+            affected_jobs[problem.root_cause.key].append(problem)
 
     return [
         Finding(
@@ -83,6 +83,8 @@ def remedy_of(problem: Problem) -> Remedy | None:
     judged = problem.about.job
     if problem.cause and judged and judged.verdict.cause is Cause.UNKNOWN:
         return problem.cause.remedy
+    if judged and fault_of(problem) is Fault.SERVERS:
+        return problem.root_cause.remedy  # The job sees only that its client is lost.
     return problem.remedy
 
 
@@ -101,9 +103,9 @@ def _summarize(problem: Problem, jobs: Sequence[Problem]) -> str:
         sentences.append(f"Jobs that are impaired by this: {format_list(impaired, limit=MAX_JOBS)}.")
     # The details of a job already name the error of its dependency.
     if problem.cause and problem.about.job and problem.cause.kind not in DEPENDENCIES:
-        driver = problem.cause.about.driver
+        driver = problem.root_cause.about.driver
         which = f" ({driver})" if driver else ""
-        sentences.append(f"The cause: {title_of(problem.cause, is_first=False)}{which}.")
+        sentences.append(f"The cause: {title_of(problem.root_cause, is_first=False)}{which}.")
     return printable(" ".join(sentences))
 
 

@@ -90,7 +90,9 @@ def _grouping_key(problem: Problem) -> tuple[object, ...]:
 def title(problems: Sequence[Problem], *, has_several_regions: bool, is_first: bool = True) -> str:
     """Return the title of some problems of one kind. ``is_first`` says that the title begins a sentence."""
     subjects = dict.fromkeys((problem.region, problem.name) for problem in problems)
-    template = problems[0].title_template(is_plural=len(subjects) > 1, is_first=is_first)
+    # The usual title of the kind fits all problems, so it wins unless each of them has a title of its own.
+    model = next((problem for problem in problems if not problem.own_plural_title), problems[0])
+    template = model.title_template(is_plural=len(subjects) > 1, is_first=is_first)
     regions = format_list([region.place for region in dict.fromkeys(region for region, _ in subjects)])
     clause = template.format(
         names=format_list([truncate(name, MAX_NAME_LENGTH) for _, name in subjects], limit=MAX_NAMES),

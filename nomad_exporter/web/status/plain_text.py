@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
+from nomad_exporter.agents.judge.quorum.messages import UNSEEN_LINKS
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.report import build_report
 from nomad_exporter.agents.judge.tone import Tone
@@ -106,12 +107,12 @@ def _cluster_lines(overview: Overview) -> Iterator[str]:
         if row.nodes:
             yield to_plain_text(f"  Nodes of {row.name}: {', '.join(row.nodes)}")
         leader_line = f"  Leader of {row.name}: {row.leader or 'none known'}"
+        safe = [voter.machine.name for voter in voters.get(row.region, ()) if voter.is_spare_server]
         if row.region in voters:
-            # A dead server may be restarted, but it must not look like a server that the cluster can spare.
-            responding = [voter for voter in voters[row.region] if not voter.is_silent]
-            safe = [voter.machine.name for voter in responding if voter.quorum and voter.quorum.ok]
             leader_line += f"; safe to stop, one at a time: {format_list(safe) or 'none'}"
         yield to_plain_text(leader_line)
+        if safe:
+            yield f"    {UNSEEN_LINKS}"
 
 
 def _jobs_lines(overview: Overview) -> Iterator[str]:

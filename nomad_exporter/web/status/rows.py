@@ -18,7 +18,7 @@ from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.cluster.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.nomad.models import AgentSelf
+from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.problems.situation.situation import Situation
@@ -71,6 +71,12 @@ class MachineRow:
     def is_silent(self) -> bool:
         """Whether the agent does not respond."""
         return self.machine.agent is not None and self.machine.agent.is_silent
+
+    @property
+    def is_spare_server(self) -> bool:
+        """Whether the cluster can spare this server. A dead server may be restarted, but must not look like a spare."""
+        may_stop = self.quorum is not None and self.quorum.ok
+        return may_stop and Role.SERVER in self.machine.roles and not self.is_silent
 
     @property
     def safe_to_stop_text(self) -> str:

@@ -172,8 +172,9 @@ def test_incident(complaints: Mapping[str, Sequence[str]], name: str) -> None:
 
 SUMMARIES = {
     ("all servers killed", "NomadQuorumLost"): (
-        "Cluster prod/global has no quorum: 0 of 3 servers respond. Nomad cannot place or replace allocations.",
-        "Not responding: s1.global, s2.global, s3.global. Start the servers that are down, and restart no",
+        "Cluster prod/global has no quorum that an exporter can see: 0 of 3 servers respond. "
+        "Without a quorum, Nomad cannot place or replace allocations.",
+        "Not responding: s1.global, s2.global, s3.global. A split network looks the same, so ask on other",
     ),
     ("server killed", "NomadAgentNotLive"): ("Server s1 is silent.", "The agent, its machine or the network"),
     ("six of ten clients without power", "NomadClientsNotReady"): (

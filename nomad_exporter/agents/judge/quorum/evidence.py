@@ -25,6 +25,9 @@ MISSING_EVIDENCE: Mapping[EvidenceSource, str] = {
 NO_RESPONSE_YET = "no response, although gossip reports no failure"
 """Why a discovered server is unknown if it has never answered. It may have just died, or it may listen elsewhere."""
 
+OUT_OF_REACH = "out of the exporter's reach, while another server reaches the leader"
+"""Why a voter is unknown if it does not respond, and the other servers contradict its loss."""
+
 
 class Loss(StrEnum):
     """Why a voter is lost, which means that it acknowledges no entry. The value completes a message: "s2 is …"."""
@@ -95,13 +98,13 @@ def _keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool
     leader_log = leader.replication if leader else None
 
     # Proofs of a fault come first.
-    if own_log.is_hanging or own_log.lagging_answers >= thresholds.lagging_answers:
+    if own_log.is_hanging or own_log.is_still or own_log.lagging_answers >= thresholds.lagging_answers:
         return False
     if leader_log and own_log.lacks_entries_of(leader_log):
         return False
 
     # A suspicion of a fault is enough to keep the server from counting.
-    if own_log.may_hang or own_log.lagging_answers:
+    if own_log.may_hang or own_log.has_committed_late or own_log.lagging_answers:
         return None
     if leader_log and own_log.may_have_delayed(leader_log):
         return None
@@ -193,6 +196,8 @@ def find_doubt(voter: RaftServer, evidence: Evidence, lookup: ServerLookup) -> s
     replications = [view.replication for view in lookup.views_of(voter) if view.replication]
     if any(replication.may_hang for replication in replications):
         return "its state machine may hang"
+    if any(replication.has_committed_late for replication in replications):
+        return "its last commit was late"
     if any(replication.lagging_answers for replication in replications):
         return "it seems to store no new entries"
     silent_sources = sorted(source for source, is_healthy in evidence.items() if is_healthy is None)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
 from dataclasses import dataclass
 
 from nomad_exporter.agents.judge.quorum.group import RaftGroup, credible_views
@@ -54,10 +55,10 @@ def _find_leader_by_claim(view: View, group: RaftGroup) -> RaftServer | None:
     return None
 
 
-def find_elected_leader(group: RaftGroup, lookup: ServerLookup) -> Leader | None:
+def find_elected_leader(group: RaftGroup, lookup: ServerLookup, unreachable: Container[RaftServer]) -> Leader | None:
     """Return the leader of the newest term for which a responding server reports a leader.
 
-    Return None if no such server exists, or if that leader does not respond.
+    Return None if no such server exists, or if that leader does not respond and is not merely ``unreachable``.
     """
     # The highest term is not enough: a candidate that is cut off increases its term alone, and knows no leader.
     views = [view for view in credible_views(group) if view.is_fresh and not view.is_unresponsive and view.leader]
@@ -65,6 +66,8 @@ def find_elected_leader(group: RaftGroup, lookup: ServerLookup) -> Leader | None
         return None
     newest = max(views, key=lambda view: (view.term, view.is_healthy, view.agent))
     leader = find_leader(newest, group)
-    if leader is None or any(view.is_unresponsive for view in lookup.views_of(leader)):
+    if leader is None:
+        return None
+    if leader not in unreachable and any(view.is_unresponsive for view in lookup.views_of(leader)):
         return None
     return Leader(lookup.name(leader), newest.leader, newest.term)

@@ -32,6 +32,7 @@ class ServerLookup:
     has_unidentified: bool
     """Whether a listed agent may be a server but has no view. It may be any voter that seems to be unmonitored."""
 
+    witnesses: Sequence[View]
     alive_for_all: frozenset[ServerKey] | None
     """The members that are alive in the gossip of every witness; None if no witness reports its members."""
     alive_for_some: frozenset[ServerKey]
@@ -94,6 +95,7 @@ def build_lookup(group: RaftGroup, has_unidentified: bool, unseen: Iterable[Unse
         views=_views_by_key(group),
         unseen={key: server for server in unseen for key in server.keys},
         has_unidentified=has_unidentified,
+        witnesses=witnesses,
         alive_for_all=_intersection(alive),
         alive_for_some=_union(alive),
         present_for_some=_union(present),

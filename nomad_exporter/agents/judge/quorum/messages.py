@@ -20,6 +20,9 @@ ONLY_THE_QUORUM = (
 The text has no real name, so that all clients of a large fleet can share one verdict.
 """
 
+UNSEEN_LINKS = "This assumes that the followers reach each other, which the exporter cannot see."
+"""The limit of each yes about a server. Until an election, Raft uses only the connections of the leader."""
+
 _NOT_READY = "not ready"
 """The condition of a voter that is unhealthy but not lost."""
 
@@ -58,6 +61,30 @@ def describe_visible_voters(state: QuorumState) -> str:
         message += f", but expects {state.expected}"
     causes = [*_describe_unhealthy_voters(state), f"not monitored: {format_names(state, state.unmonitored)}"]
     return f"{message} ({'; '.join(causes)})."
+
+
+def describe_lost_quorum(state: QuorumState) -> str:
+    """Format the message about too few voters. If some are only silent, say what that leaves open."""
+    message = describe_voters(state)
+    if Loss.UNRESPONSIVE in state.lost.values() and not state.has_single_server:
+        message += " The exporter cannot tell dead servers from a split network."
+    return message
+
+
+def describe_unreachable(state: QuorumState) -> str:
+    """Format the message about a group that cannot be counted, because some voters are ``unreachable``."""
+    names = format_names(state, state.unreachable)
+    if state.is_quorum_proven:
+        return f"The cluster has a quorum, because a server reaches the leader. The exporter cannot reach {names}."
+    return f"The exporter cannot reach {names}, but another server reached the leader at its last poll."
+
+
+def describe_blocked_leader(state: QuorumState, leader: RaftServer) -> str:
+    """Format the message about a leader that no follower reaches."""
+    return (
+        f"{state.names[leader]} still leads, but no follower reaches its RPC port at {leader.address}. "
+        "Writes and heartbeats that go through the followers fail."
+    )
 
 
 def describe_stall(state: QuorumState) -> str:

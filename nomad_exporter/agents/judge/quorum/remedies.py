@@ -9,7 +9,7 @@ from nomad_exporter.agents.judge.quorum.count import EvidenceSource
 from nomad_exporter.agents.judge.quorum.evidence import NO_RESPONSE_YET, Loss
 from nomad_exporter.agents.judge.quorum.messages import format_names
 from nomad_exporter.agents.judge.quorum.state import QuorumState
-from nomad_exporter.agents.judge.reasons import LAST_RESORT
+from nomad_exporter.agents.judge.reasons import ASK_ELSEWHERE, LAST_RESORT
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.models import RaftServer
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
@@ -26,7 +26,8 @@ LIST_EVERY_SERVER = Remedy(
 
 REPAIR_EACH_SERVER = Remedy(
     "Stop no server that works. Check the disk (df -h) and the log of each server. Repair those that store or apply "
-    "nothing, one after the other."
+    "nothing, one after the other. If the disks work, check whether the network between the servers loses large "
+    "packets (MTU)."
 )
 """The remedy if every server responds, and too few acknowledge entries."""
 
@@ -41,12 +42,32 @@ ACCEPT_THE_OUTAGE = Remedy(
 
 def evidence_remedy(state: QuorumState) -> Remedy | None:
     """Return a specific remedy for a verdict that lacks evidence, or None."""
+    if state.unreachable:
+        return unreachable_remedy(format_names(state, state.unreachable))
     all_evidence = state.evidence.values()
     monitored_voters = [evidence for evidence in all_evidence if EvidenceSource.DIRECT in evidence]
     has_autopilot = any(EvidenceSource.AUTOPILOT in evidence for evidence in all_evidence)
     if len(monitored_voters) <= 1 and not has_autopilot:
         return LIST_EVERY_SERVER
     return silent_voters_remedy(state)
+
+
+def unreachable_remedy(servers: str) -> Remedy:
+    """Return the remedy for voters that are silent only toward the exporter."""
+    return Remedy(
+        f"Check the firewall and the network from the exporter to the HTTP port (4646) of {servers}. Restart no "
+        "server that responds on its own machine (nomad agent-info)."
+    )
+
+
+def blocked_leader_remedy(state: QuorumState, leader: RaftServer) -> Remedy:
+    """Return the remedy for a leader that no follower reaches."""
+    name = state.names[leader]
+    return Remedy(
+        f"Open {leader.address} to the other servers and the clients: check the firewall, advertise.rpc and the TLS "
+        f"certificate of {name}. Restart no other machine. If you cannot repair that, test that the followers reach "
+        f"each other's RPC port, and then stop {name}, so that they elect another leader."
+    )
 
 
 def silent_voters_remedy(state: QuorumState) -> Remedy | None:
@@ -66,11 +87,12 @@ def lost_quorum_remedy(state: QuorumState) -> Remedy:
     absent = _lost_voters(state, Loss.UNRESPONSIVE, Loss.FORGOTTEN)
     if absent and state.has_single_server:
         return Remedy(
-            f"Bring back {format_names(state, absent)}, the only server: check Nomad there (systemctl status nomad), "
-            "then the network from the exporter. Until the server is back, Nomad schedules nothing."
+            f"Check Nomad on {format_names(state, absent)}, the only server (systemctl status nomad). If it works "
+            "there, check the network from the exporter. While the server is down, Nomad schedules nothing."
         )
     sentences = ["Stop no server that works."]
     if absent:
+        sentences = [ASK_ELSEWHERE, "Otherwise stop no server that works."]
         sentences.append(
             f"Bring back {format_names(state, absent)}: check Nomad there (systemctl status nomad), then the network "
             "from the other servers and from the exporter."
@@ -98,7 +120,8 @@ def shortage_remedy(state: QuorumState) -> Remedy | None:
     if stuck:
         names = format_names(state, stuck)
         return Remedy(
-            f"Do not stop the server. Check the disk (df -h) and the log of {names}, then restart {names} first."
+            f"Do not stop the server. Check the disk (df -h) and the log of {names}, then restart {names} first. "
+            "If the disk works, check whether the network from the leader loses large packets (MTU)."
         )
     # Autopilot soon removes a dead server from the voters. That must not change the advice.
     silent = [state.names[voter] for voter in _lost_voters(state, Loss.UNRESPONSIVE)] or state.absent

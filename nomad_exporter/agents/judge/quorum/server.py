@@ -7,14 +7,19 @@ from functools import partial
 from nomad_exporter.agents.judge.quorum.count import is_safe
 from nomad_exporter.agents.judge.quorum.messages import (
     ONLY_THE_QUORUM,
+    UNSEEN_LINKS,
+    describe_blocked_leader,
+    describe_lost_quorum,
     describe_stall,
     describe_unmonitored,
+    describe_unreachable,
     describe_voters,
     format_names,
 )
 from nomad_exporter.agents.judge.quorum.remedies import (
     LIST_EVERY_SERVER,
     REPAIR_EACH_SERVER,
+    blocked_leader_remedy,
     evidence_remedy,
     lost_quorum_remedy,
     shortage_remedy,
@@ -56,7 +61,7 @@ def server_verdict(server: View, state: QuorumState | None, thresholds: Threshol
         effect = "this server does not respond, so a restart costs no healthy voter"
     else:
         effect = "this server does not count as a healthy voter"
-    message = f"Safe to stop: {describe_voters(state, effect)}"
+    message = f"Safe to stop: {describe_voters(state, effect)} {UNSEEN_LINKS}"
     if Role.CLIENT in server.agent_self.roles:
         message += f" The server is also a client. {ONLY_THE_QUORUM}"
     return quorum_verdict(VerdictReason.OK, message)
@@ -99,7 +104,7 @@ def find_problem(
 
     - ``is_healthy_voter``: the server is proven healthy, so its stop costs a healthy voter.
     - ``may_be_healthy_voter``: the server is a voter that no source reports unhealthy.
-    - ``is_hanging_leader``: the server leads, but its state machine hangs. Only its stop lets another server lead.
+    - ``is_hanging_leader``: the server leads, but hangs. Only its stop lets another server lead.
     """
     problem = _find_group_problem(state)
     if problem:
@@ -131,10 +136,23 @@ def _find_group_problem(state: QuorumState) -> Verdict | None:
     if state.is_stalled:
         return quorum_verdict(VerdictReason.QUORUM_LOST, describe_stall(state), REPAIR_EACH_SERVER)
     if state.is_quorum_lost:
-        return quorum_verdict(VerdictReason.QUORUM_LOST, describe_voters(state), lost_quorum_remedy(state))
+        return quorum_verdict(VerdictReason.QUORUM_LOST, describe_lost_quorum(state), lost_quorum_remedy(state))
     if not state.is_current:
         return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)
+    if state.blocked_leader:
+        message = describe_blocked_leader(state, state.blocked_leader)
+        return quorum_verdict(VerdictReason.NO_LEADER, message, blocked_leader_remedy(state, state.blocked_leader))
+    if _depends_on_unreachable(state):
+        return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, describe_unreachable(state), evidence_remedy(state))
     return None
+
+
+def _depends_on_unreachable(state: QuorumState) -> bool:
+    """Return whether a group works only thanks to voters that the exporter cannot reach."""
+    if not state.unreachable or state.hanging_leader:
+        return False
+    is_leader_unreachable = any(state.names[voter] == state.leader for voter in state.unreachable)
+    return is_leader_unreachable or state.count.margin < 0
 
 
 def _find_leader_problem(state: QuorumState) -> Verdict | None:
@@ -142,7 +160,10 @@ def _find_leader_problem(state: QuorumState) -> Verdict | None:
     if state.hanging_leader:
         leader = state.names[state.hanging_leader]
         message = f"The leader {leader} responds but applies nothing, so the cluster takes no writes."
-        remedy = Remedy(f"Restart {leader}, and no other server, so that the other voters can elect a new leader.")
+        remedy = Remedy(
+            f"Restart {leader}, and no other server, so that the other voters can elect a new leader. Check the disk "
+            f"of {leader}, which may hang."
+        )
         return quorum_verdict(VerdictReason.NO_LEADER, message, remedy)
     if not state.leader:
         message = describe_voters(state, "no healthy leader is known")

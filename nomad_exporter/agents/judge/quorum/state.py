@@ -18,10 +18,18 @@ from nomad_exporter.agents.judge.quorum.count import (
     is_proven_healthy,
     is_unhealthy,
 )
-from nomad_exporter.agents.judge.quorum.evidence import MISSING_EVIDENCE, Loss, collect_evidence, find_doubt, find_lost
+from nomad_exporter.agents.judge.quorum.evidence import (
+    MISSING_EVIDENCE,
+    OUT_OF_REACH,
+    Loss,
+    collect_evidence,
+    find_doubt,
+    find_lost,
+)
 from nomad_exporter.agents.judge.quorum.group import MAX_CONFIGURATIONS, RaftGroup, authoritative_view, other_views
 from nomad_exporter.agents.judge.quorum.leader import Leader, find_elected_leader, find_leader
 from nomad_exporter.agents.judge.quorum.lookup import ServerLookup, build_lookup
+from nomad_exporter.agents.judge.quorum.reach import find_unreachable, has_witness_since, is_leader_blocked
 from nomad_exporter.agents.judge.quorum.view import UnseenServer, View
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.base.clock import Instant
@@ -60,12 +68,20 @@ class QuorumState:
     """The voters that acknowledge no entry, each with the cause."""
     unknown: Mapping[RaftServer, str] = field(default_factory=dict)
     """The voters that are neither proven healthy nor reported unhealthy, each with the reason for the doubt."""
+    unreachable: frozenset[RaftServer] = frozenset()
+    """The voters that do not respond, but are not lost, because what the other servers say contradicts a loss."""
+    is_quorum_proven: bool = False
+    """Whether some voters are ``unreachable``, and a server has reached its leader since they fell silent."""
+    gossip: Mapping[str, str] = field(default_factory=dict)
+    """The status of each server by its ID, as the authoritative view reports it. Empty unless that view is healthy."""
     basis: EvidenceSource | None = None
     """The weakest evidence source that a healthy voter depends on."""
     leader: str = ""
     """The name of the leader; empty if no healthy leader is known."""
     hanging_leader: RaftServer | None = None
-    """The leader, if its state machine hangs. The cluster takes no writes until this server is stopped."""
+    """The leader, if its disk or its state machine hangs. The cluster takes no writes until this server stops."""
+    blocked_leader: RaftServer | None = None
+    """The leader, if it still leads although no follower reaches its RPC port."""
     is_stalled: bool = False
     """Whether the leader has been unable to commit an entry for so long that it must have lost its majority."""
     may_be_stalled: bool = False
@@ -79,7 +95,7 @@ class QuorumState:
     agents: frozenset[str] = frozenset()
     """The names of the group's monitored servers."""
     absent: tuple[str, ...] = ()
-    """Those of ``agents`` that do not respond and are no voters, as after autopilot has removed a dead server."""
+    """Those of ``agents`` that are neither healthy nor voters, as after autopilot has removed a dead server."""
     elected: Leader | None = None
     """The leader of the newest term that a server reports. This leader may be unhealthy."""
     oldest_evidence_age: float | None = None
@@ -128,6 +144,11 @@ class QuorumState:
         return self.count.total == 1 and self.expected in (None, 0, 1) and len(self.agents) <= 1
 
     @property
+    def has_useless_leader(self) -> bool:
+        """Whether the leader stays in office, although it hangs or is blocked."""
+        return self.hanging_leader is not None or self.blocked_leader is not None
+
+    @property
     def is_quorum_lost(self) -> bool:
         """Whether too few voters are left to acknowledge an entry."""
         return self.is_stalled or self.count.total - len(self.lost) < self.count.quorum_size
@@ -142,6 +163,8 @@ class QuorumState:
             return min(best_case, -1)
         if self.is_quorum_lost:
             return best_case
+        if self.is_quorum_proven:
+            return max(self.count.margin, 0)
         if unknown:
             return None
         return self.count.margin
@@ -216,10 +239,14 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
     """Build the state of a group on the assumption that one view has the right voters and the right leader."""
     leader = find_leader(authoritative, group)
     leader_view = _fresh_view_of(leader, lookup)
-    lost = find_lost(authoritative, leader_view, lookup, thresholds)
+    seemingly_lost = find_lost(authoritative, leader_view, lookup, thresholds)
+    unreachable = find_unreachable(authoritative, leader, seemingly_lost, lookup)
+    lost = {voter: loss for voter, loss in seemingly_lost.items() if voter not in unreachable}
     evidence = {
         voter: collect_evidence(voter, authoritative, leader_view, lookup, thresholds) for voter in authoritative.voters
     }
+    for voter in unreachable:
+        evidence[voter] = {**evidence[voter], EvidenceSource.DIRECT: None}
 
     confirmed_at = {}
     unknown = {}
@@ -227,12 +254,13 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         if is_proven_healthy(voter_evidence, thresholds.trust_gossip):
             confirmed_at[voter] = _confirmed_at(voter, group, lookup)
         elif not is_unhealthy(voter_evidence):
-            unknown[voter] = find_doubt(voter, voter_evidence, lookup)
+            unknown[voter] = OUT_OF_REACH if voter in unreachable else find_doubt(voter, voter_evidence, lookup)
 
     healthy_leader = ""
     if leader and authoritative.is_healthy and not is_unhealthy(evidence[leader]):
         healthy_leader = lookup.name(leader)
     is_leader_hanging = leader is not None and lost.get(leader) is Loss.HANGING
+    is_blocked = leader_view is not None and is_leader_blocked(leader_view, lookup)
 
     is_stalled = False
     may_be_stalled = False
@@ -241,7 +269,7 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         may_be_stalled = leader_view.replication.may_be_stalled or leader_view.replication.has_entry_of_unknown_age
 
     healthy_views = [view for view in group if view.is_healthy]
-    unresponsive = {view.agent for view in group if view.is_unresponsive}
+    out_of_order = {view.agent for view in group if not view.is_healthy and not view.is_unproven}
     names = {voter: lookup.name(voter) for voter in authoritative.voters}
     return QuorumState(
         count=count_voters(evidence.values(), thresholds.trust_gossip),
@@ -251,21 +279,31 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         names=names,
         lost=lost,
         unknown=unknown,
+        unreachable=unreachable,
+        is_quorum_proven=bool(unreachable) and has_witness_since([*unreachable, *lost], lookup),
+        gossip=_gossip_statuses(authoritative),
         basis=basis(evidence.values(), thresholds.trust_gossip),
         leader=healthy_leader,
         hanging_leader=leader if is_leader_hanging else None,
+        blocked_leader=leader if is_blocked else None,
         is_stalled=is_stalled,
         may_be_stalled=may_be_stalled,
         has_conflict=has_conflict(group),
         has_lasting_conflict=has_lasting_conflict(group),
         expected=authoritative.agent_self.bootstrap_expect,
         agents=frozenset(view.agent for view in group),
-        absent=tuple(sorted(unresponsive - set(names.values()))),
-        elected=find_elected_leader(group, lookup),
+        absent=tuple(sorted(out_of_order - set(names.values()))),
+        elected=find_elected_leader(group, lookup, unreachable),
         oldest_evidence_age=max((view.health_age for view in healthy_views), default=None),
         confirmed_at=confirmed_at,
         changed_at=latest(view.changed_at for view in healthy_views),
     )
+
+
+def _gossip_statuses(view: View) -> Mapping[str, str]:
+    if view.gossip is None or not view.is_healthy:
+        return {}
+    return {member.id: member.status for member in view.gossip.members}
 
 
 def _fresh_view_of(server: RaftServer | None, lookup: ServerLookup) -> View | None:

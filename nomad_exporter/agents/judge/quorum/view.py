@@ -15,6 +15,7 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import (
     AgentSelf,
     Autopilot,
+    Health,
     Member,
     Members,
     RaftServer,
@@ -57,6 +58,8 @@ class View:
     """Whether the server has recently reached its leader, and no later poll was without a response."""
     is_unresponsive: bool
     """Whether the newest polls had no response at all."""
+    is_leader_unreachable: bool
+    """Whether the newest poll of ``health`` found that the server knows a leader, but does not reach that leader."""
     is_process_down: bool
     """Whether the server refused the newest poll of ``health``, which shows that its process does not run."""
     is_unproven: bool
@@ -161,6 +164,7 @@ def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View
         replication=snapshot.replication if is_self_recent else None,
         is_healthy=is_server_healthy,
         is_unresponsive=is_unresponsive(snapshot),
+        is_leader_unreachable=_is_leader_unreachable(_fresh_answer(health_state, now, thresholds)),
         is_process_down=health_state.failure is not None and health_state.failure.reason is FailureReason.REFUSED,
         is_unproven=is_unproven(snapshot, now, thresholds),
         health_age=health_state.age(now),
@@ -170,6 +174,13 @@ def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View
         unavailable_at=snapshot.history.unavailable_at,
         changed_at=changed_at,
     )
+
+
+def _is_leader_unreachable(health: Health | None) -> bool:
+    if health is None or health.leader_reachable is not False:
+        return False
+    local_check = health.stale.checks.get(Role.SERVER)
+    return local_check is not None and local_check.ok
 
 
 def _fresh_answer(state: SourceState[A], now: Instant, thresholds: Thresholds) -> A | None:

@@ -76,7 +76,7 @@ def test_remedies_follow_all_agents_once_each() -> None:
     ).splitlines()
 
     assert [line.startswith("  ") for line in lines] == [False] * 9 + [True, True]
-    assert lines[-2].startswith("  Remedy for s1, s2, s3, s4, s5 and 2 more: Wait a few seconds")
+    assert lines[-2].startswith("  Remedy for s1, s2, s3, s4, s5 and 2 more: Ask on another server's machine")
     assert lines[-1].startswith("  Remedy for c1: ")
 
 

@@ -36,11 +36,15 @@ REJECTED = Failure(FailureReason.UNAUTHORIZED, "the jobs token is rejected")
         (with_dead("s1", voters=1), Tone.BAD, "The only server of default/global does not work: s1 does not respond"),
         (with_dead("s5", voters=5), Tone.WARN, "Cluster default/global is degraded: s5 does not respond"),
         (with_dead("s3"), Tone.WARN, "Cluster default/global cannot lose another server: s3 does not respond"),
-        (with_dead("s2", "s3"), Tone.BAD, "Cluster default/global has no quorum: s2, s3 do not respond"),
+        (
+            with_dead("s2", "s3"),
+            Tone.BAD,
+            "Cluster default/global has no quorum that the exporter can see: s2, s3 do not respond",
+        ),
         (
             with_dead("s1", "s2", "s3", "c1"),
             Tone.BAD,
-            "Cluster default/global has no quorum: s1, s2, s3 do not respond; 1 more problem",
+            "Cluster default/global has no quorum that the exporter can see: s1, s2, s3 do not respond; 1 more problem",
         ),
         (
             {name: leaderless(each) for name, each in cluster(3).items()},

@@ -252,7 +252,7 @@ def with_pending(number: int, *pending: int, applied: int = 3100) -> Timeline:
     for poll, length in enumerate(pending):
         for each in (1, 2, 3):
             stats = {"fsm_pending": length, "applied_index": applied} if each == number else {}
-            timeline.poll(each, 15 * poll + each / 10, 3102, **stats)
+            timeline.poll(each, 15 * poll + each / 10, 3102 + poll // 4, **stats)  # A barrier in each minute.
     return timeline
 
 

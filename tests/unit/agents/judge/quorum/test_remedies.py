@@ -37,7 +37,9 @@ def test_lost_quorum_does_not_ask_to_bring_back_the_survivor() -> None:
 
     assert verdict.reason is VerdictReason.QUORUM_LOST
     assert str(verdict.remedy) == (
-        "Stop no server that works. Bring back s1, s2: check Nomad there (systemctl status nomad), then the network "
+        "First ask on the other servers' machines whether the cluster has a leader (nomad operator raft list-peers). "
+        "If it has, repair only the network. Otherwise stop no server that works. "
+        "Bring back s1, s2: check Nomad there (systemctl status nomad), then the network "
         f"from the other servers and from the exporter. Do not restart s3. {LAST_RESORT}"
     )
 
@@ -79,8 +81,8 @@ def test_remedy_for_the_dead_only_server_names_no_other_servers() -> None:
 
     assert verdict.reason is VerdictReason.QUORUM_LOST
     assert str(verdict.remedy) == (
-        "Bring back s1, the only server: check Nomad there (systemctl status nomad), then the network from the "
-        "exporter. Until the server is back, Nomad schedules nothing."
+        "Check Nomad on s1, the only server (systemctl status nomad). If it works there, check the network from the "
+        "exporter. While the server is down, Nomad schedules nothing."
     )
 
 

@@ -10,7 +10,7 @@ from msgspec import structs
 
 from nomad_exporter.agents.judge.quorum.agent import CORRECT_ROLE
 from nomad_exporter.agents.judge.quorum.count import EvidenceSource
-from nomad_exporter.agents.judge.quorum.messages import ONLY_THE_QUORUM
+from nomad_exporter.agents.judge.quorum.messages import ONLY_THE_QUORUM, UNSEEN_LINKS
 from nomad_exporter.agents.judge.quorum.remedies import LIST_EVERY_SERVER
 from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question, VerdictReason
@@ -116,13 +116,14 @@ def test_message_has_numbers_unhealthy_voters_and_expected() -> None:
     )
     assert quorum(fleet, "s3").message == (
         "Safe to stop: 2 of 3 voters healthy, 2 needed, 5 expected; "
-        "this server does not respond, so a restart costs no healthy voter (s3 is not responding)."
+        f"this server does not respond, so a restart costs no healthy voter (s3 is not responding). {UNSEEN_LINKS}"
     )
 
 
 def test_message_of_healthy_cluster_has_remaining_voters() -> None:
     assert quorum(cluster(3), "s1").message == (
-        "Safe to stop: 3 of 3 voters healthy, 2 needed; 2 remain without this server."
+        "Safe to stop: 3 of 3 voters healthy, 2 needed; 2 remain without this server. "
+        "This assumes that the followers reach each other, which the exporter cannot see."
     )
 
 
@@ -131,7 +132,9 @@ def test_yes_about_a_server_that_is_also_a_client_covers_only_the_quorum() -> No
     verdict = quorum({**cluster(3), "s2": polled_server(2, answer, gossip(1, 2, 3))}, "s2")
 
     assert verdict.reason is VerdictReason.OK
-    assert verdict.message.endswith(f"2 remain without this server. The server is also a client. {ONLY_THE_QUORUM}")
+    assert verdict.message.endswith(
+        f"2 remain without this server. {UNSEEN_LINKS} The server is also a client. {ONLY_THE_QUORUM}"
+    )
 
 
 def test_message_of_single_voter() -> None:
@@ -503,7 +506,10 @@ def test_quorum_is_lost_before_the_leader_steps_down() -> None:
         fleet[name] = dead(fleet[name])
 
     assert set(reasons(fleet).values()) == {VerdictReason.QUORUM_LOST}
-    assert quorum(fleet, "s1").message == "1 of 3 voters healthy, 2 needed (s2, s3 are not responding)."
+    assert quorum(fleet, "s1").message == (
+        "1 of 3 voters healthy, 2 needed (s2, s3 are not responding). "
+        "The exporter cannot tell dead servers from a split network."
+    )
 
 
 def test_quorum_is_lost_if_gateways_respond_for_two_of_three_voters() -> None:

@@ -167,7 +167,8 @@ def test_lost_quorum_precedes_missing_leader() -> None:
 
     assert set(reasons(lost).values()) == {VerdictReason.QUORUM_LOST}
     assert quorum(lost, "s1").message == (
-        "0 of 3 voters healthy, 2 needed (s2, s3 are not responding; s1 is not ready)."
+        "0 of 3 voters healthy, 2 needed (s2, s3 are not responding; s1 is not ready). "
+        "The exporter cannot tell dead servers from a split network."
     )
 
 

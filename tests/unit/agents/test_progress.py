@@ -1,0 +1,74 @@
+"""What a commit index that stands still means for the verdicts."""
+
+from __future__ import annotations
+
+import pytest
+
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from tests.support.fleets import Timeline
+
+ALL = {"s1", "s2", "s3"}
+
+
+def standing(seconds, monitored=()):
+    timeline = Timeline(monitored=monitored)
+    for at in range(0, seconds + 1, 15):
+        timeline.poll_all(at, 20)
+    return timeline
+
+
+def test_leader_that_misses_a_barrier_is_the_only_server_to_blame_and_to_stop():
+    timeline = standing(75)
+
+    assert timeline.safe() == {"s1"}
+    assert timeline.reasons(Question.QUORUM)["s2"] is VerdictReason.NO_LEADER
+    assert timeline.reasons(Question.READY) == {"s1": "raft_apply_lag", "s2": "ok", "s3": "ok"}
+    assert set(timeline.reasons(Question.LIVE).values()) == {"ok"}
+
+
+@pytest.mark.parametrize("interval", [1, 15, 59])
+def test_idle_cluster_raises_nothing(interval):
+    timeline = Timeline()
+    for at in range(0, 300, interval):
+        timeline.poll_all(at, 20 + at // 61)
+
+        assert timeline.safe() == ALL
+
+
+def test_new_term_gets_its_own_minute():
+    timeline = standing(60)
+    timeline.poll_all(75, 20, term=3)
+
+    assert timeline.safe() == ALL
+
+
+def test_time_without_answers_proves_little():
+    timeline = standing(30)
+    timeline.poll_all(600, 20)
+
+    assert timeline.safe() == ALL
+
+
+def test_leader_counts_again_after_a_commit_in_time():
+    timeline = standing(120)
+    timeline.poll_all(135, 21)
+    assert timeline.safe() == {"s1"}
+
+    timeline.poll_all(150, 22)
+    assert timeline.safe() == ALL
+
+
+def test_leader_that_waits_for_its_followers_does_not_hang():
+    timeline = Timeline()
+    for at in range(0, 120, 15):
+        timeline.poll(1, at, 20, last_log_index=21)
+
+    assert timeline.reasons(Question.READY)["s1"] is VerdictReason.OK
+
+
+@pytest.mark.parametrize(("monitored", "is_quorum_lost"), [([2], False), ([2, 3], True)])
+def test_followers_show_the_fault_if_the_leader_is_not_monitored(monitored, is_quorum_lost):
+    follower = standing(75, monitored).evaluations()["s2"]
+
+    assert str(follower.verdicts[Question.READY].remedy).startswith("Compare commit_index on this server and on its")
+    assert follower.quorum_state.is_quorum_lost is is_quorum_lost
