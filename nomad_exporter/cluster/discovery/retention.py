@@ -1,6 +1,7 @@
 """Retention: which agents stay on the roster, and for how long after they have died.
 
-A dead agent must be polled until its alert has fired. An agent that was removed on purpose must go at once.
+A dead agent must be polled until its alert has fired. An agent that was removed on purpose must go at once, unless it
+is a server that its region still expects.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from nomad_exporter.cluster.discovery.inventory import (
 from nomad_exporter.cluster.discovery.presence import Presence
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
 from nomad_exporter.cluster.nodes.read.node import DOWN, Node
-from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.models import Member, Role
 
 LOST_SECONDS = 900.0
 """How long a dead machine is polled after the servers have given it up. An alert may need ten minutes to fire."""
@@ -28,7 +29,7 @@ LOST_SECONDS = 900.0
 def kept_servers(
     before: Roster, servers: Servers, region: str, presence: Presence, now: float
 ) -> Iterator[DiscoveredAgent]:
-    """Yield the servers in gossip, except the servers that have left on purpose or were removed long ago."""
+    """Yield the servers in gossip, except those that have left and are not missed, or were removed long ago."""
     for member, address in servers.by_name.values():
         registration = server_registration(member)
         server = DiscoveredAgent(registration, member.name.removesuffix(f".{region}"), address)
@@ -46,31 +47,42 @@ def kept_servers(
             # The server has left gossip, but the quorum still counts on its vote.
             was_alive = previous is not None and previous.is_alive
             yield server._replace(is_alive=was_alive)
+        elif previous and address in presence.unexpected_servers and _lacks_servers(servers):
+            # The machine was rebuilt, and its new server has not joined.
+            yield previous._replace(registration=registration, is_alive=False)
         elif previous and _is_recently_lost_server(previous, before, servers, now):
             drop_at = min(previous.drop_at, now + LOST_SECONDS)
-            yield previous._replace(registration=registration, drop_at=drop_at)
+            yield previous._replace(registration=registration, is_alive=False, drop_at=drop_at)
 
 
 def _is_recently_lost_server(server: DiscoveredAgent, before: Roster, servers: Servers, now: float) -> bool:
-    """Return whether a server with the status "left" has in fact died, not long ago, and was not replaced."""
+    """Return whether a server with the status "left" has died or is missed, left not long ago, and was not replaced."""
     # Autopilot marks a dead server as "left", too. But a server that leaves on purpose responds until it has left.
-    if server.is_alive:
+    if server.is_alive and not _lacks_servers(servers):
         return False
     return now < server.drop_at and not _is_replaced(server, before, servers, now)
 
 
 def _is_replaced(server: DiscoveredAgent, before: Roster, servers: Servers, now: float) -> bool:
     """Return whether a newer server has recently joined, and the living servers reach ``bootstrap_expect``."""
-    alive_members = [member for member in servers.members if member.status == "alive"]
-    for member in alive_members:
-        if member.expect.isdecimal() and int(member.expect) > len(alive_members):
-            return False
-    for member in alive_members:
+    if _lacks_servers(servers):
+        return False
+    for member in _alive_members(servers):
         previous = before.get((Role.SERVER, member.name))
         joined_at = previous.found_at if previous else now
         if joined_at > server.found_at and joined_at > now - LOST_SECONDS:
             return True
     return False
+
+
+def _lacks_servers(servers: Servers) -> bool:
+    """Return whether fewer servers are alive than one of them has as its ``bootstrap_expect``."""
+    alive_members = _alive_members(servers)
+    return any(member.expect.isdecimal() and int(member.expect) > len(alive_members) for member in alive_members)
+
+
+def _alive_members(servers: Servers) -> list[Member]:
+    return [member for member in servers.members if member.status == "alive"]
 
 
 def kept_clients(

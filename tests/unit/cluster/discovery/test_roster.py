@@ -26,8 +26,8 @@ def node(name, number, status="ready", **fields):
     return replace(usual, **fields)
 
 
-def server(name, number, status="alive"):
-    member = Member(f"{name}.global", status, address=f"10.0.0.{number}:4647", expect="1")
+def server(name, number, status="alive", expect=1):
+    member = Member(f"{name}.global", status, address=f"10.0.0.{number}:4647", expect=str(expect))
     return Server(member, Address("http", f"10.0.0.{number}", 4646))
 
 
@@ -49,6 +49,7 @@ def after(*steps, has_leader=True, voters=()):
 
 C1, DOWN, TWIN = node("c", 1), node("c", 1, "down"), node("c", 2)
 S1, FAILED, LEAVING, LEFT = (server("s", 1, status) for status in ("alive", "failed", "leaving", "left"))
+ONE_OF_TWO = server("t", 2, expect=2)
 
 STORIES = {
     "lost node is polled for its alert": ([[C1], LOST_SECONDS - 1, [DOWN]], {"c": 1}),
@@ -73,6 +74,11 @@ STORIES = {
     "false server displaces no server": ([[server("a", 1), S1]], {"a": 1, "s": 1}),
     "failed server stays": ([[FAILED], 2 * LOST_SECONDS, [FAILED]], {"s": 1}),
     "server that leaves goes at once": ([[S1], [LEFT]], {}),
+    "server that leaves stays if it is expected": ([[S1, ONE_OF_TWO], [LEFT, ONE_OF_TWO]], {"s": 1, "t": 2}),
+    "expected server goes when it is replaced": (
+        [[S1, ONE_OF_TWO], [LEFT, ONE_OF_TWO], 60.0, [LEFT, ONE_OF_TWO, server("u", 3)]],
+        {"t": 2, "u": 3},
+    ),
     "server that was seen leaving goes at once": ([[S1], [LEAVING], [LEFT]], {}),
     "dead server that is forced to leave stays": ([[FAILED], [LEAVING], [LEFT]], {"s": 1}),
     "removed server is polled for its alert": ([[FAILED], [LEFT], LOST_SECONDS - 1, [LEFT]], {"s": 1}),
