@@ -14,7 +14,7 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Since
 from nomad_exporter.problems.record.record import first_record, next_step
 from nomad_exporter.problems.situation.region_nodes import NodesGap
-from tests.support.fleets import AT
+from tests.support.fleets import AT, with_blocked_leader
 from tests.support.node_lists import REGION, down, judged, node, with_docker_down
 from tests.support.pages import NOW
 from tests.support.region_jobs import batch, deploying, gap, given_up, read, service, unread
@@ -118,6 +118,16 @@ def test_dead_client_is_confirmed_together_with_its_jobs_and_with_the_rest_of_it
         "Job shop/db is down in default/global: an allocation was lost with the client c1. 0 of 2 running; "
     )
     assert summaries["shop/db"].endswith(" The cause: client c1 is lost.")
+
+
+def test_lost_client_and_its_job_point_to_the_leader_that_nobody_reaches():
+    findings = findings_of(with_blocked_leader(), nodes=lost("c1", seconds=40), jobs=[lasting(stranded("shop/db"))])
+
+    summaries = {finding.problem.name: finding.summary for finding in findings}
+    assert {finding.fault for finding in findings} == {"servers"}
+    assert all(str(finding.remedy).startswith("Open 10.0.0.1:4647") for finding in findings)
+    assert summaries[""].endswith("Jobs that are down because of this: shop/db.")
+    assert summaries["shop/db"].endswith("The cause: no follower reaches the leader of default/global.")
 
 
 def test_job_that_still_runs_does_not_end_the_wait_for_a_reboot():
