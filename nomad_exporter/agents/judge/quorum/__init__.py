@@ -1,13 +1,15 @@
 """The quorum verdict: whether a cluster survives without a server.
 
 A wrong "safe to stop" is the worst answer that the exporter can give. So a voter counts only if it is proven healthy,
-and missing evidence never makes a stop look safer. Servers are assumed not to lie about their Raft state.
+and missing evidence never makes a stop look safer. Servers are assumed not to lie about their Raft state, and
+followers are assumed to reach each other.
 
 The verdict is reached in these steps:
 
 1. ``view``: collect what each monitored server reports.
 2. ``group``: join the views that share a voter into a Raft group, and choose the view to believe.
 3. ``evidence``: judge each voter by gossip, by its own polls and by autopilot. ``lookup`` indexes the views for this.
+   ``reach`` tells dead voters from those that only the exporter cannot reach.
 4. ``state``: sum up the group, with its voters (``count``), its ``leader`` and its ``conflicts``.
 5. ``server``: decide whether one server may be stopped. ``messages`` and ``remedies`` explain the decision.
 
