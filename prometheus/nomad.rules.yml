@@ -353,7 +353,7 @@ groups:
           description: >-
             {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}A split network looks the same, so ask on other servers' machines
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Dead servers and a split network look the same, so ask on other servers' machines
             whether the cluster has a leader. First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
             If there is a leader, check only the network and the servers' disks. Otherwise start the servers that are down, and restart no server that runs.
             If too many servers are lost for good, follow https://developer.hashicorp.com/nomad/docs/manage/outage-recovery

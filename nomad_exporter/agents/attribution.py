@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.nomad.agent import Registration
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import AgentSelf, Role
+from nomad_exporter.nomad.models import AgentSelf, Role, find_own_server
 
 OTHER_AGENT = Failure(FailureReason.OTHER_AGENT, "an agent with another ID answers at this address")
 """The failure that replaces the answer of another agent."""
@@ -43,7 +43,8 @@ def is_rebuilt(snapshot: Snapshot) -> bool:
     if answer.name not in (answer.node_id, registration.name):
         return False
     if registration.role is Role.SERVER:
-        return not answer.configuration and not answer.leader_address
+        # The leader sends its log to the old address, so the new server can know the leader and the other voters.
+        return find_own_server(answer) is None
     return not answer.numbers.get("client.heartbeat_ttl")
 
 

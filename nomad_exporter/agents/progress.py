@@ -32,8 +32,12 @@ class Progress(NamedTuple):
     was_late: bool = False
     """Whether the index had stood still before it last moved. A very slow disk lets an entry pass now and then."""
 
-    def after(self, answer: AgentSelf, at: Instant) -> Progress:
-        """Return the progress after an answer that arrived at this instant."""
+    def after(self, answer: AgentSelf, at: Instant, *, is_waiting: bool) -> Progress:
+        """Return the progress after an answer that arrived at this instant.
+
+        ``is_waiting`` says that this leader has waited for its followers since the previous answer. That time does
+        not count.
+        """
         term = answer.numbers.get("raft.term")
         commit_index = answer.numbers.get("raft.commit_index")
         if commit_index is None or not answer.leader_address:
@@ -42,7 +46,7 @@ class Progress(NamedTuple):
             return Progress(term, commit_index, at)
         if commit_index != self.commit_index:
             return Progress(term, commit_index, at, moved_after=self.answered_at, was_late=self.is_still)
-        gap = min(at.since(self.answered_at), MAX_GAP_SECONDS)
+        gap = 0.0 if is_waiting else min(at.since(self.answered_at), MAX_GAP_SECONDS)
         return self._replace(answered_at=at, still_seconds=self.still_seconds + gap)
 
     @property

@@ -11,7 +11,8 @@ This module detects four faults:
   not ready. If the queue has only not shrunk for that long, the server counts as unknown. If the leader's state machine
   hangs, the cluster has the state ``no_leader``, and only the leader may be stopped.
 - A leader is *stalled* if it has stored an entry and cannot commit it, because too few voters acknowledge the entry.
-  After a second, no server may be stopped. After ten seconds, the quorum counts as lost.
+  After a second, no server may be stopped. After ten seconds, the quorum counts as lost. But if a majority has stored
+  the entry, the leader itself hangs.
 - A server's commit index *stands still* for longer than ``progress.py`` allows. A leader then hangs, unless it is
   stalled. A follower that cannot be compared with its leader then lags, although the fault may be the leader's.
 
@@ -128,16 +129,14 @@ class Replication:
         if answer.is_leader:
             uncommitted = self._find_uncommitted(stored, commit_index, at)
             delayed_index = self._find_delayed_index()
-        # A leader that waits for its followers is not to blame for its commit index.
         is_waiting = uncommitted is not None and uncommitted == self.uncommitted
-        progress = Progress() if is_waiting else self.progress.after(answer, at)
         return Replication(
             commits=_add_commit(self.commits, commit_index, at),
             stored=stored,
             is_compared=stored is not None and required_index is not None,
             lagging_answers=self._count_lagging_answers(stored, required_index),
             queue=self.queue.after(answer, at),
-            progress=progress,
+            progress=self.progress.after(answer, at, is_waiting=is_waiting),
             is_leader=answer.is_leader,
             uncommitted=uncommitted,
             delayed_index=delayed_index,
@@ -210,6 +209,13 @@ class Replication:
         if entry is None or not leader.is_stalled or self.stored is None or self.answered_at is None:
             return False
         return self.stored < entry.log_index and self.answered_at.since(entry.seen_at) >= REPLICATION_SECONDS
+
+    def has_acknowledged(self, leader: Replication) -> bool:
+        """Return whether this server has stored the entry that its ``leader`` has not committed."""
+        # A server whose state machine hangs can store an entry without acknowledging it.
+        if leader.uncommitted is None or self.stored is None or self.queue.pending:
+            return False
+        return self.stored >= leader.uncommitted.log_index
 
     def may_have_delayed(self, leader: Replication) -> bool:
         """Return whether the ``leader`` could not commit an entry in time that this server has not reported yet."""

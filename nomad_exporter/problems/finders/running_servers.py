@@ -13,6 +13,7 @@ from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.ready import JOIN_THE_SERVER
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.nomad.models import find_own_server
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.problem import Problem
 
@@ -34,8 +35,8 @@ _CHECK_RPC = (
     "accept each other's TLS certificates."
 )
 _CHECK_CATCHING_UP = (
-    "A server gets its vote when it has caught up with the leader. Search the logs of both for errors about "
-    "snapshots, the disk or the RPC port (4647)."
+    "A server gets its vote when it has caught up with the leader, normally 15 seconds after its start. If that "
+    "takes longer, search the logs of both for errors about snapshots, the disk or the RPC port (4647)."
 )
 
 
@@ -66,14 +67,15 @@ def _as_outsider(problem: Problem, server: Snapshot, gossip_status: str, quorum:
     """Return the problem of a server that responds, but does not follow the leader or does not vote."""
     answer = server.server_answer
     is_alive = gossip_status == "alive"
-    if answer and not answer.configuration and quorum.gossip and not is_alive:
+    is_peer = answer is not None and find_own_server(answer) is not None
+    if answer and not is_peer and quorum.gossip and not gossip_status:
         return _with_fact(problem, "the server is new or was rebuilt, and has not joined", JOIN_THE_SERVER)
 
     fact = f"the server runs, but does not reach the leader {quorum.leader}"
     advice = _CHECK_RPC if is_alive else _CHECK_GOSSIP
     if problem.reason is VerdictReason.NOT_YET_VOTER:
         fact = "the server runs, but is not a voter"
-        advice = _CHECK_CATCHING_UP if is_alive else _CHECK_GOSSIP
+        advice = _CHECK_CATCHING_UP if is_alive or is_peer else _CHECK_GOSSIP
     return _with_fact(problem, f"{fact}, and {_describe_gossip(gossip_status, quorum)}", Remedy(advice))
 
 

@@ -174,7 +174,7 @@ SUMMARIES = {
     ("all servers killed", "NomadQuorumLost"): (
         "Cluster prod/global has no quorum that an exporter can see: 0 of 3 servers respond. "
         "Without a quorum, Nomad cannot place or replace allocations.",
-        "Not responding: s1.global, s2.global, s3.global. A split network looks the same, so ask on other",
+        "Not responding: s1.global, s2.global, s3.global. Dead servers and a split network look the same, so ask",
     ),
     ("server killed", "NomadAgentNotLive"): ("Server s1 is silent.", "The agent, its machine or the network"),
     ("six of ten clients without power", "NomadClientsNotReady"): (

@@ -72,3 +72,30 @@ def test_followers_show_the_fault_if_the_leader_is_not_monitored(monitored, is_q
 
     assert str(follower.verdicts[Question.READY].remedy).startswith("Compare commit_index on this server and on its")
     assert follower.quorum_state.is_quorum_lost is is_quorum_lost
+
+
+@pytest.mark.parametrize(
+    ("follower", "reason", "safe"),
+    [
+        ({"last_log_index": 21}, "no_leader", {"s1"}),
+        ({"last_log_index": 21, "fsm_pending": 128}, "quorum_lost", set()),
+        ({"last_log_index": 20}, "quorum_lost", set()),
+    ],
+)
+def test_leader_hangs_if_it_does_not_commit_what_its_followers_have_acknowledged(follower, reason, safe):
+    timeline = standing(0)
+    for at in (15, 30):
+        timeline.poll(1, at, 20, last_log_index=21)
+        timeline.poll(2, at, 20, **follower)
+        timeline.poll(3, at, 20, **follower)
+
+    assert timeline.reasons(Question.QUORUM)["s2"] == reason
+    assert timeline.safe() == safe
+
+
+def test_entry_that_is_only_stored_does_not_end_the_hang():
+    timeline = standing(75)
+    for at in (90, 105):
+        timeline.poll_all(at, 20, last_log_index=21)
+
+    assert timeline.reasons(Question.READY)["s1"] is VerdictReason.RAFT_APPLY_LAG

@@ -46,7 +46,9 @@ def collect_evidence(
 
     views = lookup.views_at_address_of(voter)
     unseen = lookup.unseen_server(voter)
-    if views:
+    if _is_stalled_by_itself(voter, leader, lookup):
+        evidence[EvidenceSource.DIRECT] = False
+    elif views:
         evidence[EvidenceSource.DIRECT] = _direct_evidence(voter, views, authoritative, leader, thresholds)
     elif unseen and unseen.is_lost:
         evidence[EvidenceSource.DIRECT] = False
@@ -120,6 +122,20 @@ def _keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool
     return True if own_log.has_stored(leader_log) else None
 
 
+def _is_stalled_by_itself(voter: RaftServer, leader: View | None, lookup: ServerLookup) -> bool:
+    """Return whether a voter leads, and does not commit an entry that a majority of the voters has stored."""
+    leader_log = leader.replication if leader else None
+    if leader is None or leader_log is None or not leader_log.is_stalled or not leader.is_view_of(voter):
+        return False
+
+    def has_acknowledged(server: View) -> bool:
+        is_following = server.is_healthy and server.term == leader.term
+        return is_following and server.replication is not None and server.replication.has_acknowledged(leader_log)
+
+    acknowledgements = sum(any(map(has_acknowledged, lookup.views_of(each))) for each in leader.voters)
+    return acknowledgements >= quorum_size(len(leader.voters))
+
+
 def _autopilot_evidence(voter: RaftServer, lookup: ServerLookup) -> bool | None:
     """Return whether every autopilot answer calls the voter healthy, or None if the answers are missing or outdated."""
     if lookup.autopilot_healthy is None:
@@ -168,6 +184,8 @@ def _find_loss_by_polls(
     if all(view.is_unresponsive for view in views):
         return Loss.UNRESPONSIVE
     if any(view.replication and view.replication.is_hanging for view in views):
+        return Loss.HANGING
+    if _is_stalled_by_itself(voter, leader, lookup):
         return Loss.HANGING
     if any(_keeps_up(view, leader, thresholds) is False for view in views):
         return Loss.LAGGING

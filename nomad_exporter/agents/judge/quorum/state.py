@@ -265,7 +265,7 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
     is_stalled = False
     may_be_stalled = False
     if leader_view and leader_view.replication:
-        is_stalled = leader_view.replication.is_stalled
+        is_stalled = leader_view.replication.is_stalled and not is_leader_hanging
         may_be_stalled = leader_view.replication.may_be_stalled or leader_view.replication.has_entry_of_unknown_age
 
     healthy_views = [view for view in group if view.is_healthy]

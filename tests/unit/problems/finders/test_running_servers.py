@@ -44,7 +44,7 @@ def test_headline_does_not_call_a_dead_server_unreachable():
 
 
 CUT_OFF = leaderless(cluster(3)["s3"])
-NEW = leaderless(polled_server(3, self_answer(3, (), leader=None), gossip(3)))
+NEW = leaderless(polled_server(3, self_answer(3, raft(1, 2)), gossip(3)))  # The leader has sent it the log.
 NONVOTER = polled_server(3, self_answer(3, raft(1, 2, nonvoters=[3])), gossip(1, 2, 3))
 
 
