@@ -6,6 +6,7 @@
 # VERSION is the new version, as "nomad server members" will show it in the column Build.
 # COMMAND gets the name of a server as its last argument. It must install VERSION there, and restart Nomad once.
 # "Upgrade all servers" in docs/guide/maintenance.md has the steps before, and an example of COMMAND.
+# This script cannot see whether the servers can connect to each other, so first run the test in that guide.
 set -eu
 
 stop() {
