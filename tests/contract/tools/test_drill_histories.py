@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from tools.drill_nomad.histories.actions import ACTIONS
 from tools.drill_nomad.histories.assertions import (
+    DEMANDS,
     Answer,
     Look,
     Record,
     exporters_agree,
-    find_excuse,
     healthy_job_has_no_problem,
     outage_is_not_ok,
 )
@@ -65,7 +65,9 @@ def test_job_is_not_healthy_with_an_old_release_or_a_missing_allocation() -> Non
 
 def test_rollback_excuses_no_other_problem() -> None:
     def excuse_for(*problems: str):
-        return find_excuse(healthy_job_has_no_problem, seen(YES._replace(problems=problems), 400, truth(0, WEB, DB)))
+        return DEMANDS.find_excuse(
+            healthy_job_has_no_problem, seen(YES._replace(problems=problems), 400, truth(0, WEB, DB))
+        )
 
     assert excuse_for("job_rolled_back")
     assert not excuse_for("job_rolled_back", "job_down")

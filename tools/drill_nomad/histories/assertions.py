@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
 from tools.drill_nomad.histories.shapes import Role, Shape
 from tools.drill_nomad.histories.truth import Process, Truth, seconds_in_full, seconds_of_outage
 from tools.drill_nomad.reports import Report
+from tools.drill_nomad.tally import Demands, Excuse
 
 READ_SECONDS = 15
 """The exporters' ``--poll.jobs-interval``."""
@@ -69,10 +70,6 @@ class Record(NamedTuple):
         return [each for each in self.processes if self.looks[-1].at - each.started < seconds]
 
 
-Assertion = Callable[[Record], bool | None]
-"""Returns whether the last look is right, or None if the assertion does not apply to that look."""
-
-
 def outage_is_not_ok(record: Record) -> bool | None:
     """Demand that a job is not ok if a group that should serve has served nobody for a minute."""
     look = record.looks[-1]
@@ -102,17 +99,6 @@ def exporters_agree(record: Record) -> bool | None:
         if last.at - look.at >= AGREEMENT_SECONDS:
             return has_agreed
     return None
-
-
-ASSERTIONS: tuple[Assertion, ...] = (outage_is_not_ok, healthy_job_has_no_problem, exporters_agree)
-
-
-class Excuse(NamedTuple):
-    """An exception to an assertion."""
-
-    assertion: Assertion
-    applies: Callable[[Record], bool]
-    reason: str
 
 
 def _is_in_shutdown_delay(record: Record) -> bool:
@@ -192,7 +178,4 @@ EXCUSES = (
     Excuse(exporters_agree, _was_either_behind, _BUSY),
 )
 
-
-def find_excuse(assertion: Assertion, record: Record) -> Excuse | None:
-    """Return the exception that allows the last look to violate the assertion, if there is one."""
-    return next((each for each in EXCUSES if each.assertion is assertion and each.applies(record)), None)
+DEMANDS = Demands((outage_is_not_ok, healthy_job_has_no_problem, exporters_agree), EXCUSES)

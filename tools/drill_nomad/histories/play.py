@@ -13,21 +13,13 @@ import requests
 
 from tools.drill_nomad.cluster import DrillError
 from tools.drill_nomad.histories.actions import ACTIONS, Subject
-from tools.drill_nomad.histories.assertions import (
-    ASSERTIONS,
-    HEALTHY_SECONDS,
-    Answer,
-    Assertion,
-    Excuse,
-    Look,
-    Record,
-    find_excuse,
-)
+from tools.drill_nomad.histories.assertions import DEMANDS, HEALTHY_SECONDS, Answer, Look, Record
 from tools.drill_nomad.histories.generate import History
 from tools.drill_nomad.histories.shapes import job_spec
 from tools.drill_nomad.histories.truth import Order, seconds_in_full
 from tools.drill_nomad.histories.world import World
 from tools.drill_nomad.steps import Stage
+from tools.drill_nomad.tally import Assertion, Tally
 
 SETTLE_SECONDS = 150
 """For how long a job is watched after its last step. A job that then serves in full is watched for longer."""
@@ -40,9 +32,7 @@ class Play:
         self.history = history
         self.stage = stage
         self.world = World(history.shape)
-        self.applied: set[Assertion] = set()
-        self.violated: set[Assertion] = set()
-        self.excuses: set[Excuse] = set()
+        self.tally = Tally(DEMANDS)
         self._looks: list[Look] = []
         self._notes: list[tuple[float, str]] = []
         self._last_step = inf
@@ -90,27 +80,15 @@ class Play:
             self.note("cluster  a failed deployment is collected")
         self._failed_deployments = failed
 
-    def judge(self, look: Look) -> list[Assertion]:
+    def judge(self, look: Look) -> list[Assertion[Record]]:
         """Add a look, and return the assertions that the history violates for the first time."""
         self._looks.append(look)
         record = Record(
             self.history.shape, self.world.truths, self._looks, self._is_deployment_collected, self.world.processes
         )
-        found = []
-        for assertion in ASSERTIONS:
-            is_met = assertion(record)
-            if is_met is None:
-                continue
-            self.applied.add(assertion)
-            if is_met or assertion in self.violated:
-                continue
-            excuse = find_excuse(assertion, record)
-            if excuse:
-                self.excuses.add(excuse)
-            else:
-                self.violated.add(assertion)
-                self.note(f"VIOLATES {assertion.__name__}")
-                found.append(assertion)
+        found = self.tally.judge(record)
+        for assertion in found:
+            self.note(f"VIOLATES {assertion.__name__}")
         return found
 
     def is_over(self, now: float) -> bool:

@@ -16,7 +16,7 @@ from typing import NamedTuple
 from tools.drill_nomad.agents import Layout
 from tools.drill_nomad.cluster import Cluster, running_cluster, version_of
 from tools.drill_nomad.drill import threads
-from tools.drill_nomad.histories.assertions import ASSERTIONS, EXCUSES, Look
+from tools.drill_nomad.histories.assertions import DEMANDS, Look
 from tools.drill_nomad.histories.exporters import Exporter
 from tools.drill_nomad.histories.generate import History, generate
 from tools.drill_nomad.histories.play import Play
@@ -24,6 +24,7 @@ from tools.drill_nomad.histories.shapes import DRAINED_CLIENT, STEADY_CLIENTS
 from tools.drill_nomad.histories.tasks import Desk, open_desk
 from tools.drill_nomad.specs import SECOND
 from tools.drill_nomad.steps import Stage
+from tools.drill_nomad.tally import has_applied_all, summarize
 
 HISTORIES = "histories"
 
@@ -68,23 +69,16 @@ def play_histories(search: Search) -> bool:
             if search.evidence:
                 for log in cluster.folder.glob("*.log"):
                     shutil.copy(log, search.evidence)
-    applied = {assertion for play in run.ended for assertion in play.applied}
-    if len(applied) < len(ASSERTIONS) and not search.is_replay:
+    if not has_applied_all(DEMANDS, [play.tally for play in run.ended]) and not search.is_replay:
         print("MISS    Each assertion must apply at least once. Play more histories.")
         return False
-    return not any(play.violated for play in run.ended)
+    return not any(play.tally.violated for play in run.ended)
 
 
 def _summary(plays: Sequence[Play]) -> str:
     lines = [f"{len(plays)} histories were played to their end."]
-    for assertion in ASSERTIONS:
-        applied = sum(assertion in play.applied for play in plays)
-        violated = sum(assertion in play.violated for play in plays)
-        lines.append(f"{assertion.__name__}: applied in {applied}, violated in {violated}")
-        for excuse in EXCUSES:
-            if excuse.assertion is assertion:
-                lines.append(f"    excused in {sum(excuse in play.excuses for play in plays)}: {excuse.reason}")
-    failed = " ".join(str(play.history.number) for play in plays if play.violated)
+    lines.extend(summarize(DEMANDS, [play.tally for play in plays]))
+    failed = " ".join(str(play.history.number) for play in plays if play.tally.violated)
     if failed:
         lines.append(f'To play the failed histories again: make drill-nomad ARGS="--replay {failed}"')
     return "\n".join(lines)
