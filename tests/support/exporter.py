@@ -23,11 +23,11 @@ POLL_ONCE = ("--poll.interval", "24h", "--poll.health-interval", "24h", "--poll.
 """Flags with which an exporter keeps the answers of its first polls, and no poll times out on a busy machine."""
 
 
-def send(method: str, url: str, **arguments: Any) -> requests.Response:
+def send(method: str, url: str, *, timeout: float = PATIENCE, **arguments: Any) -> requests.Response:
     """Send a request and return its response."""
     with requests.Session() as session:
         session.trust_env = False  # pytest changes the environment while other threads would read it.
-        return session.request(method, url, timeout=PATIENCE, **arguments)
+        return session.request(method, url, timeout=timeout, **arguments)
 
 
 @dataclass

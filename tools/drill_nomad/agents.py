@@ -1,13 +1,14 @@
-"""The configuration of real Nomad agents that talk to nothing but each other, on loopback."""
+"""The configuration of real Nomad agents that talk to nothing but each other, on loopback or a closed network."""
 
 from __future__ import annotations
 
 import os
 import re
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Address
 from pathlib import Path
+from types import MappingProxyType
 from typing import Any, NamedTuple
 
 HOST = "127.0.0.1"
@@ -75,10 +76,14 @@ class Layout(NamedTuple):
     """The program for a Consul server, and for a Consul agent beside each client."""
     ports_per_client: int = 50
     """The number of dynamic ports of each client. All clients together may have 650."""
+    first_host: str = HOST
+    """The address of the first server. The other agents have the following addresses."""
+    launchers: Mapping[str, Sequence[str]] = MappingProxyType({})
+    """For each program that runs in a network namespace of its own, the beginning of its command."""
 
     def host(self, agent: str) -> str:
-        """Return the loopback address that an agent has for itself."""
-        return str(IPv4Address(HOST) + [*self.servers, *self.clients, CONSUL_SERVER].index(agent))
+        """Return the address that an agent has for itself."""
+        return str(IPv4Address(self.first_host) + [*self.servers, *self.clients, CONSUL_SERVER].index(agent))
 
 
 def server_config(name: str, layout: Layout, ports: Ports) -> Config:

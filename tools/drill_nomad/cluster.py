@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import socket
 import subprocess
 import tempfile
@@ -18,6 +19,7 @@ from typing import Any
 import requests
 
 from tests.support.exporter import send
+from tests.support.waiting import PATIENCE
 from tools.drill_nomad import leftovers
 from tools.drill_nomad.agents import (
     CONSUL_SERVER,
@@ -42,6 +44,13 @@ COMMAND_SECONDS = 120.0
 
 class DrillError(Exception):
     """The drill could not do what it had planned. That says nothing about the exporter."""
+
+
+def find_program(*names: str) -> str:
+    """Return the path of the first of these programs that is on the PATH."""
+    for program in filter(None, map(shutil.which, names)):
+        return str(Path(program).absolute())
+    raise DrillError(f"the selected scenarios need the program {' or '.join(names)}")
 
 
 def version_of(program: Path) -> Version:
@@ -73,6 +82,10 @@ class Cluster:
         """The address of the first server that runs."""
         servers = self.layout.servers
         server = next((name for name in servers if self.programs[name].is_started), servers[0])
+        return self.url_of(server)
+
+    def url_of(self, server: str) -> str:
+        """Return the address of a server's HTTP API."""
         return f"http://{self.layout.host(server)}:{self.ports.http}"
 
     def start(self) -> None:
@@ -100,12 +113,22 @@ class Cluster:
 
     def run(self, name: str, command: Sequence[str]) -> None:
         """Start a program that ends with the cluster, and whose log is in the cluster's folder."""
-        self.programs[name] = Program(command, self._environment(), self.folder / f"{name}.log")
+        launcher = self.layout.launchers.get(name, ())
+        self.programs[name] = Program([*launcher, *command], self._environment(), self.folder / f"{name}.log")
         self.programs[name].start()
+
+    def serve(self, name: str, command: Sequence[str], address: str, ready_path: str = "/-/ready") -> None:
+        """Run a program that has the flag ``--web.listen-address``, and wait until it is ready at that address."""
+        self.run(name, [*command, f"--web.listen-address={address}"])
+        self.wait_for(f"{name} must be ready", lambda: send("GET", f"http://{address}{ready_path}").ok)
 
     def leader(self) -> str:
         """Return the name of the leader."""
-        host, _, _ = self.get("/v1/status/leader").partition(":")
+        return self.server_at(self.get("/v1/status/leader"))
+
+    def server_at(self, address: str) -> str:
+        """Return the name of the server at an address of the form ``host:port``."""
+        host, _, _ = address.partition(":")
         return {self.layout.host(name): name for name in self.layout.servers}[host]
 
     def get(self, path: str) -> Any:
@@ -119,6 +142,10 @@ class Cluster:
     def delete(self, path: str) -> None:
         """Ask the server to stop or to remove something."""
         _request("DELETE", self.url + path, None, {"X-Nomad-Token": self._token})
+
+    def ask_server(self, server: str, method: str, path: str, body: object, timeout: float) -> Any:
+        """Send a request to one particular server, and return its decoded answer."""
+        return _request(method, self.url_of(server) + path, body, {"X-Nomad-Token": self._token}, timeout)
 
     def ask_consul(self, machine: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to the Consul agent of a machine, and return its decoded answer."""
@@ -216,8 +243,8 @@ class Cluster:
         return str(file)
 
 
-def _request(method: str, url: str, body: object, headers: dict[str, str]) -> Any:
-    response = send(method, url, json=body, headers=headers)
+def _request(method: str, url: str, body: object, headers: dict[str, str], timeout: float = PATIENCE) -> Any:
+    response = send(method, url, json=body, headers=headers, timeout=timeout)
     if not response.ok:
         raise DrillError(f"{method} {url} was answered with {response.status_code}: {response.text}")
     return response.json() if response.content else None

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
-import shutil
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Any, NamedTuple
 
 import requests
@@ -18,7 +16,7 @@ from tests.support.exporter import send
 from tools.drill_nomad.agents import HOST, Ports
 from tools.drill_nomad.alerts.notifications import ALERTS_TEMPLATE, PAGER, TEAM, TICKETS, Labels
 from tools.drill_nomad.alerts.scenario import Scenario
-from tools.drill_nomad.cluster import Cluster, DrillError
+from tools.drill_nomad.cluster import Cluster, DrillError, find_program
 from tools.drill_nomad.outputs import report_in_json
 from tools.drill_nomad.specs import SECRET
 
@@ -46,20 +44,14 @@ def find_programs(other_exporter: str | None) -> Programs:
     """Return the programs on the PATH, and the exporter of this checkout unless another is named."""
     return Programs(
         find_exporter(other_exporter),
-        _find("prometheus"),
-        _find("alertmanager", "prometheus-alertmanager"),  # The second name is Debian's.
+        find_program("prometheus"),
+        find_program("alertmanager", "prometheus-alertmanager"),  # The second name is Debian's.
     )
 
 
 def find_exporter(other_exporter: str | None) -> list[str]:
     """Return the command of the exporter of this checkout, unless another exporter is named."""
-    return [_find(other_exporter)] if other_exporter else exporter.command()
-
-
-def _find(*names: str) -> str:
-    for program in filter(None, map(shutil.which, names)):
-        return str(Path(program).absolute())
-    raise DrillError(f"the selected scenarios need the program {' or '.join(names)}")
+    return [find_program(other_exporter)] if other_exporter else exporter.command()
 
 
 def prometheus_config(written: str, exporters: Sequence[str], alertmanagers: Sequence[str]) -> dict[str, Any]:
@@ -130,7 +122,7 @@ class Monitoring:
         """Start the exporters with their default intervals."""
         command = [*self._programs.exporter, *self._flags, "--log.level=debug"]
         for name, host in self._exporters.items():
-            self._start(name, command, f"{host}:{self._ports.exporter}", "/metrics")
+            self._cluster.serve(name, command, f"{host}:{self._ports.exporter}", "/metrics")
 
     def start_alerting(self) -> None:
         """Run ``init``, start Alertmanager and Prometheus with its files, and wait until both are ready."""
@@ -191,7 +183,9 @@ class Monitoring:
         hosts = list(self._alertmanagers.values())
         for name, host in self._alertmanagers.items():
             command = [self._programs.alertmanager, f"--config.file={file}", f"--storage.path={file.parent / name}"]
-            self._start(name, [*command, *gossip_flags(host, hosts, self._ports)], f"{host}:{self._ports.alertmanager}")
+            self._cluster.serve(
+                name, [*command, *gossip_flags(host, hosts, self._ports)], f"{host}:{self._ports.alertmanager}"
+            )
 
     def _start_prometheus(self) -> None:
         file = self._folder / "prometheus/prometheus.yml"
@@ -199,11 +193,7 @@ class Monitoring:
         alertmanagers = [f"{host}:{self._ports.alertmanager}" for host in self._alertmanagers.values()]
         file.write_text(yaml.safe_dump(prometheus_config(file.read_text(), exporters, alertmanagers), sort_keys=False))
         command = [self._programs.prometheus, f"--config.file={file}", f"--storage.tsdb.path={file.parent}/data"]
-        self._start("prometheus", command, f"{HOST}:{self._ports.prometheus}")
-
-    def _start(self, name: str, command: Sequence[str], address: str, ready_path: str = "/-/ready") -> None:
-        self._cluster.run(name, [*command, f"--web.listen-address={address}"])
-        self._cluster.wait_for(f"{name} must be ready", lambda: send("GET", f"http://{address}{ready_path}").ok)
+        self._cluster.serve("prometheus", command, f"{HOST}:{self._ports.prometheus}")
 
     @staticmethod
     def _get(port: int, path: str) -> requests.Response:

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import contextlib
 import multiprocessing
 import os
-import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from dataclasses import replace
 from pathlib import Path
@@ -22,7 +20,7 @@ from tools.drill_nomad.alerts.notifications import FaultTimes, Notification, fin
 from tools.drill_nomad.alerts.scenario import AFTER_REPAIR_SECONDS, AlertIncident, Scenario
 from tools.drill_nomad.alerts.servers import docker_daemon, inbox, serving
 from tools.drill_nomad.alerts.table import Result, format_results
-from tools.drill_nomad.alerts.timeline import Timeline
+from tools.drill_nomad.alerts.timeline import Timeline, timeline_with_logs
 from tools.drill_nomad.cluster import Cluster, DrillError, running_cluster, version_of
 from tools.drill_nomad.consul import NoConsulError, find_consul
 from tools.drill_nomad.drill import threads
@@ -128,7 +126,10 @@ def _play(scenario: Scenario, options: Options) -> bool:
     )
     seconds = max(60 * scenario.minutes, options.least_seconds)
 
-    with running_cluster(options.nomad, layout) as cluster, _timeline(scenario, cluster, options) as timeline:
+    with (
+        running_cluster(options.nomad, layout) as cluster,
+        timeline_with_logs(scenario.name, cluster, options.evidence) as timeline,
+    ):
         cluster.exporter_flags.extend(scenario.flags)
         monitoring = Monitoring(cluster, options.programs, scenario)
         start = time.monotonic()
@@ -139,18 +140,6 @@ def _play(scenario: Scenario, options: Options) -> bool:
             with (options.evidence / TABLE).open("a") as stream:
                 stream.write(table)
     return not any(result.misses for result in results)
-
-
-@contextlib.contextmanager
-def _timeline(scenario: Scenario, cluster: Cluster, options: Options) -> Iterator[Timeline]:
-    """Provide the scenario's timeline, and put all logs beside it at the end of the block."""
-    folder = (options.evidence or cluster.folder) / scenario.name
-    folder.mkdir(exist_ok=True)
-    try:
-        yield Timeline(folder)
-    finally:
-        for program in cluster.programs.values():
-            shutil.copy(program.log, folder)
 
 
 def _watch(

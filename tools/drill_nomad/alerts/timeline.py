@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
+import shutil
 import textwrap
 import time
 from collections import defaultdict
-from collections.abc import Callable, Set
+from collections.abc import Callable, Iterator, Set
 from pathlib import Path
 
 from tools.drill_nomad.alerts.notifications import Notification
+from tools.drill_nomad.cluster import Cluster
 
 
 class Timeline:
@@ -54,6 +57,18 @@ class Timeline:
             for line in sorted(lines - earlier):
                 self.note(f"+ {name} {line}")
             self._seen[name] = lines
+
+
+@contextlib.contextmanager
+def timeline_with_logs(name: str, cluster: Cluster, evidence: Path | None) -> Iterator[Timeline]:
+    """Provide a timeline in a folder of this name, and put all logs beside it at the end of the block."""
+    folder = (evidence or cluster.folder) / name
+    folder.mkdir(exist_ok=True)
+    try:
+        yield Timeline(folder)
+    finally:
+        for program in cluster.programs.values():
+            shutil.copy(program.log, folder)
 
 
 def _append(file: Path, text: str) -> None:
