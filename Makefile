@@ -196,6 +196,7 @@ drill-systemd:
 
 # Incidents on real Nomad clusters on loopback; requires Prometheus, Alertmanager, and nomad on the PATH or in NOMAD.
 # The incidents with Consul need consul on the PATH or in CONSUL.
+# The random faults of ARGS="--scenarios network" need root, nftables and iproute2.
 # Options in ARGS, such as ARGS="--scenarios dead-client --save build/drill".
 drill-nomad: $(INSTALLED)
 	@$(BIN)/python -m tools.drill_nomad $(ARGS)

@@ -2,6 +2,7 @@
 
 The drill needs Linux, Prometheus, Alertmanager, and a nomad program on the PATH or in the variable NOMAD.
 The incidents with Consul are left out unless a consul program is on the PATH or in the variable CONSUL.
+The scenario network needs root, nftables and iproute2.
 The exit code is 1 if an expectation was missed, and 2 if the drill could not run.
 """
 
@@ -29,6 +30,8 @@ from tools.drill_nomad.histories.run import HISTORIES, Search, play_histories
 from tools.drill_nomad.incident import Incident
 from tools.drill_nomad.incidents import INCIDENTS
 from tools.drill_nomad.leftovers import STOP_SIGNALS
+from tools.drill_nomad.network.namespaces import require_namespaces
+from tools.drill_nomad.network.run import NETWORK, play_rounds
 from tools.drill_nomad.play import Play
 
 REPORTS = "reports"
@@ -112,11 +115,13 @@ def drill(arguments: argparse.Namespace) -> bool:
     selected = [REPORTS] if arguments.only else arguments.scenarios
     # The scenarios about checks run many tasks, so they have the machine for themselves.
     groups = ((*FAULT_SCENARIOS, normal_work(arguments.work_minutes)), (*CHECK_SCENARIOS, WITHOUT_ACLS))
-    rounds = [run.playable([each for each in group if each.name in selected], nomad) for group in groups]
-    if REPORTS not in selected and HISTORIES not in selected and not any(rounds):
+    batches = [run.playable([each for each in group if each.name in selected], nomad) for group in groups]
+    if {REPORTS, HISTORIES, NETWORK}.isdisjoint(selected) and not any(batches):
         raise DrillError("no scenario is left to play")
     # A missing program is named before the first scenario has taken its time.
-    programs = find_programs(arguments.exporter) if any(rounds) else None
+    programs = find_programs(arguments.exporter) if any(batches) else None
+    if NETWORK in selected:
+        require_namespaces()
     is_passed = True
     if REPORTS in selected:
         # This scenario keeps the machine busy, which would delay the notifications of the others.
@@ -124,11 +129,14 @@ def drill(arguments: argparse.Namespace) -> bool:
         is_passed &= drill_reports(nomad, incidents, arguments.save)
     if HISTORIES in selected:
         is_passed &= drill_histories(nomad, arguments)
+    if NETWORK in selected:
+        numbers = range(arguments.seed, arguments.seed + arguments.rounds)
+        is_passed &= play_rounds(nomad, find_exporter(arguments.exporter), numbers, arguments.save)
     if programs:
         options = run.Options(nomad, programs, 60 * arguments.watch_minutes, arguments.save)
         if arguments.save:
             (arguments.save / run.TABLE).write_text("")
-        for scenarios in filter(None, rounds):
+        for scenarios in filter(None, batches):
             is_passed &= run.play_side_by_side(scenarios, options)
     return is_passed
 
@@ -143,15 +151,16 @@ def positive(text: str) -> int:
 def parse_arguments() -> argparse.Namespace:
     """Return the arguments of the command line."""
     usual = [REPORTS, *(scenario.name for scenario in (*FAULT_SCENARIOS, *CHECK_SCENARIOS))]
+    on_request = [HISTORIES, NETWORK, NORMAL_WORK, WITHOUT_ACLS.name]
     parser = argparse.ArgumentParser(prog="python -m tools.drill_nomad", description=__doc__)
     selection = parser.add_mutually_exclusive_group()
     selection.add_argument(
         "--scenarios",
         nargs="+",
-        choices=[*usual, HISTORIES, NORMAL_WORK, WITHOUT_ACLS.name],
+        choices=[*usual, *on_request],
         default=usual,
         metavar="SCENARIO",
-        help=f"scenarios to play: %(choices)s (default: all but {HISTORIES}, {NORMAL_WORK} and {WITHOUT_ACLS.name})",
+        help=f"scenarios to play: %(choices)s (default: all but {', '.join(on_request)})",
     )
     selection.add_argument(
         "--only",
@@ -164,13 +173,20 @@ def parse_arguments() -> argparse.Namespace:
         "--replay", nargs="+", type=int, default=[], metavar="NUMBER", help="histories to play alone, and to print"
     )
     parser.add_argument(
-        "--seed", type=int, default=int(time.time()), metavar="NUMBER", help="first history (default: by the clock)"
+        "--seed",
+        type=int,
+        default=int(time.time()),
+        metavar="NUMBER",
+        help="first history or round (default: by the clock)",
     )
     parser.add_argument(
         "--histories", type=positive, default=200, metavar="N", help="number of histories (default: %(default)s)"
     )
     parser.add_argument(
         "--at-once", type=positive, default=50, metavar="N", help="histories side by side (default: %(default)s)"
+    )
+    parser.add_argument(
+        "--rounds", type=positive, default=20, metavar="N", help=f"rounds of {NETWORK} (default: %(default)s)"
     )
     parser.add_argument(
         "--work-minutes", type=float, default=60, metavar="N", help=f"length of {NORMAL_WORK} (default: %(default)s)"
