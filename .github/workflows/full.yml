@@ -8,7 +8,7 @@ on:
   workflow_call:
     inputs:
       skip-searches:
-        description: Whether to leave out the searches with new random histories
+        description: Whether to leave out the searches with new random histories and network faults
         type: boolean
         default: false
 
@@ -74,10 +74,10 @@ jobs:
       fail-fast: false
       matrix:
         nomad: ["1.4.14", "2.0.5"]
-        part: ${{ fromJSON(inputs.skip-searches && '["faults", "normal-work"]' || '["faults", "normal-work", "histories"]') }}
+        part: ${{ fromJSON(inputs.skip-searches && '["faults", "normal-work"]' || '["faults", "normal-work", "histories", "network"]') }}
     container:
       image: python:3.11-bookworm
-      options: --privileged --cgroupns=host # Nomad's clients create cgroups and mounts.
+      options: --privileged --cgroupns=host # Nomad's clients create cgroups and mounts, and the drill namespaces.
     steps:
       - uses: actions/checkout@v7
         with:
@@ -99,10 +99,10 @@ jobs:
           curl --fail --silent --show-error --retry 3 --remote-name-all "${release}_linux_amd64.zip" "${release}_SHA256SUMS"
           sha256sum --check --ignore-missing consul_1.7.3_SHA256SUMS
           unzip consul_1.7.3_linux_amd64.zip consul -d /usr/local/bin
-      - name: Install Prometheus and Alertmanager
+      - name: Install Prometheus, Alertmanager and the tools for network faults
         run: |
           apt-get update --quiet
-          apt-get install --quiet --yes --no-install-recommends prometheus prometheus-alertmanager
+          apt-get install --quiet --yes --no-install-recommends prometheus prometheus-alertmanager nftables iproute2
       - env:
           PART: ${{ matrix.part }}
         run: |
@@ -111,6 +111,7 @@ jobs:
             # These minutes are enough to reboot every agent.
             normal-work) arguments="--scenarios normal-work checks-without-acls --work-minutes 35" ;;
             histories) arguments="--scenarios histories" ;;
+            network) arguments="--scenarios network" ;;
           esac
           make drill-nomad ARGS="--save build/drill $arguments"
       - if: ${{ !cancelled() }}

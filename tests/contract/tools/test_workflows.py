@@ -60,7 +60,7 @@ def test_release_skips_only_the_random_searches() -> None:
 
     assert WORKFLOWS["release.yml"]["full"]["with"] == {"skip-searches": True}
     assert conditions == {"simulate": "${{ !inputs.skip-searches }}"}
-    assert daily == [*in_release, "histories"]
+    assert daily == [*in_release, "histories", "network"]
 
 
 @pytest.mark.parametrize("workflow", WORKFLOWS)
