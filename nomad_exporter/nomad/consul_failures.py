@@ -34,6 +34,10 @@ CONSUL_REMEDIES: Mapping[FailureReason, str] = {
         "Check Consul's log for a restart, and that --consul.address has the port and the scheme of Consul's HTTP API. "
         "If Consul sets verify_incoming, also check --consul.cert-file and --consul.key-file."
     ),
+    FailureReason.CONNECTION_LIMIT: (
+        "Check which program on the exporter's machine holds connections to Consul (ss -tnp). "
+        "Then stop or move that program, or raise Consul's limit http_max_conns_per_client."
+    ),
     FailureReason.TIMEOUT: (
         "Check Consul's log and load, the connection of the Consul agent to its servers (consul members), and the "
         "firewalls between the exporter and Consul. Then restore the connection or reduce the load. "

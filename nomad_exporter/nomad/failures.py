@@ -8,8 +8,10 @@ server then counts for the quorum:
 - ``refused``, ``reset``, ``timeout`` and ``gateway``: the agent does not respond. A server counts as unhealthy, and
   several such polls in a row make an agent not live.
 - ``unreachable``: there is no route to the agent, which a restart would not fix. A server counts as unhealthy.
-- ``tls``, ``certificate_expired``, and Nomad's own HTTP errors ``unauthorized`` and ``status``: the agent responds, so
-  it is live. These reasons do not make a server count as unresponsive.
+- ``tls``, ``certificate_expired`` and ``connection_limit``: the agent is live, but the exporter is locked out. A server
+  counts as unknown.
+- Nomad's own HTTP errors ``unauthorized`` and ``status``: the agent responds, so it is live. These reasons do not make
+  a server count as unresponsive.
 - ``redirect``, ``protocol``, ``too_large``, ``decode``, ``other_agent``, and an HTTP status that is not from Nomad:
   nothing, because another program may have answered. A server counts as unknown. But if another agent has taken over
   its address, the server counts as unresponsive.
@@ -35,6 +37,7 @@ class FailureReason(StrEnum):
     REFUSED = "refused"
     UNREACHABLE = "unreachable"
     RESET = "reset"
+    CONNECTION_LIMIT = "connection_limit"
     TIMEOUT = "timeout"
     TLS = "tls"
     CERTIFICATE_EXPIRED = "certificate_expired"
@@ -53,9 +56,10 @@ class FailureReason(StrEnum):
 UNRESPONSIVE = frozenset({FailureReason.REFUSED, FailureReason.RESET, FailureReason.TIMEOUT, FailureReason.GATEWAY})
 """Reasons with which polls of a dead or frozen agent fail, directly or through a gateway."""
 
-RESPONSIVE = frozenset(
-    {FailureReason.TLS, FailureReason.CERTIFICATE_EXPIRED, FailureReason.UNAUTHORIZED, FailureReason.STATUS}
-)
+LOCKED_OUT = frozenset({FailureReason.TLS, FailureReason.CERTIFICATE_EXPIRED, FailureReason.CONNECTION_LIMIT})
+"""Reasons with which a poll of a running agent fails before the agent has looked at the request."""
+
+RESPONSIVE = LOCKED_OUT | {FailureReason.UNAUTHORIZED, FailureReason.STATUS}
 """Reasons that show that the agent responded, unless the body of the response is not Nomad's."""
 
 FOREIGN = frozenset(
@@ -76,13 +80,17 @@ EXPORTER_SIDE = frozenset(
     {
         FailureReason.DNS,
         FailureReason.PROXY,
+        FailureReason.CONNECTION_LIMIT,
         FailureReason.TLS,
         FailureReason.CREDENTIALS,
         FailureReason.UNAUTHORIZED,
         FailureReason.INTERNAL,
     }
 )
-"""Reasons on the side of the exporter: its settings, credentials and resources, name resolution and its proxy."""
+"""Reasons on the side of the exporter: its settings, credentials and resources, name resolution and its proxy.
+
+The connection limit is among them, because it applies to the exporter's address while the agent serves other addresses.
+"""
 
 _UNCONNECTED_REASONS = (FailureReason.DNS, FailureReason.REFUSED, FailureReason.UNREACHABLE)
 _UNCONNECTED_MISTAKES = (Mistake.NO_CONNECTION, *WRONG_PORTS.values())
@@ -100,7 +108,7 @@ class Failure:
     """One line, without any secret and without a text from the response."""
     _: KW_ONLY
     has_partial_response: bool = False
-    """Whether an earlier request of the same poll was answered."""
+    """Whether an earlier request of the same poll was answered, or the agent answers ``health`` despite a timeout."""
     status: int = 0
     """The unexpected HTTP status, or 0. Only failures with the reason ``status`` or ``gateway`` can have one."""
     file: str = ""
@@ -217,10 +225,19 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
         "the proxy. If the agent has too many connections from the exporter's address, raise Nomad's limit "
         "http_max_conns_per_client.",
     ),
+    FailureReason.CONNECTION_LIMIT: FailureRow(
+        "The agent runs, but has too many connections from the exporter's address. It returned 429, or closed a new "
+        "connection within a minute after a 429.",
+        "Check which program on the exporter's machine holds connections to the agent (ss -tnp). Behind NAT or a "
+        "proxy, the connections of other machines count, too. Then stop or move that program, or raise "
+        "http_max_conns_per_client in the agent's block limits. A restart of the agent alone does not help.",
+    ),
     FailureReason.TIMEOUT: FailureRow(
         "The agent sent no complete response within --poll.timeout.",
         "Check the agent's log and load. On a client, also check its connection to the servers: with ACLs on, a "
         "client that cannot reach a server cannot validate a token and does not answer /v1/agent/self. "
+        "If the agent answers its health check and only larger responses time out, check whether the network to the "
+        "exporter loses large packets, as with a wrong MTU. "
         "Then restore the connection, reduce the load, or raise --poll.timeout.",
     ),
     FailureReason.TLS: FailureRow(
@@ -262,8 +279,8 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
     FailureReason.STATUS: FailureRow(
         "The agent returned an unexpected HTTP status.",
         "Check the agent's log, and the status in the message. With 404, correct the address, or upgrade a Nomad that "
-        "lacks the endpoint (/v1/agent/health exists since Nomad 0.7). With 429, raise http_max_conns_per_client, "
-        "because the agent has too many connections from the exporter's address. With 500 from a client, check why no "
+        "lacks the endpoint (/v1/agent/health exists since Nomad 0.7). With 429, raise the rate limit of the "
+        "gateway in front of the agent. With 500 from a client, check why no "
         "server responds to that client. With 500 from /v1/operator/autopilot/health, raise raft_protocol to 3 on "
         "every server, or unset --poll.autopilot.",
     ),

@@ -9,6 +9,13 @@ from nomad_exporter.nomad.reply import Reply
 GATEWAY_STATUSES = (502, 503, 504)
 """Statuses with which a gateway reports that the agent behind it does not respond."""
 
+AT_CONNECTION_LIMIT = Failure(
+    FailureReason.CONNECTION_LIMIT, "the exporter's address has reached the agent's http_max_conns_per_client"
+)
+"""The failure if an agent rejects a connection at its limit, with or without a response."""
+
+_TOO_MANY_CONNECTIONS = b"your ip is issuing too many concurrent connections"
+
 # The status alone does not show who wrote an error, because a gateway may pass on Nomad's body with status 502 to 504.
 # Nomad itself never returns these statuses from a polled endpoint. A gateway's own error page may quote one of the
 # texts below, so a body counts as Nomad's only if it begins with the text.
@@ -25,7 +32,7 @@ NOMAD_ERRORS = (
     b"permission denied",
     b"rpc error",
     b"server error authenticating request",
-    b"your ip is issuing too many concurrent connections",
+    _TOO_MANY_CONNECTIONS,
 )
 """What Nomad's health checks and plain-text errors begin with, in lower case."""
 
@@ -56,6 +63,11 @@ _SEARCHED_BYTES = 4096
 """How much of a body is searched for Nomad's errors."""
 
 
+def is_at_connection_limit(reply: Reply) -> bool:
+    """Return whether the agent has rejected the connection. Autopilot and gateways use 429 for other purposes."""
+    return reply.status == 429 and reply.body[:_SEARCHED_BYTES].lower().startswith(_TOO_MANY_CONNECTIONS)
+
+
 def classify_status(reply: Reply) -> Failure:
     """Return the failure for a reply with an unexpected status.
 
@@ -80,6 +92,8 @@ def classify_status(reply: Reply) -> Failure:
         )
     if status == 400 and b"http request to an https server" in text:
         return Failure(FailureReason.TLS, Mistake.NEEDS_HTTPS.value.message, mistake=Mistake.NEEDS_HTTPS)
+    if is_at_connection_limit(reply):
+        return AT_CONNECTION_LIMIT
     if status == 407:
         return Failure(FailureReason.PROXY, "HTTP 407: the proxy requires authentication")
     if 300 <= status < 400:

@@ -428,7 +428,7 @@ HOSTILE: Mapping[str, Hostile] = {
     "responds with 404": Hostile(sending(response(b"404 page not found", b"HTTP/1.1 404 Not Found")), "status"),
     "responds with 429": Hostile(
         sending(response(b"Your IP is issuing too many concurrent connections", b"HTTP/1.1 429 Too Many Requests")),
-        "status",
+        "connection_limit",
     ),
     "responds with 429 without a body": Hostile(sending(b"HTTP/1.1 429 Too Many Requests\r\n\r\n"), "status"),
     "responds with 500 about the ACL token": Hostile(

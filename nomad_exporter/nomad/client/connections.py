@@ -14,7 +14,7 @@ from requests import PreparedRequest
 from requests.adapters import HTTPAdapter
 
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.client.exchange import Dropped, Limits, RawResponse, exchange, format_request
+from nomad_exporter.nomad.client.exchange import CLOSED_ERRORS, Dropped, Limits, RawResponse, exchange, format_request
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.proxy import connect_to_proxy, open_tunnel
 from nomad_exporter.nomad.client.resolver import resolve
@@ -207,7 +207,10 @@ class Connections(HTTPAdapter):
         # wrap_socket detaches the socket from its descriptor, so ``abort`` needs a duplicate to end the handshake.
         with sock.dup() as duplicate:
             self._track(duplicate)
-            tls_socket = context.wrap_socket(sock, server_hostname=server_name.rstrip("."))
+            try:
+                tls_socket = context.wrap_socket(sock, server_hostname=server_name.rstrip("."))
+            except CLOSED_ERRORS:
+                raise Dropped from None
         self._track(tls_socket)
         self._record_certificate(tls_socket.getpeercert(binary_form=True))
         return tls_socket

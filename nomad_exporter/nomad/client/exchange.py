@@ -7,6 +7,7 @@ This module lets no read wait past the deadline of the whole exchange.
 from __future__ import annotations
 
 import socket
+import ssl
 import time
 from collections.abc import Mapping
 from contextlib import nullcontext
@@ -36,6 +37,9 @@ _PIECE_BYTES = 64 * KIB
 
 _LENGTH_HEADERS = frozenset((b"content-length", b"transfer-encoding"))
 """The headers that say where a body ends. Without them, the body ends with the connection."""
+
+CLOSED_ERRORS = (ConnectionResetError, ConnectionAbortedError, BrokenPipeError, ssl.SSLEOFError, ssl.SSLZeroReturnError)
+"""What a socket raises if the other side has closed the connection."""
 
 
 class Dropped(ConnectionError):
@@ -83,7 +87,7 @@ def exchange(sock: socket.socket, request: bytes, limits: Limits, waiting: Waiti
     reader = _Reader(limits, has_body=not request.startswith(b"CONNECT "))
     try:
         _send_and_receive(sock, request, reader, limits.deadline, waiting)
-    except ConnectionError:
+    except CLOSED_ERRORS:
         if reader.received_size:
             raise
         raise Dropped from None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
@@ -39,3 +40,8 @@ class Network:
     def max_idle_descriptor(self) -> float:
         """The greatest file descriptor of a connection to a client that stays open between polls."""
         return self.max_descriptor - min(SPARE_DESCRIPTORS, self.max_descriptor / 4)
+
+    def pause(self, seconds: float) -> None:
+        """Wait before a retry, and let other polls run meanwhile."""
+        with self.waiting():
+            time.sleep(seconds)

@@ -18,6 +18,7 @@ import requests
 from nomad_exporter import __version__
 from nomad_exporter.nomad.agent import Address, Agent, AgentKey, Secret
 from nomad_exporter.nomad.client.classification import classify, is_unverified_certificate
+from nomad_exporter.nomad.client.connection_limit import ConnectionLimit
 from nomad_exporter.nomad.client.connections import Connections
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.diagnosis import diagnose
@@ -73,6 +74,7 @@ class Transport:
         self._base_url = _base_url(agent.address)
         self._lock = threading.Lock()
         self._connections: Connections | None = None
+        self._connection_limit = ConnectionLimit(time.monotonic, network.pause)
         self._earlier_closures = 0
         self._prepared: dict[_TokenKind, _PreparedHeaders] = {}
         self._last_failure: Failure | None = None
@@ -95,17 +97,17 @@ class Transport:
         agent's jobs token is sent instead of its usual token, if the agent has a jobs token.
         """
         deadline = time.monotonic() + seconds
+        kind = self._choose_token(with_jobs_token=with_jobs_token)
+        limits = Limits(deadline, body_limit, accepts_gzip)
         try:
-            reply = self._get(
-                path, self._choose_token(with_jobs_token=with_jobs_token), Limits(deadline, body_limit, accepts_gzip)
-            )
+            outcome = self._connection_limit.send(lambda: self._get(path, kind, limits), deadline)
         except Exception as error:  # noqa: BLE001  # The contract of this module: it never raises.
             failure = diagnose(classify(error, seconds), self.agent, has_replied=self._has_replied)
             is_unverified = is_unverified_certificate(error)
         else:
             self._has_replied = True
             self._replace_last_failure(None)
-            return reply
+            return outcome
         previous_failure = self._replace_last_failure(failure)
         # Reading the certificate takes another handshake, so it is not repeated while the failure stays the same.
         if is_unverified and failure != previous_failure:

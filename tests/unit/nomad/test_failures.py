@@ -68,6 +68,7 @@ def test_other_reasons_prove_nothing() -> None:
 
 def test_own_reasons_are_no_evidence_against_the_agent() -> None:
     assert {reason for reason in FailureReason if Failure(reason, "detail").is_own} == {
+        FailureReason.CONNECTION_LIMIT,
         FailureReason.DNS,
         FailureReason.PROXY,
         FailureReason.TLS,

@@ -16,3 +16,9 @@ def stopped_clock(monkeypatch):
     now = time.monotonic() + PATIENCE
     for module in (sockets, transport):
         monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: now))
+
+
+@pytest.fixture
+def without_search_for_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Leave no time for the retries that look for a 429, so that a test can count all other connections."""
+    monkeypatch.setattr("nomad_exporter.nomad.client.connection_limit.RETRY_SECONDS", 0.0)

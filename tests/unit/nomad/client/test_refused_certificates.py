@@ -258,6 +258,7 @@ def test_skip_verify_has_one_connection(expired: ssl.SSLContext) -> None:
     assert agent.connections == 1
 
 
+@pytest.mark.usefixtures("without_search_for_limit")
 def test_other_failure_keeps_the_expiry(valid: ssl.SSLContext, ca_file: Path) -> None:
     agent = TlsAgent(valid, None)
     with transport(agent, Tls(ca_file=ca_file)) as wire:

@@ -357,6 +357,7 @@ def test_request_is_retried_if_reused_connection_closes() -> None:
     assert wire.closures == 1
 
 
+@pytest.mark.usefixtures("without_search_for_limit")
 def test_request_is_retried_only_once() -> None:
     agent = KeepAliveAgent([COMPLETE, NOTHING], [NOTHING], [COMPLETE])
     with scripted(agent) as address, transport(address) as wire:
@@ -367,6 +368,7 @@ def test_request_is_retried_only_once() -> None:
     assert agent.paths() == [[b"/1", b"/2"], [b"/2"]]
 
 
+@pytest.mark.usefixtures("without_search_for_limit")
 def test_request_on_new_connection_is_not_retried() -> None:
     agent = KeepAliveAgent([NOTHING], [COMPLETE])
     with scripted(agent) as address, transport(address) as wire:
@@ -374,6 +376,12 @@ def test_request_on_new_connection_is_not_retried() -> None:
 
     assert failure == CLOSED
     assert agent.paths() == [[b"/1"]]
+
+
+def test_closed_new_connection_is_retried_in_search_of_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("nomad_exporter.nomad.client.connection_limit.RETRY_SECONDS", PATIENCE)
+    with scripted(KeepAliveAgent([NOTHING], [COMPLETE])) as address, transport(address) as wire:
+        assert wire.get("/1", PATIENCE) == Reply(200, b"body")
 
 
 def test_closed_idle_connection_is_replaced() -> None:

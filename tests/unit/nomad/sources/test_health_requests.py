@@ -11,6 +11,7 @@ from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import HEALTH, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
+from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT
 from tests.support.answers import HEALTHY, REFUSED, FakeClock, FakeWire, recorded
 from tests.support.sentences import SLOW_LEADER, error_text
 
@@ -140,7 +141,7 @@ def test_leader_with_little_time_left_is_not_blamed() -> None:
     ("plain", "failure"),
     [
         pytest.param(REFUSED, REFUSED, id="agent died in between"),
-        pytest.param(TOO_MANY, Failure(FailureReason.STATUS, "HTTP 429", status=429), id="too many connections"),
+        pytest.param(TOO_MANY, AT_CONNECTION_LIMIT, id="too many connections"),
         pytest.param(NO_HEALTH, NOT_HEALTH, id="no health"),
     ],
 )

@@ -33,6 +33,7 @@ from nomad_exporter.nomad.sources import (
 )
 from nomad_exporter.nomad.sources.autopilot import SERVERS_LIMIT
 from nomad_exporter.nomad.sources.members import LISTED_LIMIT
+from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT
 from tests.support.answers import REFUSED, FakeClock, recorded
 from tests.support.sentences import error_text
 from tools.catalogue import ALL_SOURCES, MAIN_REQUESTS
@@ -129,7 +130,7 @@ def test_unhealthy_autopilot_with_status_429_is_decoded(name: str) -> None:
 def test_connection_limit_with_status_429_is_a_failure() -> None:
     failure = AUTOPILOT.read(Reply(429, b"Your IP is issuing too many concurrent connections"))
 
-    assert failure == Failure(FailureReason.STATUS, "HTTP 429", status=429)
+    assert failure == AT_CONNECTION_LIMIT
 
 
 def test_token_without_operator_read_is_unauthorized() -> None:

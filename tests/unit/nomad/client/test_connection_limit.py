@@ -1,0 +1,73 @@
+"""A closed connection counts as the connection limit only if the agent has recently returned its 429."""
+
+from __future__ import annotations
+
+import pytest
+
+from nomad_exporter.nomad.client.connection_limit import MEMORY_SECONDS, RETRY_SECONDS, ConnectionLimit
+from nomad_exporter.nomad.client.exchange import Dropped
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT
+
+TOO_MANY = Reply(429, b"Your IP is issuing too many concurrent connections, please rate limit your calls\n")
+
+
+class Caller:
+    """Sends requests through one ``ConnectionLimit``, with a simulated clock."""
+
+    def __init__(self):
+        self.now = 0.0
+        self._limit = ConnectionLimit(lambda: self.now, self.pass_time)
+
+    def pass_time(self, seconds):
+        self.now += seconds
+
+    def send(self, *outcomes, timeout=4.0):
+        """Send a request whose attempts have these outcomes. All further attempts are dropped."""
+        remaining = iter(outcomes)
+
+        def attempt():
+            outcome = next(remaining, Dropped)
+            if isinstance(outcome, Reply):
+                return outcome
+            raise outcome
+
+        return self._limit.send(attempt, self.now + timeout)
+
+
+def test_429_explains_closed_connections_for_a_while():
+    caller = Caller()
+
+    assert caller.send(Dropped, Dropped, TOO_MANY) == TOO_MANY
+    assert caller.send() == AT_CONNECTION_LIMIT
+    caller.pass_time(MEMORY_SECONDS + 1)
+    with pytest.raises(Dropped):
+        caller.send()
+
+
+@pytest.mark.parametrize(
+    ("reply", "error"),
+    [
+        pytest.param(TOO_MANY, ConnectionRefusedError, id="dies at its limit"),
+        pytest.param(TOO_MANY, TimeoutError, id="freezes at its limit"),
+        pytest.param(Reply(429, b'{"Healthy":false}'), Dropped, id="429 of autopilot"),
+    ],
+)
+def test_other_faults_are_not_excused(reply, error):
+    caller = Caller()
+    caller.send(reply)
+
+    with pytest.raises(error):
+        caller.send(error)
+
+
+@pytest.mark.parametrize(("timeout", "retried_for"), [(4.0, RETRY_SECONDS), (0.4, 0.2)])
+def test_dead_agent_behind_a_proxy_gets_one_round_of_retries_for_each_outage(timeout, retried_for):
+    caller = Caller()
+    for _ in range(3):
+        with pytest.raises(Dropped):
+            caller.send(timeout=timeout)
+
+    assert caller.now == pytest.approx(retried_for, abs=0.03)
+    caller.send(Reply(200, b""))
+    assert caller.send(Dropped, TOO_MANY) == TOO_MANY
