@@ -6,6 +6,7 @@ takes ten times as long.
 
 from __future__ import annotations
 
+import dataclasses
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -23,7 +24,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad import stats
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Agent, RegionKey
 from nomad_exporter.nomad.client.tls import Certificates
-from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Autopilot, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES, A, Source
 from nomad_exporter.nomad.stats import Kind, Number
@@ -128,6 +129,17 @@ class SourceState(Struct, Generic[A], frozen=True):
         failed = replace(counted, last=reading, failure=outcome, last_failure=(outcome, reading.ended))
         return replace(failed, evidence=evidence, rest=rest)
 
+    @property
+    def has_timed_out(self) -> bool:
+        """Whether the newest poll ended in a timeout."""
+        return self.failure is not None and self.failure.reason is FailureReason.TIMEOUT
+
+    def with_partial_response(self) -> SourceState[A]:
+        """Return the state in which the newest failure does not count as silence of the agent."""
+        if self.failure is None:
+            return self
+        return replace(self, failure=dataclasses.replace(self.failure, has_partial_response=True))
+
     def cleared(self) -> SourceState[A]:
         """Return the state of a source that is no longer polled. Only the numbers of polls remain."""
         if self.last is None:
@@ -204,7 +216,7 @@ class Snapshot(Struct, frozen=True):
         failures = self._count_failures(reading)
         snapshot = replace(
             self,
-            states={**self.states, reading.source: self[reading.source].after(reading)},
+            states=self._states_after(reading),
             certificates=reading.certificates,
             last_poll_ended=last_poll_ended,
             consecutive_failures=failures,
@@ -216,6 +228,31 @@ class Snapshot(Struct, frozen=True):
         if isinstance(reading.outcome, Autopilot):
             snapshot = replace(snapshot, contacts=update_contacts(self.contacts, reading.outcome, ended))
         return snapshot._without_sources_of_other_roles()
+
+    def _states_after(self, reading: Reading[Any]) -> Mapping[Source[Any], SourceState[Any]]:
+        """Return the states with ``reading`` added. A timeout is no silence while the agent answers ``health``.
+
+        If the network loses large packets, only the short answers to ``health`` arrive. The first timeout of another
+        source may also show that the agent has just frozen, so it counts as silence until ``health`` is answered again.
+        """
+        states = {**self.states, reading.source: self[reading.source].after(reading)}
+        health = states.get(HEALTH)
+        if health is None or health.last is None or health.failure:
+            return states
+        for source, state in states.items():
+            if state.last is None or not state.has_timed_out:
+                continue
+            has_answered_since = health.last.began.since(state.last.began) > 0
+            if has_answered_since or self.responds_despite_timeout(source):
+                states[source] = state.with_partial_response()
+        return states
+
+    def responds_despite_timeout(self, source: Source[Any]) -> bool:
+        """Return whether polls of ``source`` time out, although the agent goes on answering ``health``."""
+        state = self[source]
+        if state.failure is None or self[HEALTH].failure:
+            return False
+        return state.has_timed_out and state.failure.has_partial_response
 
     def _without_sources_of_other_roles(self) -> Snapshot:
         """Return the snapshot without what the agent answered while it had another role."""

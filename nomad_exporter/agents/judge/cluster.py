@@ -18,14 +18,15 @@ from nomad_exporter.agents.judge.quorum.messages import describe_voters
 from nomad_exporter.agents.judge.quorum.server import NO_CONFIGURATION, find_problem, quorum_verdict
 from nomad_exporter.agents.judge.quorum.state import QuorumState, VoterHealth
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
-from nomad_exporter.agents.judge.server_health import are_polls_overdue, is_healthy, is_lost
+from nomad_exporter.agents.judge.server_health import are_polls_overdue, find_lockout_from_all, is_healthy, is_lost
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.tone import Tone
-from nomad_exporter.agents.judge.verdict import Verdict
+from nomad_exporter.agents.judge.verdict import Verdict, lockout_verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.output.reports.remedy import Remedy
 
@@ -100,6 +101,8 @@ class ClusterState:
     """Whether a server has recently reached its leader."""
     are_polls_overdue: bool = False
     """Whether ``has_leader`` is false only because the exporter has not polled the servers recently."""
+    lockout: Failure | None = None
+    """Why the exporter can ask no server about the leader, although enough servers for a quorum may run."""
     is_out_of_reach: bool = False
     """Whether gossip calls a server alive, but no server has ever answered at the address that discovery guessed."""
     quorums: tuple[QuorumState, ...] = ()
@@ -160,7 +163,7 @@ class ClusterState:
             return ClusterStatus.UNKNOWN if self.has_unknown_roles else None
         if len(self.quorums) > 1:
             return ClusterStatus.CONFLICTING
-        if self.are_polls_overdue:
+        if self.are_polls_overdue or self.lockout:
             return ClusterStatus.UNKNOWN
         if self.quorum:
             return _status_of_group(self.quorum, self.has_leader)
@@ -311,6 +314,7 @@ def _build_state(
     present_servers = [server for server in servers if not _is_discovered_and_lost(server.snapshot)]
     quorums = _distinct_quorums(present_servers) or _distinct_quorums(servers)
     snapshots = [server.snapshot for server in servers]
+    is_quorum_lost = any(quorum.is_quorum_lost for quorum in quorums)
     return ClusterState(
         name=name,
         region=region,
@@ -319,6 +323,7 @@ def _build_state(
         has_unknown_roles=has_unknown_roles,
         has_leader=any(is_healthy(snapshot, now, thresholds) for snapshot in snapshots),
         are_polls_overdue=are_polls_overdue(snapshots, now, thresholds),
+        lockout=None if is_quorum_lost else find_lockout_from_all(snapshots),
         is_out_of_reach=_is_out_of_reach(snapshots),
         quorums=quorums,
         agents=tuple(snapshot.agent.name for snapshot in snapshots),
@@ -372,6 +377,8 @@ def cluster_verdict(cluster: ClusterState) -> Verdict:
     if cluster.are_polls_overdue:
         message = "The exporter has not polled the servers recently."
         return quorum_verdict(VerdictReason.UNKNOWN, message, AWAIT_POLLS)
+    if cluster.lockout:
+        return lockout_verdict(cluster.lockout)
     if cluster.quorum is None:
         return _verdict_without_voters(cluster)
     effect = "losing one more would lose quorum"

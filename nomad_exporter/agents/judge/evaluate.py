@@ -17,6 +17,7 @@ from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.sources import SELF
 
 
 class AgentState(StrEnum):
@@ -83,6 +84,8 @@ class Evaluation(NamedTuple):
         """Whether the verdict ``ready`` describes the agent. False if polls are missing, or if they prove nothing."""
         verdict = self.verdicts[Question.READY]
         if verdict.reason in NOT_POLLED_REASONS:
+            return False
+        if verdict.reason is VerdictReason.POLL_ERROR and self.snapshot.responds_despite_timeout(SELF):
             return False
         states = self.snapshot.states.values()
         failures = [state.failure for state in states if state.failure and Question.READY in state.source.verdicts]

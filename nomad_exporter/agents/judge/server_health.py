@@ -5,11 +5,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.failures import LOCKED_OUT, Failure
 from nomad_exporter.nomad.sources import HEALTH
 
 
@@ -35,6 +36,21 @@ def are_polls_overdue(servers: Iterable[Snapshot], now: Instant, thresholds: Thr
     return not has_recent_answer and any(server.reaches_leader for server in responding)
 
 
+def find_lockout(server: Snapshot) -> Failure | None:
+    """Return the failure if a server runs, but TLS or its connection limit keeps the exporter from asking it."""
+    failure = server[HEALTH].failure
+    if failure and failure.reason in LOCKED_OUT and not is_unresponsive(server):
+        return failure
+    return None
+
+
+def find_lockout_from_all(servers: Sequence[Snapshot]) -> Failure | None:
+    """Return the first lockout if no server answers ``health``. The servers may then well have a leader."""
+    if any(server[HEALTH].answer and not server[HEALTH].failure and not is_unresponsive(server) for server in servers):
+        return None
+    return next(filter(None, map(find_lockout, servers)), None)
+
+
 def is_unresponsive(snapshot: Snapshot) -> bool:
     """Return whether the agent itself did not respond to its newest poll, not even with an error."""
     if snapshot.other_agent:  # The responses come from another agent, which has taken over the address.
@@ -58,14 +74,14 @@ def is_lost(server: Snapshot) -> bool:
 def is_unproven(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> bool:
     """Return whether the exporter has failed to learn anything recent about a server's health.
 
-    That is the case if the newest poll of ``health`` failed without showing whether the server runs, or if the newest
-    answer is too old.
+    That is the case if the newest poll of ``health`` failed without showing whether the server runs, if the exporter
+    is locked out, or if the newest answer is too old.
     """
     if is_unresponsive(snapshot):
         return False
     health = snapshot[HEALTH]
     if health.failure:
-        return not health.failure.proves_life
+        return health.failure.reason in LOCKED_OUT or not health.failure.proves_life
     return health.age(now) > thresholds.max_evidence_age
 
 

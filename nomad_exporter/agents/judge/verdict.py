@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from nomad_exporter.agents.judge.reasons import NOT_POLLED_REASONS, VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.base import durations
-from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.output.reports.remedy import Remedy
 
 _GENERAL_REMEDIES = {reason: Remedy(row.remedy) for reason, row in VERDICT_REASONS.items()}
@@ -90,6 +90,12 @@ def describe_failure(failure: Failure) -> str:
     if poll_reason(failure) is VerdictReason.UNRESPONSIVE:
         return failure.detail
     return str(failure)
+
+
+def lockout_verdict(failure: Failure) -> Verdict:
+    """Return the quorum verdict if ``failure`` keeps the exporter from asking running servers about their leader."""
+    message = f"The exporter is locked out, so it cannot tell whether the cluster works{in_brackets(failure)}."
+    return Verdict(Question.QUORUM, VerdictReason.UNKNOWN, message, Remedy(failure_remedy(failure)))
 
 
 def cannot_reach(address: object, detail: str) -> str:

@@ -41,7 +41,7 @@ def _of_quorum(value: Callable[[QuorumState], Number | None]) -> Callable[[Clust
 
 
 def _has_leader(cluster: ClusterState) -> Samples:
-    if cluster.servers is None or cluster.is_out_of_reach:
+    if cluster.servers is None or cluster.is_out_of_reach or cluster.lockout:
         return ()
     return one(int(cluster.has_leader))
 

@@ -15,8 +15,9 @@ from nomad_exporter.agents.judge.quorum.state import QuorumState, build_quorum_s
 from nomad_exporter.agents.judge.quorum.view import UnseenServer, View, build_unseen_server, build_view
 from nomad_exporter.agents.judge.ready import find_identity_problem
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.judge.server_health import find_lockout
 from nomad_exporter.agents.judge.thresholds import Thresholds
-from nomad_exporter.agents.judge.verdict import Verdict, in_brackets
+from nomad_exporter.agents.judge.verdict import Verdict, in_brackets, lockout_verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import AgentKey
@@ -115,4 +116,8 @@ def agent_verdict(
     if expected and not is_answer_of(expected, server.view.agent_self):
         message = f"Do not stop: the agent is meant to be {expected.name}, but another server answers at its address."
         return quorum_verdict(VerdictReason.SEVERAL_AGENTS, message, CORRECT_ADDRESS)
-    return server_verdict(server.view, server.quorum_state, thresholds)
+    verdict = server_verdict(server.view, server.quorum_state, thresholds)
+    lockout = find_lockout(snapshot)
+    if lockout and verdict.reason in (VerdictReason.NO_LEADER, VerdictReason.UNKNOWN):
+        return lockout_verdict(lockout)
+    return verdict

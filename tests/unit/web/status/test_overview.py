@@ -240,7 +240,7 @@ def test_page_without_agents_and_servers_is_not_green() -> None:
 
 def test_nobody_is_called_leader_while_no_healthy_leader_is_known() -> None:
     store = fleet("s1", "s2")
-    for name, readings in (("s1", SERVER), ("s2", [*LEADER, failed(HEALTH, FailureReason.TLS, "expired")])):
+    for name, readings in (("s1", SERVER), ("s2", [*LEADER, failed(HEALTH, FailureReason.STATUS, "HTTP 500")])):
         for reading in readings:
             store.record(agent(name), reading)
     overview = overview_of(store)
