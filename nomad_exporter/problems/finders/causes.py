@@ -15,6 +15,7 @@ from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
 from nomad_exporter.cluster.jobs.read.model import Backlog, PlacementReason
 from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, Cause
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.nomad.failures import LOCKED_OUT, FailureReason
 from nomad_exporter.problems.finders.scheduler import last_backlog
 from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
@@ -25,6 +26,9 @@ NOTICE_SECONDS = 120.0
 """How long after the loss of an allocation the list of nodes may first show the loss of its node."""
 
 _MISSING_NODES = (Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
+
+_UNREADABLE_KINDS = (Kind.AGENT_UNKNOWN, Kind.AGENT_NOT_READY)
+_UNREADABLE_REASONS = (*LOCKED_OUT, FailureReason.TIMEOUT)
 
 
 @dataclass(frozen=True)
@@ -125,6 +129,31 @@ def _unseen_server(problem: Problem, index: _ProblemIndex) -> Problem | None:
     for each in index.problems:
         is_unseen = each.kind in (Kind.AGENT_SILENT, Kind.AGENT_UNKNOWN) and not each.about.is_only_client
         if is_unseen and each.region == problem.region:
+            return each
+    return None
+
+
+def _unreadable_server(problem: Problem, index: _ProblemIndex) -> Problem | None:
+    """Return the problem of the first server that runs, but whose answers the exporter does not get.
+
+    One such server makes its cluster unknown. Nodes and jobs can still be read, unless all servers have the problem.
+    """
+    servers = [name for each in index.situation.clusters if each.key == problem.region for name in each.agents]
+    faults = [index.find(_UNREADABLE_KINDS, problem.region, name) for name in sorted(servers)]
+    unreadable = [fault for fault in faults if fault and fault.reason in _UNREADABLE_REASONS]
+    if problem.kind is not Kind.CLUSTER_UNKNOWN and len(unreadable) < len(servers):
+        return None
+    return next(iter(unreadable), None)
+
+
+def _lockout_of_discovery(problem: Problem, index: _ProblemIndex) -> Problem | None:
+    """Return the problem of the first server that locks the exporter out for the same reason as discovery fails."""
+    cluster = problem.region.cluster
+    failures = [each.failure for each in index.situation.discoveries if each.cluster == cluster]
+    reasons = LOCKED_OUT.intersection(failure.reason for failure in failures if failure)
+    for each in index.problems:
+        is_of_server = each.kind in _UNREADABLE_KINDS and not each.about.is_only_client
+        if is_of_server and each.region.cluster == cluster and each.reason in reasons:
             return each
     return None
 
@@ -260,6 +289,7 @@ _BROKEN_JOBS = frozenset(
 _WITH_REMEDY_OF_CAUSE = (
     _blocked_leader,
     _unseen_server,
+    _unreadable_server,
     _failed_discovery,
     _lost_only_server,
     _failing_client,
@@ -285,8 +315,10 @@ _RULES = (
     _Rule([Kind.AGENT_NOT_READY, Kind.NODES_UNREAD, Kind.JOBS_UNREAD], OUTAGES, _missing_leader),
     _Rule([Kind.AGENT_NOT_READY, *_MISSING_NODES], [Kind.LEADER_HANGS], _blocked_leader),
     _Rule([Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD], [Kind.AGENT_SILENT, Kind.AGENT_UNKNOWN], _unseen_server),
+    _Rule([Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD, Kind.JOBS_UNREAD], _UNREADABLE_KINDS, _unreadable_server),
     _Rule([Kind.JOBS_UNREAD], [Kind.NOT_DISCOVERED], _failed_discovery),
     _Rule([Kind.DISCOVERY_FAILING], [Kind.QUORUM_LOST], _lost_only_server),
+    _Rule([Kind.DISCOVERY_FAILING], _UNREADABLE_KINDS, _lockout_of_discovery),
     _Rule([Kind.CLIENT_SILENT], _MISSING_NODES, _missing_node),
     _Rule(_BROKEN_JOBS, _MISSING_NODES, _node_of_lost_allocation),
     _Rule(_BROKEN_JOBS | {Kind.JOB_ROLLED_BACK}, [Kind.NODE_FAILING], _failing_client),

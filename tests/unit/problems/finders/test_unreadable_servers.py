@@ -1,0 +1,106 @@
+"""Servers that run, but whose answers the exporter does not get, are unknown and not lost."""
+
+from __future__ import annotations
+
+import pytest
+
+from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.agents.judge.server_health import is_unresponsive
+from nomad_exporter.agents.metrics.clusters import CLUSTERS
+from nomad_exporter.cluster.discovery.cluster import Discovery, Region
+from nomad_exporter.cluster.discovery.inventory import Inventory
+from nomad_exporter.cluster.discovery.trust import Seed
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT
+from nomad_exporter.problems.finders.causes import connect_causes
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import Problem
+from tests.support.fleets import after_poll, agent, cluster, confirmed, dead, leaderless, reasons, safe, without
+from tests.support.situations import problems_of, situation_of
+
+EXPIRED = Failure(FailureReason.CERTIFICATE_EXPIRED, "cannot verify agent certificate: certificate has expired")
+WRONG_CA = Failure(FailureReason.TLS, "cannot verify agent certificate: unable to get local issuer certificate")
+TIMEOUT = Failure(FailureReason.TIMEOUT, "no complete response within 4s")
+
+
+def locked(server, failure=AT_CONNECTION_LIMIT):
+    """Return the server after the exporter has been locked out for a minute."""
+    earlier = after_poll(without(server, HEALTH), HEALTH, server[HEALTH].answer, ago=60)
+    return after_poll(earlier, HEALTH, failure)
+
+
+def without_large_packets(server):
+    """Return the server after two polls of self have timed out, with an answer to health between them."""
+    polled = after_poll(without(server, HEALTH, SELF), SELF, server[SELF].answer, ago=60)
+    polled = after_poll(polled, SELF, TIMEOUT, ago=15, seconds=4)
+    polled = after_poll(polled, HEALTH, server[HEALTH].answer, ago=4.5)
+    return after_poll(polled, SELF, TIMEOUT, seconds=4)
+
+
+@pytest.mark.parametrize("voters", [1, 3])
+@pytest.mark.parametrize("failure", [AT_CONNECTION_LIMIT, EXPIRED, WRONG_CA], ids=lambda failure: failure.reason)
+def test_lockout_makes_the_cluster_unknown_as_its_effect(failure, voters):
+    fleet = {name: locked(server, failure) for name, server in cluster(voters).items()}
+
+    [problem] = [each for each in problems_of(fleet) if not each.name]
+
+    assert problem.kind is Kind.CLUSTER_UNKNOWN
+    assert problem.cause.reason is failure.reason
+    assert failure.detail in problem.message
+    assert set(reasons(fleet).values()) == {VerdictReason.UNKNOWN}
+
+
+@pytest.mark.parametrize(("failure", "is_effect"), [(AT_CONNECTION_LIMIT, True), (WRONG_CA, False)])
+def test_failing_discovery_is_an_effect_of_a_lockout_with_the_same_reason(failure, is_effect):
+    fleet = {"s1": locked(cluster(1)["s1"])}
+    discovery = Discovery((Seed(agent("s1")),), regions={"global": Region(Inventory(failure=failure))})
+    failing = Problem(kind=Kind.DISCOVERY_FAILING, region=RegionKey("default", "unknown"), message="", remedy=None)
+
+    connected, *_ = connect_causes([failing, *problems_of(fleet)], situation_of(fleet, discoveries=[discovery]))
+
+    assert (connected.cause is not None) is is_effect
+
+
+def test_metric_about_the_leader_is_absent_during_a_lockout():
+    [state] = situation_of({"s1": locked(cluster(1)["s1"])}).clusters
+    [family] = [family for family in CLUSTERS if family.name == "nomad_cluster_has_leader"]
+
+    assert not list(family.samples(state))
+
+
+@pytest.mark.parametrize(
+    ("second", "third", "kind"),
+    [(dead, dead, Kind.QUORUM_LOST), (locked, leaderless, Kind.NO_LEADER), (locked, dead, Kind.CLUSTER_UNKNOWN)],
+)
+def test_lockout_hides_no_outage_that_other_servers_show(second, third, kind):
+    servers = cluster(3)
+    fleet = {"s1": locked(servers["s1"]), "s2": second(servers["s2"]), "s3": third(servers["s3"])}
+
+    assert [each.kind for each in problems_of(fleet) if not each.name] == [kind]
+    assert not safe(fleet)
+
+
+def test_server_at_its_limit_may_stop_only_if_enough_others_are_proven_healthy():
+    fleet = confirmed(cluster(3), "s1", "s2")
+
+    fleet["s3"] = locked(fleet["s3"])
+    assert safe(fleet) == {"s3"}
+    assert reasons(fleet)["s2"] is VerdictReason.INSUFFICIENT_EVIDENCE
+    fleet["s2"] = locked(fleet["s2"])
+    assert not safe(fleet)
+
+
+def test_loss_of_large_packets_is_no_silence():
+    fleet = {name: without_large_packets(server) for name, server in cluster(3).items()}
+
+    problems = problems_of(fleet)
+
+    assert {each.kind for each in problems} == {Kind.CLUSTER_UNKNOWN, Kind.AGENT_UNKNOWN}
+    assert all("MTU" in each.remedy.advice for each in problems)
+    assert not safe(fleet)
+
+
+def test_server_that_freezes_while_large_packets_are_lost_is_unresponsive():
+    assert is_unresponsive(after_poll(without_large_packets(cluster(1)["s1"]), HEALTH, TIMEOUT))
