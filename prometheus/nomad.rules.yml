@@ -21,6 +21,7 @@
 #   0.2        NomadExporterTokenExpiring: the share of a token's validity that is left, but at most 7 days.
 #              Nomad renews a workload identity after half of its validity.
 #   0.9        NomadPollFailing: the share of the scrapes in 5 minutes. A large fleet always has some time-outs.
+#   0.5        The same for a connection limit.
 #   20         NomadAllPollsFailing: seconds without an answer. Verdicts expire after 45 seconds (--poll.max-age).
 #   [135s]     NomadClientsNotPolled: how long an exporter may be away if no other exporter has its filter.
 #   [1d]       NomadExporterDown, NomadClientsNotPolled: how long an exporter that has vanished is missed. Its alerts
@@ -1602,10 +1603,10 @@ groups:
             First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDiscoveryFailing'
 
-      # The wait is longer than an election or a reboot.
+      # The wait is longer than an election or a reboot. A connection limit raises NomadPollFailing instead.
       - alert: NomadDiscoveryFailing
         expr: |
-          group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_failing[3m]))
+          group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_failing{reason!="connection_limit"}[3m]))
           or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadDiscoveryFailing", severity="warning"})
         for: 10m
         labels:
@@ -1706,6 +1707,7 @@ groups:
           or nomad:credential_expiring:seconds and on (job, nomad_cluster) nomad:alert:held{alertname=~".+Expiring"}
 
       # One alert for each reason, because a rejected token concerns every agent. Dead agents have their own alerts.
+      # At a connection limit, polls succeed whenever they get a connection. So a lower share counts, and discovery does, too.
       - alert: NomadPollFailing
         expr: |
           count by (job, nomad_cluster, nomad_region, reason) (
@@ -1725,6 +1727,14 @@ groups:
               last_over_time(nomad_problem_start_timestamp_seconds{cause=~"not_yet_voter|not_registered"}[3m]), "reason", "other_agent", "", ""
             )
           )
+          or group by (job, nomad_cluster, nomad_region, reason) (
+            (
+              count_over_time(nomad_exporter_discovery_failing{reason="connection_limit"}[5m])
+              or count_over_time(nomad_exporter_poll_failing{reason="connection_limit"}[5m])
+                * on (job, instance, nomad_cluster, agent) group_left (nomad_region) nomad:agent_poll_failed:view
+            )
+            > on (job, instance) group_left () 0.5 * sum by (job, instance) (count_over_time(nomad_exporter_build_info[5m]))
+          )
           or group by (job, nomad_cluster, nomad_region, reason) (nomad:alert:held{alertname="NomadPollFailing"})
         for: 2m
         labels:
@@ -1732,8 +1742,13 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
+            {{ if eq $labels.reason "connection_limit" -}}
+            The exporter's address has reached http_max_conns_per_client in
+            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}, so its requests fail.
+            {{- else -}}
             Polls of {{ $value }} {{ if eq $value 1.0 }}agent{{ else }}agents{{ end }} of
             {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} fail with the reason {{ $labels.reason }}.
+            {{- end }}
           description: >-
             The exporter lacks some of the data that it needs, and has no evidence that these agents are dead. Do not restart
             them for this alert. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.

@@ -433,6 +433,21 @@ def test_agent_that_died_while_its_exporter_was_away_keeps_its_region(tmp_path, 
     assert [labels["nomad_region"] for labels, _ in alerts] == ["global"]
 
 
+@pytest.mark.parametrize("failing", [["discovery"], ["poll"], ["discovery", "poll"]], ids=" and ".join)
+def test_connection_limit_is_one_warning_that_names_the_limit(tmp_path, failing):
+    labels = f'job="nomad",instance="{FIRST}",nomad_cluster="prod",reason="connection_limit"'
+    names = {
+        "discovery": f'nomad_exporter_discovery_failing{{{labels},nomad_region="global"}}',
+        "poll": f'nomad_exporter_poll_failing{{{labels},agent="s1",source="health"}}',
+    }
+    mostly = [(1, 4), (None, 1)] * 4
+    series = healthy() | {names[each]: mostly for each in failing}
+
+    [(_, texts)] = firing_alerts(series, ["NomadPollFailing", "NomadDiscoveryFailing"], 15, tmp_path)
+
+    assert "http_max_conns_per_client" in texts["summary"]
+
+
 def test_any_region_stays_text_in_a_command(tmp_path):
     region = "it's $HOME"
     case = CASES_BY_NAME["NomadLeaderContactLost warning"]
