@@ -8,7 +8,7 @@ from typing import NamedTuple
 from nomad_exporter.agents.judge.verdict import in_brackets
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING, NodeCondition
-from nomad_exporter.cluster.nodes.judge.texts import describe_driver, describe_node, driver_remedy, node_remedy
+from nomad_exporter.cluster.nodes.judge.texts import REMOVED, describe_driver, describe_node, driver_remedy, node_remedy
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.agent import RegionKey
@@ -87,6 +87,7 @@ def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situatio
     for judged in sorted(nodes.with_condition(*_KINDS), key=_interest):
         message = _with_placement(describe_node(judged), judged.node)
         escalation = escalations.get(judged.condition)
+        details = _DETAILS.get(judged.condition, "")
         yield Problem(
             kind=_KINDS[judged.condition],
             region=region,
@@ -94,7 +95,7 @@ def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situatio
             about=About(node=judged.node),
             since=Since(judged.since - skew, judged.is_since_exact),
             message=f"{message} {escalation.finding}" if escalation else message,
-            details=_DETAILS.get(judged.condition, ""),
+            details=f"{details} {REMOVED}" if judged.is_removed else details,
             remedy=node_remedy(judged, region.name),
             is_confirmed=_is_confirmed(judged, nodes, read_at + skew, is_escalated=escalation is not None),
             own_severity=escalation.severity if escalation else None,

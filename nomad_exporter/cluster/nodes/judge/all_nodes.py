@@ -8,6 +8,7 @@ from dataclasses import replace
 from nomad_exporter.cluster.nodes.judge.backdating import backdate
 from nomad_exporter.cluster.nodes.judge.conditions import GONE, MISSING, NodeCondition, own_condition
 from nomad_exporter.cluster.nodes.judge.drivers import follow_drivers
+from nomad_exporter.cluster.nodes.judge.removal import remember_autoscaled_groups, removed_lost_nodes
 from nomad_exporter.cluster.nodes.judge.replacement import find_successors
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.cluster.nodes.read.model import Nodes
@@ -17,14 +18,18 @@ from nomad_exporter.cluster.nodes.read.node import Node
 def judge_nodes(nodes: Nodes, previous: JudgedNodes | None, now: float) -> JudgedNodes:
     """Return the condition of each node at the Unix time ``now``. Return ``previous`` itself if no node has changed."""
     has_new_history = nodes.history.has_result and not (previous and previous.answer.history.has_result)
-    if previous and _has_same_nodes(previous.answer, nodes) and not has_new_history and now < previous.valid_until:
+    if previous and _has_same_nodes(previous, nodes) and not has_new_history and now < previous.valid_until:
         return previous
+
+    removed = removed_lost_nodes(nodes, previous, now) if previous else ()
+    removed_ids = {node.id for node in removed}
+    with_removed = replace(nodes, listed=nodes.listed + removed) if removed else nodes
 
     known = {judged.node.id: judged for judged in previous.nodes} if previous else {}
     judged_alone = []
-    for node in nodes.current:
+    for node in with_removed.current:
         if node.id in known:
-            judged_alone.append(_judge_known_node(node, known[node.id], now))
+            judged_alone.append(_judge_known_node(node, known[node.id], now, is_removed=node.id in removed_ids))
         else:
             judged_alone.append(_judge_new_node(node, now, is_first_list=previous is None))
 
@@ -33,13 +38,23 @@ def judge_nodes(nodes: Nodes, previous: JudgedNodes | None, now: float) -> Judge
         judged_alone = [backdate(judged, nodes.history.found.get(judged.node.id)) for judged in judged_alone]
         earlier_pairs = {}  # These pairs were chosen without the times.
 
-    successors = find_successors(nodes, judged_alone, earlier_pairs, now)
-    return JudgedNodes(nodes, tuple(_mark_if_replaced(judged, successors) for judged in judged_alone), successors)
+    successors = find_successors(with_removed, judged_alone, earlier_pairs, now)
+    return JudgedNodes(
+        with_removed,
+        tuple(_mark_if_replaced(judged, successors) for judged in judged_alone),
+        successors,
+        listed=nodes.listed,
+        autoscaled_until=remember_autoscaled_groups(nodes, previous, now) if previous else {},
+    )
 
 
 def shift_nodes(known: JudgedNodes, seconds: float) -> JudgedNodes:
     """Return the nodes with their times on a clock that has been set forward by so many ``seconds``."""
-    return replace(known, nodes=tuple(_shift(judged, seconds) for judged in known.nodes))
+    return replace(
+        known,
+        nodes=tuple(_shift(judged, seconds) for judged in known.nodes),
+        autoscaled_until={group: end + seconds for group, end in known.autoscaled_until.items()},
+    )
 
 
 def _shift(judged: JudgedNode, seconds: float) -> JudgedNode:
@@ -47,8 +62,8 @@ def _shift(judged: JudgedNode, seconds: float) -> JudgedNode:
     return replace(judged, since=judged.since + seconds, first_seen=judged.first_seen + seconds, lost_drivers=lost)
 
 
-def _has_same_nodes(one: Nodes, other: Nodes) -> bool:
-    return one.listed is other.listed and one.names == other.names
+def _has_same_nodes(previous: JudgedNodes, nodes: Nodes) -> bool:
+    return previous.listed is nodes.listed and previous.answer.names == nodes.names
 
 
 def _judge_new_node(node: Node, now: float, *, is_first_list: bool) -> JudgedNode:
@@ -64,10 +79,11 @@ def _judge_new_node(node: Node, now: float, *, is_first_list: bool) -> JudgedNod
     )
 
 
-def _judge_known_node(node: Node, before: JudgedNode, now: float) -> JudgedNode:
+def _judge_known_node(node: Node, before: JudgedNode, now: float, *, is_removed: bool) -> JudgedNode:
     """Return a node with its own condition, which is never ``REPLACED``."""
     is_forgetting = any(now >= driver.forgotten_at for driver in before.lost_drivers)
-    if node == before.node and before.condition is not NodeCondition.REPLACED and not is_forgetting:
+    is_unchanged = node == before.node and is_removed == before.is_removed
+    if is_unchanged and before.condition is not NodeCondition.REPLACED and not is_forgetting:
         return before
     outdated_drain = node.last_drain if node.eligible else before.outdated_drain
     condition = own_condition(node, outdated_drain)
@@ -79,6 +95,7 @@ def _judge_known_node(node: Node, before: JudgedNode, now: float) -> JudgedNode:
         loss_index=loss_index,
         outdated_drain=outdated_drain,
         lost_drivers=follow_drivers(node, before.node, before.lost_drivers, now),
+        is_removed=is_removed,
     )
     if condition is own_condition(before.node, before.outdated_drain):
         return judged

@@ -7,11 +7,13 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.live import DISCONNECTED_REMEDY
 from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
+from nomad_exporter.cluster.nodes.judge.verdict import KEPT_SECONDS, JudgedNode
 from nomad_exporter.cluster.nodes.read.node import Driver, Node
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 
 NO_REPAIR = "The client needs no repair."
+
+REMOVED = f"Nomad has removed the node, so the exporter forgets it {KEPT_SECONDS / 60:g} minutes after the loss."
 
 
 class _Texts(NamedTuple):
@@ -62,13 +64,16 @@ def describe_node(judged: JudgedNode) -> str:
     node = judged.node
     listing = f"as {node.status}" if node.status else "without a known status"
     conclusion = _TEXTS.get(judged.condition, _NO_CONCLUSION).conclusion
+    if judged.is_removed:
+        return f"The servers have last listed the client {node.name} {listing}. {conclusion} {REMOVED}"
     return f"The servers list the client {node.name} {listing}. {conclusion}".rstrip()
 
 
 def node_remedy(judged: JudgedNode, region: str) -> Remedy:
     """Return what to do about the condition of a node."""
     texts = _TEXTS.get(judged.condition, _NO_CONCLUSION)
-    command = nomad_command(texts.action or "node status", judged.node.id, region=region)
+    node_id = "" if judged.is_removed else judged.node.id
+    command = nomad_command(texts.action or "node status", node_id, region=region)
     return Remedy(texts.advice, command, is_action=bool(texts.action))
 
 

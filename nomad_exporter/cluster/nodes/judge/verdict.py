@@ -13,6 +13,9 @@ from nomad_exporter.cluster.nodes.judge.drivers import LostDriver
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import Drain, Driver, Node
 
+KEPT_SECONDS = 3600.0
+"""For how long after its loss a node stays lost even if Nomad removes it. A purge looks the same, so this is short."""
+
 _UNDETECTED = "it was healthy before, and Nomad no longer detects it"
 
 
@@ -39,6 +42,13 @@ class JudgedNode:
     outdated_drain: Drain | None = None
     """The last drain that the node had while it was seen eligible."""
     lost_drivers: tuple[LostDriver, ...] = ()
+    is_removed: bool = False
+    """Whether the servers no longer list the node."""
+
+    @property
+    def kept_until(self) -> float:
+        """The time until which a lost node is remembered if Nomad removes it."""
+        return self.since + KEPT_SECONDS
 
     @property
     def gone_drivers(self) -> tuple[LostDriver, ...]:
@@ -69,11 +79,15 @@ class JudgedNodes:
     """The nodes of a region with their conditions. It equals only itself, because comparing many nodes is slow."""
 
     answer: Nodes
-    """The list of nodes that was judged."""
+    """The list of nodes that was judged, including the lost nodes that Nomad has removed early."""
     nodes: tuple[JudgedNode, ...]
     """The judgement of each of ``answer.current``, sorted by name."""
     successors: Mapping[str, str] = field(default_factory=dict)
     """The ID of the node that has taken the place of a dead node, by the dead node's ID."""
+    listed: tuple[Node, ...] = ()
+    """The nodes that Nomad still lists."""
+    autoscaled_until: Mapping[tuple[str, str, str], float] = field(default_factory=dict)
+    """The Unix time until which a group counts as autoscaled, although Nomad has removed its replaced nodes."""
 
     @cached_property
     def by_id(self) -> Mapping[str, JudgedNode]:
@@ -94,12 +108,16 @@ class JudgedNodes:
     @cached_property
     def valid_until(self) -> float:
         """The Unix time at which the same list leads to another judgement."""
-        return min((driver.forgotten_at for each in self.nodes for driver in each.lost_drivers), default=math.inf)
+        ends = [driver.forgotten_at for each in self.nodes for driver in each.lost_drivers]
+        ends += [each.kept_until for each in self._not_ready if each.is_removed]
+        ends += self.autoscaled_until.values()
+        return min(ends, default=math.inf)
 
     @cached_property
     def autoscaled_groups(self) -> frozenset[tuple[str, str, str]]:
         """The groups in which a new node has taken the place of another node, as in a spot fleet."""
-        return frozenset(judged.node.group for judged in self.nodes if judged.node.id in self.successors)
+        groups = frozenset(judged.node.group for judged in self.nodes if judged.node.id in self.successors)
+        return groups.union(self.autoscaled_until)
 
     def with_condition(self, *conditions: NodeCondition) -> list[JudgedNode]:
         """Return the nodes that have one of these conditions."""
