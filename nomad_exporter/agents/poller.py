@@ -10,6 +10,7 @@ from typing import Any, Protocol
 from msgspec import structs
 
 from nomad_exporter.agents.node_name import with_node_name
+from nomad_exporter.agents.rpc_probe import with_rpc_error
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base import logs
@@ -182,6 +183,8 @@ class Poller:
         reading = self._with_token(agent, wire, reading)
         if self.rests and agent.is_discovered_client:
             reading = structs.replace(reading, rest=self.rests[source])
+        else:  # In a large fleet, thousands of clients can be cut off at once, and the requests would delay all polls.
+            reading = with_rpc_error(reading, before[SELF].answer, wire.get, self.clock, self.seconds)
         changes = self.store.record(agent, reading)
         # In a large fleet, new statistics arrive all the time, and would cause a check of all verdicts every second.
         # If such statistics change a verdict, the next regular check finds that.

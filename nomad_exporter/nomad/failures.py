@@ -27,6 +27,7 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import StrEnum
 
 from nomad_exporter.nomad.mistakes import RUN_INIT, WRONG_PORTS, Mistake
+from nomad_exporter.nomad.rpc_errors import RpcError
 
 
 class FailureReason(StrEnum):
@@ -128,6 +129,8 @@ class Failure:
 
     The poll counts as failed, but does not replace the previous reading.
     """
+    rpc_error: RpcError | None = field(default=None, compare=False)
+    """Why the agent could not forward the request to a server, if its error shows that."""
     is_cut_short: bool = False
     """Whether ``check`` gave up before the agent had a fair time to respond."""
 

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field
 from enum import StrEnum
 
+from nomad_exporter.nomad.rpc_errors import RpcError
 from nomad_exporter.nomad.stats import Number
 
 
@@ -75,9 +76,12 @@ class AgentSelf:
     version: str = ""
     acl_enabled: bool | None = None
     tls_http: bool | None = None
+    tls_rpc: bool | None = None
     tls_verify_https_client: bool | None = None
     bootstrap_expect: int | None = None
     member: Member | None = None
+    rpc_error: RpcError | None = None
+    """Why a client without heartbeats cannot forward a request, if the poller has asked the client."""
     numbers: Mapping[str, Number] = field(default_factory=dict)
     """The known numeric stats by path, such as ``raft.commit_index``."""
     texts: Mapping[str, str] = field(default_factory=dict)
@@ -97,6 +101,11 @@ class AgentSelf:
     def node_id(self) -> str:
         """The node ID of a client. It is empty for an agent that is only a server."""
         return self.texts.get("client.node_id", "")
+
+    @property
+    def known_servers(self) -> list[str]:
+        """The RPC addresses that a client tries. They are sorted, because the client rotates them after a failure."""
+        return sorted(address for address in self.texts.get("client.known_servers", "").split(",") if address)
 
     @property
     def name(self) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import RUN_INIT, Mistake
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.rpc_errors import classify_rpc_error
 
 GATEWAY_STATUSES = (502, 503, 504)
 """Statuses with which a gateway reports that the agent behind it does not respond."""
@@ -100,4 +101,10 @@ def classify_status(reply: Reply) -> Failure:
         return Failure(FailureReason.REDIRECT, f"HTTP {status}: redirects are not followed")
     if status in GATEWAY_STATUSES and has_foreign_body:
         return Failure(FailureReason.GATEWAY, f"HTTP {status}, not from Nomad", status=status)
-    return Failure(FailureReason.STATUS, f"HTTP {status}", status=status, has_foreign_body=has_foreign_body)
+    return Failure(
+        FailureReason.STATUS,
+        f"HTTP {status}",
+        status=status,
+        has_foreign_body=has_foreign_body,
+        rpc_error=classify_rpc_error(text),
+    )

@@ -245,6 +245,8 @@ def _cannot_validate_token(snapshot: Snapshot) -> bool:
         return False
     if failure.reason is not FailureReason.TIMEOUT and failure.status != 500:
         return False
+    if failure.rpc_error:
+        return True
     credentials = snapshot.agent.credentials
     has_token = credentials.token is not None or credentials.token_file is not None
     has_acls_disabled = state.answer is not None and state.answer.acl_enabled is False

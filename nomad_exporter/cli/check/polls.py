@@ -16,6 +16,7 @@ from typing import Any
 from msgspec import structs
 
 from nomad_exporter.agents.poller import Wire, poll, sources_to_poll
+from nomad_exporter.agents.rpc_probe import with_rpc_error
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base import durations, logs
@@ -166,7 +167,8 @@ def _poll_safely(source: AgentSource[Any], wire: Wire, clock: Clock, timeout: fl
     """Poll a source once. Return an internal error as a failed reading, too."""
     began = clock()
     try:
-        return _with_full_path(poll(source, wire, clock, timeout))
+        reading = _with_full_path(poll(source, wire, clock, timeout))
+        return with_rpc_error(reading, None, wire.get, clock, timeout)
     except Exception as error:  # noqa: BLE001  # A bug in one poll must not end the other polls of the thread.
         _log.internal_error(error, during="poll", source=source.name)
         failure = Failure(FailureReason.INTERNAL, f"internal error: {type(error).__name__}")

@@ -62,6 +62,7 @@ class _Advertised(msgspec.Struct, rename="upper"):
 
 class _TlsConfig(msgspec.Struct):
     http: bool | None = msgspec.field(default=None, name="EnableHTTP")
+    rpc: bool | None = msgspec.field(default=None, name="EnableRPC")
     verify: bool | None = msgspec.field(default=None, name="VerifyHTTPSClient")
 
 
@@ -119,6 +120,7 @@ def decode(reply: Reply) -> AgentSelf:
         version=_decode_version(config, decoder),
         acl_enabled=_decode_acl_enabled(config, decoder),
         tls_http=tls.http,
+        tls_rpc=tls.rpc,
         tls_verify_https_client=tls.verify,
         bootstrap_expect=_decode_bootstrap_expect(config, member, decoder),
         member=member,
