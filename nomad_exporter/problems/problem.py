@@ -172,6 +172,8 @@ class Problem:
     @property
     def repeats_its_cause(self) -> bool:
         """Whether the problem is only another view of its cause, as the silence of a client whose node is lost."""
+        if self.kind is Kind.AGENT_NOT_READY:
+            return self.cause is not None and self.cause.about.node is not None
         return self.kind is Kind.CLIENT_SILENT and self.cause is not None
 
     @property

@@ -6,18 +6,31 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import format_list
 from nomad_exporter.cluster.discovery.cluster import Discovery
 from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
-from nomad_exporter.cluster.nodes.judge.conditions import GONE, NodeCondition
-from nomad_exporter.cluster.nodes.judge.texts import describe_driver, describe_node, driver_remedy, node_remedy
+from nomad_exporter.cluster.nodes.judge.conditions import GONE, MISSING, NodeCondition
+from nomad_exporter.cluster.nodes.judge.texts import (
+    describe_driver,
+    describe_node,
+    driver_remedy,
+    node_remedy,
+)
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.problems.situation.silent_clients import node_id_of
 
 _NOTED = (NodeCondition.LOST, NodeCondition.DISCONNECTED, NodeCondition.INELIGIBLE, NodeCondition.DRAINING)
 """The conditions that get a note, the worst first."""
+
+_CUT_OFF_REMEDY = Remedy(
+    "Their tasks may still run beside their replacements. Check their network to the RPC port (4647) of the servers, "
+    "unless nomad-exporter check ready names another cause."
+)
 
 ListedNodes = Mapping[RegionKey, JudgedNodes]
 
@@ -46,11 +59,17 @@ def explain_unpolled(question: Question, nodes: ListedNodes, name: str) -> Verdi
     return None
 
 
-def note_lines(nodes: ListedNodes, names: Collection[str]) -> Iterator[str]:
+def note_lines(nodes: ListedNodes, names: Collection[str], polled: Iterable[Snapshot] = ()) -> Iterator[str]:
     """Yield a line for each kind of node that needs attention. With ``names``, only these nodes count."""
+    responding = {node_id_of(each) for each in polled if each[HEALTH].answer and not each.other_agent}
     for region, listed in nodes.items():
+        missing = _select(listed.with_condition(*MISSING), names)
+        cut_off = {judged.node.name for judged in missing if judged.node.id in responding}
+        if cut_off:
+            yield _note(region, "running clients that reach no server", sorted(cut_off), _CUT_OFF_REMEDY)
         for condition in _NOTED:
             selected = _select(listed.with_condition(condition), names)
+            selected = [judged for judged in selected if judged.node.name not in cut_off]
             if selected:
                 items = [judged.node.name for judged in selected]
                 yield _note(region, f"{condition} nodes", items, node_remedy(selected[0], region.name))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Container, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from msgspec import structs
@@ -30,10 +31,10 @@ from nomad_exporter.cli.check.failures import (
 )
 from nomad_exporter.cli.check.nodes import ListedNodes
 from nomad_exporter.cli.check.result import Result
-from nomad_exporter.nomad.agent import Agent, shared_names
+from nomad_exporter.nomad.agent import Agent, RegionKey, shared_names
 from nomad_exporter.nomad.sources import HEALTH, AgentSource, enabled_sources
 from nomad_exporter.output.reports.report import Report
-from nomad_exporter.problems.situation.silent_clients import with_advice
+from nomad_exporter.problems.situation.advice import with_advice
 
 _BEFORE_ANY_POLL = Instant(float("-inf"), float("-inf"))
 
@@ -67,7 +68,8 @@ def check(
     wanted_names = frozenset(names)
     selected = [snapshot for snapshot in settled if not names or snapshot.agent.name in wanted_names]
     questions = [] if question == NOMAD_HEALTH else [Question(question)]
-    evaluations = with_advice(evaluate(settled, selected, now, thresholds, questions), nodes or {}, now)
+    evaluations = evaluate(settled, selected, now, thresholds, questions)
+    evaluations = with_advice(evaluations, nodes or {}, partial(_servers_of, settled), now)
     agents = _report_agents(question, evaluations, settled, now)
     is_about_clusters = question == Question.QUORUM and not names and len(configured or fleet) != 1
     if not is_about_clusters:
@@ -75,6 +77,10 @@ def check(
     if not fleet:
         return Result(agents, report_clusters_without_servers(configured))
     return Result(agents, report_clusters(evaluations, now, thresholds))
+
+
+def _servers_of(fleet: Sequence[Snapshot], region: RegionKey) -> list[Snapshot]:
+    return [snapshot for snapshot in fleet if snapshot.server_region == region]
 
 
 def _as_settled(snapshot: Snapshot) -> Snapshot:

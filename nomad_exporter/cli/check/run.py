@@ -38,12 +38,13 @@ def run_check(
         # Without discovery, an unknown name is a mistake, unless it can belong to an agent that is still starting.
         may_learn_name = wait_seconds is not None and search.has_nameless_agents
         if gap and (selection.seeds or may_learn_name):
-            return Result([gap])
+            return Result([gap], notes=list(note_lines(search.nodes, names)))
         require_agents(names, search.agents)
         agents = agents_to_poll(question, names, search.agents)
         fleet = collect.poll_agents(agents, search.agents, sources, seconds_left, warn_once)
-        return reports.check(question, fleet, names, clock.now(), thresholds, search.agents, nodes=search.nodes)
+        result = reports.check(question, fleet, names, clock.now(), thresholds, search.agents, nodes=search.nodes)
+        return replace(result, notes=list(note_lines(search.nodes, names, fleet)))
 
     result = ask(attempt, attempt_seconds, wait_seconds)
     print_warnings(search.warnings)
-    return replace(result, notes=list(note_lines(search.nodes, search.names)))
+    return result

@@ -42,14 +42,22 @@ def problems_of_agents(situation: Situation) -> Iterator[Problem]:
         explained: set[VerdictReason | FailureReason | None] = set()
         if verdict:
             problem = _verdict_problem(evaluation, verdict, failures, situation, are_all_dead=are_all_dead)
-            explained.add(problem.reason)
-            if is_rebuilt(evaluation.snapshot):
-                explained.add(FailureReason.OTHER_AGENT)
+            explained = {problem.reason, _failure_behind(verdict, evaluation.snapshot)}
             yield _with_evidence(problem, evaluation.snapshot, situation)
         for failure, sources in failures.items():
             if explained.isdisjoint([failure.reason, poll_reason(failure)]):
                 explained.add(failure.reason)
                 yield _failed_poll(evaluation.snapshot, failure, sources, situation)
+
+
+def _failure_behind(verdict: Verdict, snapshot: Snapshot) -> FailureReason | None:
+    """Return the reason of the failed polls that a verdict explains, although the verdict has another reason."""
+    if is_rebuilt(snapshot):
+        return FailureReason.OTHER_AGENT
+    failure = snapshot[SELF].failure
+    if verdict.reason is VerdictReason.SERVERS_UNREACHABLE and failure and not failure.is_own:
+        return failure.reason  # Without a server, a client cannot validate the token.
+    return None
 
 
 def _with_evidence(problem: Problem, snapshot: Snapshot, situation: Situation) -> Problem:

@@ -19,6 +19,7 @@ from nomad_exporter.nomad.failures import LOCKED_OUT, FailureReason
 from nomad_exporter.problems.finders.scheduler import last_backlog
 from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import Fault, Severity
 
@@ -210,6 +211,17 @@ def _missing_node(problem: Problem, index: _ProblemIndex) -> Problem | None:
     return next((node for node in nodes if node and node.region.cluster == problem.region.cluster), None)
 
 
+def _node_of_cut_off_client(problem: Problem, index: _ProblemIndex) -> Problem | None:
+    """Return the problem of the node whose client is not ready because it reaches no server."""
+    return _missing_node(problem, index) if problem.reason in CUT_OFF_REASONS else None
+
+
+def _cut_off_node_of_allocation(problem: Problem, index: _ProblemIndex) -> Problem | None:
+    """Return the problem of the node with which an allocation was lost, if the node's client still runs."""
+    node = _node_of_lost_allocation(problem, index)
+    return node if node and node.reason in CUT_OFF_REASONS else None
+
+
 def _node_of_lost_allocation(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of the node with which an allocation of a job was lost or disconnected."""
     trouble = problem.about.job.verdict.trouble if problem.about.job else None
@@ -292,6 +304,7 @@ _WITH_REMEDY_OF_CAUSE = (
     _unreadable_server,
     _failed_discovery,
     _lost_only_server,
+    _cut_off_node_of_allocation,
     _failing_client,
     _driver_of_returned_client,
 )
@@ -320,6 +333,8 @@ _RULES = (
     _Rule([Kind.DISCOVERY_FAILING], [Kind.QUORUM_LOST], _lost_only_server),
     _Rule([Kind.DISCOVERY_FAILING], _UNREADABLE_KINDS, _lockout_of_discovery),
     _Rule([Kind.CLIENT_SILENT], _MISSING_NODES, _missing_node),
+    _Rule([Kind.AGENT_NOT_READY], _MISSING_NODES, _node_of_cut_off_client),
+    _Rule(_BROKEN_JOBS, _MISSING_NODES, _cut_off_node_of_allocation),
     _Rule(_BROKEN_JOBS, _MISSING_NODES, _node_of_lost_allocation),
     _Rule(_BROKEN_JOBS | {Kind.JOB_ROLLED_BACK}, [Kind.NODE_FAILING], _failing_client),
     _Rule(_BROKEN_JOBS, [Kind.DRIVER_UNHEALTHY], _unhealthy_driver),

@@ -5,18 +5,28 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
+from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.verdict import in_brackets
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING, NodeCondition
-from nomad_exporter.cluster.nodes.judge.texts import REMOVED, describe_driver, describe_node, driver_remedy, node_remedy
+from nomad_exporter.cluster.nodes.judge.texts import (
+    REMOVED,
+    describe_driver,
+    describe_listing,
+    describe_node,
+    driver_remedy,
+    node_remedy,
+)
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import About, Problem, Since, as_last_seen
+from nomad_exporter.problems.problem import About, Problem, Since, as_last_seen, since_last_change
+from nomad_exporter.problems.situation.cut_off_clients import CutOffClient
 from nomad_exporter.problems.situation.region_nodes import NodesGap
+from nomad_exporter.problems.situation.silent_clients import node_id_of
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import Severity
 
@@ -38,6 +48,9 @@ REBOOT_SECONDS = 180.0
 REPLACEMENT_SECONDS = 600.0
 """How long a node may be missing if others of its group were replaced. An autoscaler needs longer than a reboot."""
 
+REGISTRATION_SECONDS = 60.0
+"""How long a client that has just started may need to register."""
+
 GONE_DRIVER_SECONDS = 90.0
 """How long a ready node may lack a driver. After a boot, Nomad looks for Docker again every 30 seconds."""
 
@@ -53,6 +66,9 @@ _KINDS: Mapping[NodeCondition, Kind] = {
     NodeCondition.INELIGIBLE: Kind.NODE_INELIGIBLE,
     NodeCondition.DRAINING: Kind.NODE_DRAINING,
 }
+
+_MAY_RUN_TWICE = "Its tasks may still run beside their replacements."
+_UNLISTED = "The servers do not list it. If it has tasks, they may still run beside their replacements."
 
 _WAIT_FOR_LIST = "Wait a few seconds. If this lasts, check that a monitored server responds and reaches its leader."
 
@@ -84,10 +100,18 @@ def problems_of_nodes(situation: Situation) -> Iterator[Problem]:
 def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situation, read_at: float) -> Iterator[Problem]:
     skew = situation.node_skews.get(region, 0)
     escalations = _find_escalations(nodes, situation.now.skewed(skew))
+    cut_off = {each.judged.node.id: each for each in _cut_off_in(region, situation) if each.judged}
     for judged in sorted(nodes.with_condition(*_KINDS), key=_interest):
-        message = _with_placement(describe_node(judged), judged.node)
-        escalation = escalations.get(judged.condition)
+        client = cut_off.get(judged.node.id) if judged.condition in MISSING else None
+        message = describe_node(judged)
         details = _DETAILS.get(judged.condition, "")
+        if client:
+            details = f"it {_tell_cut_off(client)} {_MAY_RUN_TWICE}"
+            message = f"{describe_listing(judged)} It {_tell_cut_off(client)} {_MAY_RUN_TWICE}"
+        elif judged.is_removed:
+            details += f" {REMOVED}"
+        message = _with_placement(message, judged.node)
+        escalation = escalations.get(judged.condition)
         yield Problem(
             kind=_KINDS[judged.condition],
             region=region,
@@ -95,11 +119,13 @@ def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situatio
             about=About(node=judged.node),
             since=Since(judged.since - skew, judged.is_since_exact),
             message=f"{message} {escalation.finding}" if escalation else message,
-            details=f"{details} {REMOVED}" if judged.is_removed else details,
-            remedy=node_remedy(judged, region.name),
+            details=details,
+            remedy=client.remedy if client else node_remedy(judged, region.name),
+            reason=VerdictReason.SERVERS_UNREACHABLE if client else None,
             is_confirmed=_is_confirmed(judged, nodes, read_at + skew, is_escalated=escalation is not None),
             own_severity=escalation.severity if escalation else None,
         )
+    yield from _unlisted_clients(region, situation, read_at)
     for judged in nodes.with_unhealthy_drivers:
         gone_since = {driver.name: max(driver.since, judged.since) for driver in judged.gone_drivers}
         for driver in judged.unhealthy_drivers:
@@ -115,6 +141,41 @@ def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situatio
                 remedy=driver_remedy(judged, region.name),
                 is_confirmed=True if since is not None and read_at + skew - since >= GONE_DRIVER_SECONDS else None,
             )
+
+
+def _unlisted_clients(region: RegionKey, situation: Situation, read_at: float) -> Iterator[Problem]:
+    """Yield the loss of each cut-off client without a node. It has never registered, or Nomad has removed the node."""
+    for client in _cut_off_in(region, situation):
+        snapshot = client.evaluation.snapshot
+        node_id = node_id_of(snapshot)
+        if client.judged or not node_id or snapshot.may_be_server:
+            continue
+        since = since_last_change(situation.timeline_of_agent(client.evaluation), situation.now)
+        seconds = read_at - since.time if since else 0.0
+        if seconds < REGISTRATION_SECONDS:
+            continue
+        yield Problem(
+            kind=Kind.NODE_LOST,
+            region=region,
+            name=snapshot.agent.name,
+            about=About(node=Node(node_id, snapshot.agent.name)),
+            since=since,
+            message=f"The client {_tell_cut_off(client)} {_UNLISTED}",
+            details=f"it {_tell_cut_off(client)} {_UNLISTED}",
+            remedy=client.remedy,
+            reason=VerdictReason.SERVERS_UNREACHABLE,
+            is_confirmed=seconds >= REBOOT_SECONDS,
+        )
+
+
+def _cut_off_in(region: RegionKey, situation: Situation) -> list[CutOffClient]:
+    return [client for client in situation.cut_off_clients.values() if client.region == region]
+
+
+def _tell_cut_off(client: CutOffClient) -> str:
+    """Return the words that follow the subject in the description of a client that is cut off."""
+    unreached = "leader" if client.evaluation.snapshot.may_be_server else "server"
+    return f"runs, but reaches no {unreached}. {client.finding}".rstrip()
 
 
 def _is_confirmed(judged: JudgedNode, nodes: JudgedNodes, read_at: float, *, is_escalated: bool) -> bool | None:

@@ -5,7 +5,7 @@ A poll cannot tell a dead client from a client behind NAT, or from a spot machin
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple
@@ -144,17 +144,8 @@ def _seconds_to_notice(client: Snapshot) -> float:
     return max(NOTICE_SECONDS, 2 * ttl + _GRACE_SECONDS)
 
 
-def with_advice(
-    evaluations: Sequence[Evaluation], nodes: Mapping[RegionKey, JudgedNodes], now: Instant
-) -> list[Evaluation]:
-    """Return the evaluations with the texts that fit the silence of each client. All answers and reasons stay."""
-    clients = find_silent_clients(evaluations, nodes, now)
-    return [_with_advice(evaluation, clients.get(evaluation.snapshot.agent.key)) for evaluation in evaluations]
-
-
-def _with_advice(evaluation: Evaluation, client: SilentClient | None) -> Evaluation:
-    if client is None:
-        return evaluation
+def advise_silent(evaluation: Evaluation, client: SilentClient) -> Evaluation:
+    """Return a client's evaluation with the texts that fit its silence."""
     # A client that has never answered may have died just before the first poll. Its own remedy allows for both.
     if client.silence is Silence.UNREACHABLE and evaluation.snapshot[HEALTH].answered is None:
         return evaluation

@@ -16,18 +16,24 @@ from nomad_exporter.cluster.jobs.judge.region import RegionJobs
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.problems.situation.advice import with_advice
+from nomad_exporter.problems.situation.cut_off_clients import CutOffClients, find_cut_off_clients
 from nomad_exporter.problems.situation.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.problems.situation.fleet_state import FleetState
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.region_jobs import of_clusters
-from nomad_exporter.problems.situation.region_nodes import RegionNodes, find_node_skews, find_region_nodes
+from nomad_exporter.problems.situation.region_nodes import (
+    RegionNodes,
+    find_node_skews,
+    find_region_nodes,
+    last_known_nodes,
+)
 from nomad_exporter.problems.situation.silent_clients import (
     RETIRED,
     Silence,
     SilentClients,
     find_silent_clients,
     node_id_of,
-    with_advice,
 )
 from nomad_exporter.problems.situation.timeline import UNSEEN, Timeline
 
@@ -42,6 +48,7 @@ class Situation:
     """The number of healthy clients in each region that are not among the ``agents``."""
 
     silent_clients: SilentClients = field(default_factory=dict)
+    cut_off_clients: CutOffClients = field(default_factory=dict)
     clusters: Sequence[ClusterState] = ()
     leaders: Container[AgentKey] = ()
     """The known leaders of the agents' clusters."""
@@ -119,11 +126,13 @@ def situation_of_fleet(known: Knowledge, agents: Sequence[Evaluation], now: Inst
     """Return the same as ``whole_situation``, given the evaluations of all agents."""
     situation = _of_agents_alone(known, agents, now)
     clusters = evaluate_clusters(known, situation.agents_in_service, now)
+    nodes = find_region_nodes(known, clusters, now)
     return replace(
         situation,
         clusters=[cluster for cluster in clusters if cluster.is_polled],
         leaders=_leaders(clusters),
-        nodes=find_region_nodes(known, clusters, now),
+        cut_off_clients=_find_cut_off(known, agents, nodes),
+        nodes=nodes,
         node_skews=find_node_skews(known, clusters, now),
         jobs=known.jobs(now),
         discoveries=known.discoveries,
@@ -143,7 +152,7 @@ def reduced_situation(known: Knowledge, now: Instant) -> Situation:
         *evaluate(servers, servers, now, known.thresholds),
         *evaluate((), clients, now, known.thresholds, (Question.LIVE, Question.READY)),
     ]
-    situation = situation_of_fleet(known, with_advice(agents, known.nodes(now), now), now)
+    situation = situation_of_fleet(known, with_advice(agents, known.nodes(now), known.store.servers_of, now), now)
     return replace(situation, left_out=to_inspect.left_out)
 
 
@@ -167,6 +176,13 @@ def situation_of_agents(known: Knowledge, entries: Iterable[Entry[Any]], now: In
 def _of_agents_alone(known: Knowledge, agents: Sequence[Evaluation], now: Instant) -> Situation:
     silent_clients = find_silent_clients(agents, known.nodes(now), now)
     return Situation(now=now, agents=agents, silent_clients=silent_clients, fleet_state=known.fleet_state())
+
+
+def _find_cut_off(known: Knowledge, agents: Sequence[Evaluation], nodes: RegionNodes) -> CutOffClients:
+    """Return the clients that are cut off. An outdated list of nodes counts, because its problems stay, too."""
+    last_known = {region: last_known_nodes(listed) for region, listed in nodes.items()}
+    lists = {region: listed for region, listed in last_known.items() if listed}
+    return find_cut_off_clients(agents, lists, known.store.servers_of)
 
 
 def _leaders(clusters: Iterable[ClusterState]) -> set[AgentKey]:

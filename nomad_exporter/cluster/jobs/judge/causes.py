@@ -131,7 +131,7 @@ CAUSES: Mapping[Cause, CauseRow] = {
     ),
     Cause.NODE_LOST: CauseRow(
         "an allocation was lost with the client {node}",
-        "Bring the client back, or add another client.",
+        "Bring the client back. If it is only cut off from the servers, the lost tasks may still run.",
         WhereToLook.NODE,
     ),
     Cause.NODE_DISCONNECTED: CauseRow(

@@ -28,7 +28,8 @@ class _Texts(NamedTuple):
 _TEXTS: Mapping[NodeCondition, _Texts] = {
     NodeCondition.LOST: _Texts(
         "It was not drained, and no new node is known to replace it.",
-        "Check the machine and its Nomad process (systemctl status nomad). If the machine is gone, add a client.",
+        "Check the machine and its Nomad process (systemctl status nomad). If Nomad runs, check its network to the "
+        "servers. If the machine is gone, add a client.",
     ),
     NodeCondition.DISCONNECTED: _Texts(
         "It has missed its heartbeats, and Nomad waits for it to return.",
@@ -48,6 +49,11 @@ _TEXTS: Mapping[NodeCondition, _Texts] = {
 
 _NO_CONCLUSION = _Texts("", "Ask Nomad about the node.")
 
+_CUT_OFF_ADVICE = (
+    "Check the network from the client to the RPC port (4647) of the servers. Also check the addresses that the client "
+    "gets from its own configuration, and from advertise.rpc of the servers."
+)
+
 _DRIVER_ADVICE = (
     "Nomad places no task that needs an unhealthy driver on the node. Check the service behind the driver, such as "
     "the Docker daemon."
@@ -61,12 +67,17 @@ _GONE_DRIVER_ADVICE = (
 
 def describe_node(judged: JudgedNode) -> str:
     """Return sentences that say how the servers list a client, and what the exporter concludes from that."""
-    node = judged.node
-    listing = f"as {node.status}" if node.status else "without a known status"
     conclusion = _TEXTS.get(judged.condition, _NO_CONCLUSION).conclusion
-    if judged.is_removed:
-        return f"The servers have last listed the client {node.name} {listing}. {conclusion} {REMOVED}"
-    return f"The servers list the client {node.name} {listing}. {conclusion}".rstrip()
+    description = f"{describe_listing(judged)} {conclusion}".rstrip()
+    return f"{description} {REMOVED}" if judged.is_removed else description
+
+
+def describe_listing(judged: JudgedNode) -> str:
+    """Return a sentence that says how the servers list a client."""
+    node = judged.node
+    verb = "have last listed" if judged.is_removed else "list"
+    status = f"as {node.status}" if node.status else "without a known status"
+    return f"The servers {verb} the client {node.name} {status}."
 
 
 def node_remedy(judged: JudgedNode, region: str) -> Remedy:
@@ -75,6 +86,13 @@ def node_remedy(judged: JudgedNode, region: str) -> Remedy:
     node_id = "" if judged.is_removed else judged.node.id
     command = nomad_command(texts.action or "node status", node_id, region=region)
     return Remedy(texts.advice, command, is_action=bool(texts.action))
+
+
+def cut_off_remedy(advice_about_cause: str) -> Remedy:
+    """Return what to do about a client that runs and reaches no server. The advice is empty if no cause is known."""
+    advice = advice_about_cause or _CUT_OFF_ADVICE
+    # With ACLs, such a client cannot validate the token of nomad monitor.
+    return Remedy(f"{advice} The log on the client's machine has the error.", "journalctl -u nomad -e")
 
 
 def describe_driver(driver: Driver) -> str:

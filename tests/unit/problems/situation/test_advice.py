@@ -90,6 +90,21 @@ def test_advice_about_a_silent_client(watcher, check, fault, of_exporter, of_che
         assert of_check in check(question, "--agent=c1")
 
 
+def test_advice_about_a_client_that_is_cut_off(watcher, check, capsys):
+    watcher.cluster.partition("c1", ["s1.global", "s2.global", "s3.global"])
+    watcher.run(3)
+
+    remedies = compare_page_with_probes(lambda target: watcher.get(target).body.decode(), watcher.agents)
+
+    assert remedies["c1"].startswith("Check the network from the client to the RPC port")
+    assert check("ready", "--agent=c1") == remedies["c1"]
+    arguments = ["check", "live", "--nomad.discover", "--nomad.address=http://127.0.1.1:4646", "--timeout=20s"]
+    entry.command().main(arguments, standalone_mode=False)
+    text = capsys.readouterr().out
+    assert "Note: running clients that reach no server" in text
+    assert "add a client" not in text + watcher.get("/").body.decode()
+
+
 def test_advice_about_a_dead_server_does_not_change_when_autopilot_removes_it(watcher, check):
     watcher.cluster.kill("s3.global")
 

@@ -1,0 +1,108 @@
+"""Clients that respond to polls and reach no server. To the servers, such a client looks like a dead machine."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.cluster.nodes.judge.conditions import MISSING
+from nomad_exporter.cluster.nodes.judge.texts import cut_off_remedy
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nomad.agent import AgentKey, RegionKey
+from nomad_exporter.nomad.models import AgentSelf, Role
+from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.problems.situation.cut_off_causes import explain_cut_off, tries_one_of
+from nomad_exporter.problems.situation.silent_clients import node_id_of
+
+CUT_OFF_REASONS = (VerdictReason.SERVERS_UNREACHABLE, VerdictReason.NOT_REGISTERED)
+"""The reasons for which a client that reaches no server is not ready."""
+
+_OF_SERVERS = (VerdictReason.NO_LEADER, VerdictReason.LEADER_UNREACHABLE, VerdictReason.LEADER_CONTACT_LOST)
+"""The reasons that take their place if the client is a server, too."""
+
+ServersOf = Callable[[RegionKey], Iterable[Snapshot]]
+"""Returns the monitored servers of a region."""
+
+
+class CutOffClient(NamedTuple):
+    """A client that runs and reaches no server."""
+
+    evaluation: Evaluation
+    region: RegionKey | None
+    """The region of its servers, if their list of nodes is known. The client itself may report another region."""
+
+    judged: JudgedNode | None
+    finding: str
+    """Sentences about the cause. Empty without evidence."""
+
+    remedy: Remedy
+
+
+CutOffClients = Mapping[AgentKey, CutOffClient]
+
+
+def is_cut_off(evaluation: Evaluation) -> bool:
+    """Return whether an agent is a client that responds, but cannot send its heartbeats."""
+    ready = evaluation.verdicts.get(Question.READY)
+    if ready is None:
+        return False
+    if ready.reason in _OF_SERVERS:
+        return Role.CLIENT in evaluation.snapshot.roles
+    return ready.reason in CUT_OFF_REASONS
+
+
+def find_cut_off_clients(
+    evaluations: Iterable[Evaluation], nodes: Mapping[RegionKey, JudgedNodes], servers_of: ServersOf
+) -> CutOffClients:
+    """Return the clients that reach no server, each with its node and the cause. The number of nodes adds no cost."""
+    cut_off = list(filter(is_cut_off, evaluations))
+    if not cut_off:
+        return {}
+    servers = {region: [each.server_answer for each in servers_of(region) if each.server_answer] for region in nodes}
+    return {evaluation.snapshot.agent.key: _examine(evaluation, nodes, servers) for evaluation in cut_off}
+
+
+def _examine(
+    evaluation: Evaluation, nodes: Mapping[RegionKey, JudgedNodes], servers: Mapping[RegionKey, Sequence[AgentSelf]]
+) -> CutOffClient:
+    snapshot = evaluation.snapshot
+    region = _find_region(snapshot, nodes, servers)
+    judged = nodes[region].by_id.get(node_id_of(snapshot)) if region else None
+    remedy = evaluation.verdicts[Question.READY].remedy
+    if snapshot.may_be_server:
+        return CutOffClient(evaluation, region, judged, "", remedy)  # The advice about the server repairs both roles.
+
+    explanation = explain_cut_off(snapshot, region.name, servers[region]) if region else explain_cut_off(snapshot)
+    is_missing = judged is not None and judged.condition in MISSING
+    # Otherwise the servers may be down, or the client may have just started. The verdict's remedy allows for that.
+    if explanation.advice or is_missing:
+        remedy = cut_off_remedy(explanation.advice)
+    return CutOffClient(evaluation, region, judged, explanation.finding, remedy)
+
+
+def _find_region(
+    client: Snapshot, nodes: Mapping[RegionKey, JudgedNodes], servers: Mapping[RegionKey, Sequence[AgentSelf]]
+) -> RegionKey | None:
+    """Return the region that lists the client, or else its own region, or else the region whose servers it tries."""
+    regions = [region for region in nodes if region.cluster == client.agent.cluster]
+    own = [region for region in regions if region.name == client.known_region]
+    for region in (*own, *regions):
+        if node_id_of(client) in nodes[region].by_id:
+            return region
+    if own:
+        return own[0]
+    answer = client[SELF].answer
+    return next((region for region in regions if answer and tries_one_of(answer, servers[region])), None)
+
+
+def advise_cut_off(client: CutOffClient) -> Evaluation:
+    """Return the client's evaluation with the cause and its remedy in the verdict ``ready``."""
+    verdicts = client.evaluation.verdicts
+    ready = verdicts[Question.READY]
+    advised = replace(ready, message=f"{ready.message} {client.finding}".rstrip(), own_remedy=client.remedy)
+    return client.evaluation._replace(verdicts={**verdicts, Question.READY: advised})
