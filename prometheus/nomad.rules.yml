@@ -1722,6 +1722,9 @@ groups:
               * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_poll_failed:view
             )
             unless on (job, nomad_cluster, nomad_region, agent, member, role, exporter) nomad:agent_silent:info
+            # A client that reaches no server cannot validate the token. The alert about its node says why.
+            unless on (job, nomad_cluster, agent)
+              nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", cause="servers_unreachable"}
             # A machine that was rebuilt and has not joined also has its own alert.
             unless on (job, nomad_cluster, agent, reason) label_replace(
               last_over_time(nomad_problem_start_timestamp_seconds{cause=~"not_yet_voter|not_registered"}[3m]), "reason", "other_agent", "", ""

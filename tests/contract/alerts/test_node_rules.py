@@ -219,6 +219,13 @@ def recurring_before_a_restart() -> RuleTest:
     return RuleTest("new exporter gets ten minutes to see a client flap", series, {**during(1, 23, {DOWN: 1}), 26: {}})
 
 
+def rejecting_the_token(name: str, cause: str, firing: Firing) -> RuleTest:
+    """Return a test in which the polls of ``self`` fail at a client whose loss has this ``cause``."""
+    labels = f'job="nomad",instance="{EXPORTER.instance}",nomad_cluster="prod",agent="c1",source="self",reason="status"'
+    fault = {f"nomad_exporter_poll_failing{{{labels}}}": 1} | problem_of("c1", "node_lost", cause=cause)
+    return RuleTest(name, over_time((15, EXPORTER.sees(*WORKING, Client("c1")) | fault)), {14: firing})
+
+
 REPAIRED = EXPORTER.sees(*WORKING, Client("c1", "replaced"), Client("c2"), Client("new"))
 
 STORIES = [
@@ -318,6 +325,8 @@ STORIES = [
     restarted_beside_a_namesake(),
     never_answered_beside_a_namesake(),
     purged_with_its_exporter(),
+    rejecting_the_token("cut-off client with ACLs is one warning", "servers_unreachable", {DOWN: 1}),
+    rejecting_the_token("other loss hides no failed poll", "", {DOWN: 1, ("NomadPollFailing", WARNING): 1}),
     ineligible(
         "half of the running clients are ineligible or draining",
         [*clients("w", 2), Client("i", "ineligible"), Client("d", "draining"), Client("r", "replaced")],

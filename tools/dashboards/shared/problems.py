@@ -88,6 +88,9 @@ _OF_ANY_AGENT = present(f'kind=~"{OF_AGENTS}"')
 _UNLESS_READY = f"unless on ({AGENT}) (nomad_agent_ready == 1 unless on (job, instance, {AGENT}) {_OF_ANY_AGENT})"
 _UNLESS_DOWN = f"unless on ({AGENT}) {of_kinds(Kind.NODE_LOST, Kind.NODE_DISCONNECTED)}"
 
+_CUT_OFF_NODES = present(f'kind=~"{pattern(Kind.NODE_LOST, Kind.NODE_DISCONNECTED)}"', 'cause="servers_unreachable"')
+_UNLESS_CUT_OFF = f"unless on ({AGENT}, nomad_fault) {_CUT_OFF_NODES}"
+
 _SILENT_CLIENTS = present(f'kind="{Kind.CLIENT_SILENT.label}"', f'cause!="{RECURRING}"')
 _RECURRING_CLIENTS = present(f'kind="{Kind.CLIENT_SILENT.label}"', f'cause="{RECURRING}"')
 
@@ -136,7 +139,9 @@ _ALL_ROWS: Parts = {
         f"{_SILENT_CLIENTS} unless on ({AGENT}) nomad_agent_ready == 1 {_UNLESS_DOWN}", "client"
     ),
     "Clients that stop responding again and again.": _agent_rows(f"{_RECURRING_CLIENTS} {_UNLESS_DOWN}", "client"),
-    "Agents that no exporter sees ready.": _agent_rows(f"{of_kinds(Kind.AGENT_NOT_READY)} {_UNLESS_READY}", "cluster"),
+    "Agents that no exporter sees ready.": _agent_rows(
+        f"{of_kinds(Kind.AGENT_NOT_READY)} {_UNLESS_READY} {_UNLESS_CUT_OFF}", "cluster"
+    ),
     **_UNREAD_JOBS,
     "Regions whose nodes no exporter can list.": _region_rows(
         f"{of_kinds(Kind.NODES_UNREAD)} unless on ({CLUSTER}) nomad_cluster_nodes", "exporter"
