@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from nomad_exporter.agents.attribution import is_rebuilt
 from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
@@ -24,6 +25,8 @@ CUT_OFF_REASONS = (VerdictReason.SERVERS_UNREACHABLE, VerdictReason.NOT_REGISTER
 
 _OF_SERVERS = (VerdictReason.NO_LEADER, VerdictReason.LEADER_UNREACHABLE, VerdictReason.LEADER_CONTACT_LOST)
 """The reasons that take their place if the client is a server, too."""
+
+_REBUILT = "It was rebuilt, and has not joined with its new ID."
 
 ServersOf = Callable[[RegionKey], Iterable[Snapshot]]
 """Returns the monitored servers of a region."""
@@ -51,7 +54,7 @@ def is_cut_off(evaluation: Evaluation) -> bool:
     ready = evaluation.verdicts.get(Question.READY)
     if ready is None:
         return False
-    if ready.reason in _OF_SERVERS:
+    if ready.reason in _OF_SERVERS or is_rebuilt(evaluation.snapshot):
         return Role.CLIENT in evaluation.snapshot.roles
     return ready.reason in CUT_OFF_REASONS
 
@@ -74,6 +77,8 @@ def _examine(
     region = _find_region(snapshot, nodes, servers)
     judged = nodes[region].by_id.get(node_id_of(snapshot)) if region else None
     remedy = evaluation.verdicts[Question.READY].remedy
+    if is_rebuilt(snapshot):
+        return CutOffClient(evaluation, region, judged, _REBUILT, remedy)
     if snapshot.may_be_server:
         return CutOffClient(evaluation, region, judged, "", remedy)  # The advice about the server repairs both roles.
 
@@ -102,6 +107,8 @@ def _find_region(
 
 def advise_cut_off(client: CutOffClient) -> Evaluation:
     """Return the client's evaluation with the cause and its remedy in the verdict ``ready``."""
+    if client.finding == _REBUILT:
+        return client.evaluation  # The verdict already says so.
     verdicts = client.evaluation.verdicts
     ready = verdicts[Question.READY]
     advised = replace(ready, message=f"{ready.message} {client.finding}".rstrip(), own_remedy=client.remedy)

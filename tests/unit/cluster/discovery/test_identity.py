@@ -8,11 +8,14 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.cluster.discovery.log import log_discoveries
+from nomad_exporter.cluster.discovery.retention import LOST_SECONDS
 from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import Reply
-from tests.support.clusters import calm_cluster, elected_cluster, leader, server_setups
+from nomad_sim.model.cluster import Cluster
+from nomad_sim.model.timing import Timing
+from tests.support.clusters import calm_cluster, elected_cluster, leader, pass_time, server_setups
 from tests.support.discovery import Watcher, seed
 from tests.support.schedules import recorded_log
 
@@ -416,3 +419,23 @@ def test_token_over_plain_http_behind_an_https_seed_is_a_warning():
 
     assert logged(watcher) == ["agents found", "token or password is sent to discovered agents over plain HTTP"]
     assert logged(watcher) == []
+
+
+@pytest.mark.parametrize(
+    ("name", "reason", "advice"), [("s2.global", "not_yet_voter", "gossip key"), ("c2", "not_registered", "4647")]
+)
+def test_rebuilt_machine_that_has_not_joined_is_described_as_that(name, reason, advice):
+    watcher = Watcher().run()
+    setup = watcher.cluster.world.agents[name].setup
+    watcher.cluster.kill(name)
+    alone = Watcher(cluster=Cluster([replace(setup, id=f"x{setup.id}")], Timing(), 1, 0.0))
+    redirect(watcher, setup.host, (alone, setup.host))
+
+    answer = verdict(watcher.run(3), f"/health/ready?agent={setup.name}")
+
+    assert answer["reason"] == reason
+    assert answer["message"] == f"{setup.name} was rebuilt: it answers with a new ID, and has not joined the cluster."
+    assert advice in answer["remedy"]
+    pass_time(watcher.cluster, 0 if name == "c2" else 2 * LOST_SECONDS)
+    [problem] = [each for each in watcher.run(2).faults() if each.cause is None]
+    assert (problem.name, "rebuilt" in problem.details, advice in str(problem.remedy)) == (setup.name, True, True)
