@@ -250,7 +250,7 @@ groups:
             unless on (job, nomad_cluster) (nomad:exporter_agents:count and on (job, instance) min_over_time(nomad:exporter_settled:bool[8m]) == 1)
           # Every exporter still has the series of the outage, or of the agent's problem.
           or ALERTS{alertstate="firing", alertname=~"NomadQuorumLost|NomadNoLeader|NomadLeaderHangs"}
-            and on (job, nomad_cluster, nomad_region) nomad_cluster_has_leader
+            and on (job, nomad_cluster, nomad_region) nomad_cluster_servers
             unless on (job, nomad_cluster, nomad_region) (
               nomad_cluster_has_leader
               unless on (job, instance, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind=~"quorum_lost|no_leader|leader_hangs"}
@@ -333,6 +333,11 @@ groups:
             unless on (job, nomad_cluster, nomad_region)
               max by (job, nomad_cluster, nomad_region) (max_over_time(nomad_cluster_servers{state!="not_live"}[75s])) == 0
           )
+          # An exporter that sees a leader is right, even if it cannot count the voters.
+          unless on (job, nomad_cluster, nomad_region) (
+            nomad_cluster_has_leader == 1 unless on (job, nomad_cluster, nomad_region)
+              (last_over_time(nomad_cluster_failure_tolerance[3m]) < 0 and last_over_time(nomad_cluster_has_leader[3m]) == 1)
+          )
           or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadQuorumLost"})
         for: 0s
         labels:
@@ -390,15 +395,18 @@ groups:
             First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -stale=true`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoLeader'
 
-      # The leader still sends its heartbeats, so the servers start no election by themselves. An exporter that does not
-      # see the leader cannot notice the fault, so only an exporter that knows the health of all voters prevents the alert.
+      # The leader still sends its heartbeats, so the servers start no election by themselves. Another exporter prevents
+      # the alert only if it knows the health of all voters, and has run for long enough to notice the fault.
       - alert: NomadLeaderHangs
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             last_over_time(nomad_cluster_state{state="no_leader"}[3m]) == 1
             and on (job, instance, nomad_cluster, nomad_region) last_over_time(nomad_cluster_has_leader[3m]) == 1
           )
-          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_state{state=~"ok|degraded|no_tolerance"}[3m]) == 1
+          unless on (job, nomad_cluster, nomad_region) (
+            last_over_time(nomad_cluster_state{state=~"ok|degraded|no_tolerance"}[3m]) == 1
+            and on (job, instance) nomad:exporter_settled:bool == 1
+          )
           or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadLeaderHangs"})
         for: 2m
         labels:

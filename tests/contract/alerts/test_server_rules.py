@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from tests.support.rule_cases import STATE, down, flat, healthy, not_ready
-from tests.support.rule_tests import START, changed, firing_alerts, problem
+from tests.support.rule_tests import START, begun, changed, ended, firing_alerts, problem
 
 MINUTES = START + 10
 REGION = 'job="nomad",instance="e1:9441",nomad_cluster="prod",nomad_region="global"'
-ALERTS = ["NomadLeaderHangs", "NomadLeaderContactLost", "NomadNodeDown", "NomadPollFailing"]
+ALERTS = ["NomadQuorumLost", "NomadLeaderHangs", "NomadLeaderContactLost", "NomadNodeDown", "NomadPollFailing"]
 USELESS_LEADER = [flat(STATE + ".no_leader", 1), flat(STATE + ".ok", 0)]
 
 
@@ -61,3 +61,23 @@ def test_rebuilt_server_is_one_alert_with_the_texts_of_its_problem(tmp_path):
 
     assert (name, texts["summary"]) == ("NomadLeaderContactLost", "Server s2 is new.")
     assert " Join. First look:" in texts["description"]
+
+
+def test_new_partner_does_not_end_the_alert_about_a_hanging_leader(tmp_path):
+    partner = begun(fault(instance="e2:9441"), MINUTES - 2)
+
+    assert list(firing(fault(*USELESS_LEADER) | partner, tmp_path)) == ["NomadLeaderHangs"]
+
+
+def test_lockout_does_not_end_the_alert_about_a_hanging_leader(tmp_path):
+    series = ended(fault(*USELESS_LEADER), START + 4, "has_leader")
+
+    assert list(firing(series, tmp_path)) == ["NomadLeaderHangs"]
+
+
+@pytest.mark.parametrize(("has_leader", "alerts"), [(0, []), (1, ["NomadQuorumLost"])], ids=["blind", "stalled"])
+def test_partner_that_only_sees_a_leader_contradicts_a_blind_exporter(tmp_path, has_leader, alerts):
+    lost = fault(flat("failure_tolerance", -1), flat("has_leader", has_leader))
+    partner = {key: values for key, values in fault(instance="e2:9441").items() if "failure_tolerance" not in key}
+
+    assert list(firing(lost | partner, tmp_path)) == alerts
