@@ -35,8 +35,8 @@ class Progress(NamedTuple):
     def after(self, answer: AgentSelf, at: Instant, *, is_waiting: bool) -> Progress:
         """Return the progress after an answer that arrived at this instant.
 
-        ``is_waiting`` says that this leader has waited for its followers since the previous answer. That time does
-        not count.
+        ``is_waiting`` says that this leader has stored an entry and waits for its followers. The time since the
+        previous answer then does not count.
         """
         term = answer.numbers.get("raft.term")
         commit_index = answer.numbers.get("raft.commit_index")

@@ -103,6 +103,8 @@ class Replication:
     """The server's recent commit indexes, the newest last. If the server leads, followers are compared with them."""
     stored: Number | None = None
     """The index of the newest entry on the server's disk, in its log or in a snapshot."""
+    stored_at: Instant | None = None
+    """When an answer first reported that index."""
     is_compared: bool = False
     """Whether the newest answer could be compared with what the leader had committed ``REPLICATION_SECONDS`` before."""
     lagging_answers: int = 0
@@ -129,14 +131,14 @@ class Replication:
         if answer.is_leader:
             uncommitted = self._find_uncommitted(stored, commit_index, at)
             delayed_index = self._find_delayed_index()
-        is_waiting = uncommitted is not None and uncommitted == self.uncommitted
         return Replication(
             commits=_add_commit(self.commits, commit_index, at),
             stored=stored,
+            stored_at=self.stored_at if stored == self.stored else at,
             is_compared=stored is not None and required_index is not None,
             lagging_answers=self._count_lagging_answers(stored, required_index),
             queue=self.queue.after(answer, at),
-            progress=self.progress.after(answer, at, is_waiting=is_waiting),
+            progress=self.progress.after(answer, at, is_waiting=uncommitted is not None),
             is_leader=answer.is_leader,
             uncommitted=uncommitted,
             delayed_index=delayed_index,
@@ -211,11 +213,11 @@ class Replication:
         return self.stored < entry.log_index and self.answered_at.since(entry.seen_at) >= REPLICATION_SECONDS
 
     def has_acknowledged(self, leader: Replication) -> bool:
-        """Return whether this server has stored the entry that its ``leader`` has not committed."""
+        """Return whether this server had stored an entry before its ``leader`` last reported it as uncommitted."""
         # A server whose state machine hangs can store an entry without acknowledging it.
         if leader.uncommitted is None or self.stored is None or self.queue.pending:
             return False
-        return self.stored >= leader.uncommitted.log_index
+        return self.stored >= leader.uncommitted.log_index and leader._has_lasted(self.stored_at, REPLICATION_SECONDS)
 
     def may_have_delayed(self, leader: Replication) -> bool:
         """Return whether the ``leader`` could not commit an entry in time that this server has not reported yet."""
@@ -264,12 +266,9 @@ class Replication:
     @property
     def is_still(self) -> bool:
         """Whether the commit index stands still, and no comparison with a leader shows whose fault that is."""
-        return self.progress.is_still and (self.is_leader or not self.is_compared)
-
-    @property
-    def has_committed_late(self) -> bool:
-        """Whether this leader has hung until its newest commit, so that only its next commit shows a recovery."""
-        return self.is_leader and self.progress.was_late
+        if self.is_leader:
+            return self.progress.is_still or self.progress.was_late  # Only a commit in time shows a recovery.
+        return self.progress.is_still and not self.is_compared
 
     @property
     def may_hang(self) -> bool:

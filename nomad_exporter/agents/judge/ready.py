@@ -47,8 +47,9 @@ NOT_COMMITTING = Remedy(
 """The remedy if the commit index of a leader stands still."""
 
 COMPARE_WITH_LEADER = Remedy(
-    "Compare commit_index on this server and on its leader (nomad agent-info). If they are equal, check the disk of "
-    "the leader. Otherwise check the disk of this server, and the network from the leader."
+    "Stop no follower. Compare commit_index on each server's own machine (nomad agent-info). If the leader's does not "
+    "rise within 75 seconds, check the leader's disk first. If only a follower is behind, check its disk and the "
+    "network from the leader."
 )
 """The remedy if the commit index of a follower stands still, and the exporter does not see the leader."""
 
@@ -312,7 +313,7 @@ def _find_replication_problem(replication: Replication, thresholds: Thresholds) 
         message = "The server responds, but does not store the entries that its leader commits."
         return _not_ready(VerdictReason.RAFT_APPLY_LAG, message, NOT_STORING)
     if replication.is_still:
-        message = "The server responds, but has committed no Raft entry for more than a minute."
+        message = "The server responds, but has gone more than a minute without committing a Raft entry."
         remedy = NOT_COMMITTING if replication.is_leader else COMPARE_WITH_LEADER
         return _not_ready(VerdictReason.RAFT_APPLY_LAG, message, remedy)
     if replication.is_hanging:

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.quorum.count import is_unhealthy
+from nomad_exporter.agents.judge.quorum.evidence import NO_RESPONSE_YET
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
@@ -116,7 +117,8 @@ def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
         are_enough_left = quorum.count.total - len(lost_voters) >= quorum.count.quorum_size
         return [] if are_enough_left else lost_voters
     unhealthy = {voter for voter, evidence in quorum.evidence.items() if is_unhealthy(evidence)}
-    doubtful = [quorum.names[voter] for voter in (unhealthy | quorum.unreachable) - quorum.lost.keys()]
+    silent = {voter for voter, doubt in quorum.unknown.items() if doubt == NO_RESPONSE_YET}
+    doubtful = [quorum.names[voter] for voter in (unhealthy | silent | quorum.unreachable) - quorum.lost.keys()]
     if kind is Kind.CLUSTER_UNKNOWN:
         return doubtful
     non_voters = [name for name in cluster.agents if name not in quorum.names.values()]

@@ -75,7 +75,7 @@ def _find_own_title(kind: Kind, cluster: ClusterState) -> str:
         return _LEADER_BLOCKED
     if kind is Kind.QUORUM_LOST and quorum.has_single_server:
         return _ONLY_SERVER_LOST
-    if kind is Kind.QUORUM_LOST and not cluster.has_leader:
+    if kind is Kind.QUORUM_LOST and quorum.may_be_hidden:
         return _NO_QUORUM_IN_SIGHT
     return ""
 

@@ -8,10 +8,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 from nomad_exporter.agents.judge.cluster import ClusterState
+from nomad_exporter.agents.judge.live import may_listen_elsewhere
 from nomad_exporter.agents.judge.quorum.remedies import unreachable_remedy
 from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.ready import JOIN_THE_SERVER
 from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.models import find_own_server
 from nomad_exporter.output.reports.remedy import Remedy
@@ -43,17 +45,20 @@ _CHECK_CATCHING_UP = (
 def with_evidence_of_cluster(problem: Problem, server: Snapshot, cluster: ClusterState) -> Problem:
     """Return the problem of a server with the texts that follow from what the other servers say, if there are any."""
     quorum = cluster.quorum
-    if quorum is None or not cluster.has_leader:
+    if quorum is None or not cluster.has_leader or quorum.is_quorum_lost:
         return problem
     if server.other_agent:
         if problem.reason is VerdictReason.NOT_YET_VOTER:
             return replace(problem, details=f"it was rebuilt and has not joined, and {problem.details}")
         return problem
     gossip_status = _gossip_status(server, quorum)
-    if _is_out_of_reach(server, quorum):
+    # The verdict about a server that has never answered has its own advice, because the address is only a guess.
+    has_never_answered = may_listen_elsewhere(server) and is_unresponsive(server)
+    if has_never_answered or _is_out_of_reach(server, quorum):
+        remedy = problem.remedy if has_never_answered else unreachable_remedy("the server")
         fact = f"the cluster has a quorum, and {_describe_gossip(gossip_status, quorum)}"
         problem = replace(problem, own_title=_UNREACHABLE, own_plural_title=_UNREACHABLE)
-        return _with_fact(problem, fact, unreachable_remedy("the server"))
+        return _with_fact(problem, fact, remedy)
     if problem.reason in _REASONS_OF_OUTSIDERS and quorum.leader not in ("", server.agent.name):
         return _as_outsider(problem, server, gossip_status, quorum)
     return problem
@@ -92,7 +97,7 @@ def _describe_gossip(status: str, quorum: QuorumState) -> str:
     return f"gossip reports the server as {status}" if status else "gossip does not list the server"
 
 
-def _with_fact(problem: Problem, fact: str, remedy: Remedy) -> Problem:
+def _with_fact(problem: Problem, fact: str, remedy: Remedy | None) -> Problem:
     """Return the problem with another remedy, and with a clause that both the page and the notification show."""
     message = f"{problem.message} {_capitalize(fact)}."
     return replace(problem, message=message, details=f"{fact}. {_capitalize(problem.details)}", remedy=remedy)

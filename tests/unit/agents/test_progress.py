@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
-from tests.support.fleets import Timeline
+from nomad_exporter.nomad.sources import SELF
+from tests.support.fleets import TIMED_OUT, Timeline
 
 ALL = {"s1", "s2", "s3"}
 
@@ -52,15 +53,15 @@ def test_time_without_answers_proves_little():
 def test_leader_counts_again_after_a_commit_in_time():
     timeline = standing(120)
     timeline.poll_all(135, 21)
-    assert timeline.safe() == {"s1"}
+    assert timeline.reasons(Question.QUORUM)["s2"] is VerdictReason.NO_LEADER
 
     timeline.poll_all(150, 22)
     assert timeline.safe() == ALL
 
 
 def test_leader_that_waits_for_its_followers_does_not_hang():
-    timeline = Timeline()
-    for at in range(0, 120, 15):
+    timeline = standing(60)
+    for at in range(75, 200, 15):
         timeline.poll(1, at, 20, last_log_index=21)
 
     assert timeline.reasons(Question.READY)["s1"] is VerdictReason.OK
@@ -70,7 +71,7 @@ def test_leader_that_waits_for_its_followers_does_not_hang():
 def test_followers_show_the_fault_if_the_leader_is_not_monitored(monitored, is_quorum_lost):
     follower = standing(75, monitored).evaluations()["s2"]
 
-    assert str(follower.verdicts[Question.READY].remedy).startswith("Compare commit_index on this server and on its")
+    assert "check the leader's disk first" in str(follower.verdicts[Question.READY].remedy)
     assert follower.quorum_state.is_quorum_lost is is_quorum_lost
 
 
@@ -99,3 +100,26 @@ def test_entry_that_is_only_stored_does_not_end_the_hang():
         timeline.poll_all(at, 20, last_log_index=21)
 
     assert timeline.reasons(Question.READY)["s1"] is VerdictReason.RAFT_APPLY_LAG
+
+
+def test_followers_that_have_just_recovered_do_not_make_the_leader_hang():
+    timeline = standing(0)
+    for at in (15, 30):
+        timeline.poll(1, at, 20, last_log_index=21)
+    for follower in (2, 3):
+        timeline.poll(follower, 35, 21)
+
+    assert not timeline.safe()
+
+
+def test_witness_whose_log_stands_still_proves_no_quorum():
+    timeline = standing(0)
+    for hidden in (1, 2):
+        timeline.silence(hidden, 1)
+        timeline.record(hidden, 2, SELF, TIMED_OUT)
+    for at in range(15, 90, 15):
+        timeline.poll(3, at, 20)
+
+    verdict = timeline.evaluations()["s3"].verdicts[Question.QUORUM]
+    assert verdict.reason is VerdictReason.QUORUM_LOST
+    assert "check the leader's disk first" in str(verdict.remedy)

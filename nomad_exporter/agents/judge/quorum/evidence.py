@@ -36,6 +36,8 @@ class Loss(StrEnum):
     FORGOTTEN = "not in gossip any more"
     LAGGING = "not storing new entries"
     HANGING = "not applying entries"
+    STILL = "not committing entries"
+    """The leader is not seen, so the fault may be the leader's."""
 
 
 def collect_evidence(
@@ -106,7 +108,7 @@ def _keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool
         return False
 
     # A suspicion of a fault is enough to keep the server from counting.
-    if own_log.may_hang or own_log.has_committed_late or own_log.lagging_answers:
+    if own_log.may_hang or own_log.lagging_answers:
         return None
     if leader_log and own_log.may_have_delayed(leader_log):
         return None
@@ -187,6 +189,8 @@ def _find_loss_by_polls(
         return Loss.HANGING
     if _is_stalled_by_itself(voter, leader, lookup):
         return Loss.HANGING
+    if any(view.replication and view.replication.is_still for view in views):
+        return Loss.STILL
     if any(_keeps_up(view, leader, thresholds) is False for view in views):
         return Loss.LAGGING
     return None
@@ -214,8 +218,6 @@ def find_doubt(voter: RaftServer, evidence: Evidence, lookup: ServerLookup) -> s
     replications = [view.replication for view in lookup.views_of(voter) if view.replication]
     if any(replication.may_hang for replication in replications):
         return "its state machine may hang"
-    if any(replication.has_committed_late for replication in replications):
-        return "its last commit was late"
     if any(replication.lagging_answers for replication in replications):
         return "it seems to store no new entries"
     silent_sources = sorted(source for source, is_healthy in evidence.items() if is_healthy is None)

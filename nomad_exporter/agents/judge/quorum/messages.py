@@ -66,7 +66,7 @@ def describe_visible_voters(state: QuorumState) -> str:
 def describe_lost_quorum(state: QuorumState) -> str:
     """Format the message about too few voters. If some are only silent, say what that leaves open."""
     message = describe_voters(state)
-    if Loss.UNRESPONSIVE in state.lost.values() and not state.has_single_server:
+    if state.may_be_hidden:
         message += " The exporter cannot tell dead servers from a split network."
     return message
 

@@ -27,7 +27,8 @@ def find_unreachable(
 ) -> frozenset[RaftServer]:
     """Return the voters that seem ``lost`` because they do not respond, although the witnesses contradict that."""
     silent = {voter for voter, loss in lost.items() if loss is Loss.UNRESPONSIVE}
-    if not silent or not lookup.witnesses:
+    # A witness whose log stands still shows that a majority runs, but not that the majority takes writes.
+    if not silent or all(view.replication and view.replication.is_still for view in lookup.witnesses):
         return frozenset()
     total = len(set(authoritative.voters))
     spare = total - quorum_size(total)
@@ -90,8 +91,11 @@ def _views_of(voters: Iterable[RaftServer], lookup: ServerLookup) -> list[View]:
     return [view for voter in voters for view in lookup.views_of(voter)]
 
 
-def _is_after_trouble(instant: Instant | None, servers: Iterable[View], seconds: float) -> bool:
+def _is_after_trouble(instant: Instant | None, servers: Collection[View], seconds: float) -> bool:
     """Return whether an instant is at least ``seconds`` after the trouble of each of these servers began."""
     if instant is None:
         return False
-    return all(instant.since(server.changed_at) >= seconds for server in servers if server.changed_at)
+    starts = [server.changed_at for server in servers]
+    # A server can have been without a leader long before it fell silent.
+    starts += [server.health_answered_at for server in servers if server.is_unresponsive]
+    return all(instant.since(start) >= seconds for start in starts if start)

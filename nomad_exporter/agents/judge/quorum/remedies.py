@@ -9,6 +9,7 @@ from nomad_exporter.agents.judge.quorum.count import EvidenceSource
 from nomad_exporter.agents.judge.quorum.evidence import NO_RESPONSE_YET, Loss
 from nomad_exporter.agents.judge.quorum.messages import format_names
 from nomad_exporter.agents.judge.quorum.state import QuorumState
+from nomad_exporter.agents.judge.ready import COMPARE_WITH_LEADER
 from nomad_exporter.agents.judge.reasons import ASK_ELSEWHERE, LAST_RESORT
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.models import RaftServer
@@ -84,6 +85,8 @@ def silent_voters_remedy(state: QuorumState) -> Remedy | None:
 
 def lost_quorum_remedy(state: QuorumState) -> Remedy:
     """Return the remedy for a lost quorum. It names only the lost voters, because the others just lack a leader."""
+    if Loss.STILL in state.lost.values():
+        return COMPARE_WITH_LEADER
     absent = _lost_voters(state, Loss.UNRESPONSIVE, Loss.FORGOTTEN)
     if absent and state.has_single_server:
         return Remedy(
@@ -91,8 +94,9 @@ def lost_quorum_remedy(state: QuorumState) -> Remedy:
             "there, check the network from the exporter. While the server is down, Nomad schedules nothing."
         )
     sentences = ["Stop no server that works."]
-    if absent:
+    if state.may_be_hidden:
         sentences = [ASK_ELSEWHERE, "Otherwise stop no server that works."]
+    if absent:
         sentences.append(
             f"Bring back {format_names(state, absent)}: check Nomad there (systemctl status nomad), then the network "
             "from the other servers and from the exporter."
@@ -116,6 +120,8 @@ def shortage_remedy(state: QuorumState) -> Remedy | None:
             "can return. Only if a server is gone for good, remove it from Raft."
         )
         return Remedy(advice, commands, is_action=True)
+    if Loss.STILL in state.lost.values():
+        return COMPARE_WITH_LEADER
     stuck = _lost_voters(state, Loss.LAGGING, Loss.HANGING)
     if stuck:
         names = format_names(state, stuck)

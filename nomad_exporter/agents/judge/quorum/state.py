@@ -154,6 +154,12 @@ class QuorumState:
         return self.is_stalled or self.count.total - len(self.lost) < self.count.quorum_size
 
     @property
+    def may_be_hidden(self) -> bool:
+        """Whether silence alone denies the quorum, so that the fault may be only in the network."""
+        silent = sum(loss is Loss.UNRESPONSIVE for loss in self.lost.values())
+        return self.count.total - silent < self.count.quorum_size and not self.has_single_server
+
+    @property
     def failure_tolerance(self) -> int | None:
         """The number of healthy voters that can be lost; negative if quorum is lost, None if it is not known."""
         unknown = self.voters_by_health[VoterHealth.UNKNOWN]

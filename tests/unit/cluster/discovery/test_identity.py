@@ -439,3 +439,13 @@ def test_rebuilt_machine_that_has_not_joined_is_described_as_that(name, reason, 
     pass_time(watcher.cluster, 0 if name == "c2" else 2 * LOST_SECONDS)
     [problem] = [each for each in watcher.run(2).faults() if each.cause is None]
     assert (problem.name, "rebuilt" in problem.details, advice in str(problem.remedy)) == (setup.name, True, True)
+
+
+def test_server_behind_a_firewall_is_the_only_problem_of_a_new_exporter():
+    watcher = Watcher()
+    redirect(watcher, "127.0.1.3", "127.0.9.9")
+
+    roots = [problem for problem in watcher.run(2).faults() if problem.cause is None]
+
+    assert [problem.name for problem in roots] == ["s3"]
+    assert roots[0].message.endswith("The cluster has a quorum, and gossip reports the server as alive.")
