@@ -116,8 +116,18 @@ def agent_verdict(
     if expected and not is_answer_of(expected, server.view.agent_self):
         message = f"Do not stop: the agent is meant to be {expected.name}, but another server answers at its address."
         return quorum_verdict(VerdictReason.SEVERAL_AGENTS, message, CORRECT_ADDRESS)
+    return _server_verdict_with_lockout(snapshot, server, thresholds)
+
+
+def _server_verdict_with_lockout(snapshot: Snapshot, server: ServerQuorum, thresholds: Thresholds) -> Verdict:
+    """Return the verdict about a server. If it locks the exporter out, claim no lost leader, and stop no leader."""
     verdict = server_verdict(server.view, server.quorum_state, thresholds)
     lockout = find_lockout(snapshot)
-    if lockout and verdict.reason in (VerdictReason.NO_LEADER, VerdictReason.UNKNOWN):
+    if lockout is None:
+        return verdict
+    if verdict.reason in (VerdictReason.NO_LEADER, VerdictReason.UNKNOWN):
+        return lockout_verdict(lockout)
+    # After a CA has expired, the followers still work over their old connections. An election needs new connections.
+    if verdict.ok and server.quorum_state and server.quorum_state.leader == server.view.agent:
         return lockout_verdict(lockout)
     return verdict

@@ -92,6 +92,13 @@ def test_server_at_its_limit_may_stop_only_if_enough_others_are_proven_healthy()
     assert not safe(fleet)
 
 
+def test_leader_that_locks_the_exporter_out_may_not_stop():
+    fleet = confirmed(cluster(3), "s2", "s3")
+    fleet["s1"] = locked(fleet["s1"], EXPIRED)
+
+    assert reasons(fleet)["s1"] is VerdictReason.UNKNOWN
+
+
 def test_loss_of_large_packets_is_no_silence():
     fleet = {name: without_large_packets(server) for name, server in cluster(3).items()}
 
