@@ -101,7 +101,7 @@ def failure_gap(failure: Failure, reason: GapReason = GapReason.UNREAD) -> JobsG
 def waiting_gap(reason: GapReason, *, can_ask_server: bool) -> JobsGap:
     """Return the gap of a region whose jobs are unread or outdated, although no read has failed."""
     if not can_ask_server:
-        return JobsGap(reason, "no monitored server responds and reaches a leader", _NO_SERVER_REMEDY)
+        return JobsGap(reason, "no monitored server is known to reach a leader", _NO_SERVER_REMEDY)
     if reason is GapReason.UNREAD:
         return _FIRST_READ
     return JobsGap(reason, "the next read has not ended", Remedy("Wait for the next read (--poll.jobs-interval)."))

@@ -59,7 +59,7 @@ def test_gap_names_the_failure_of_the_read(site):
 def test_gap_says_if_no_server_can_be_asked(site):
     read(site, Jobs())
     site.store.record(SERVER, failed(HEALTH))
-    assert gap(site, MAX_AGE + 1) == ("outdated", "no monitored server responds and reaches a leader")
+    assert gap(site, MAX_AGE + 1) == ("outdated", "no monitored server is known to reach a leader")
 
 
 def test_missing_capability_is_named_whether_or_not_it_is_a_failure(site):
