@@ -338,6 +338,12 @@ groups:
             nomad_cluster_has_leader == 1 unless on (job, nomad_cluster, nomad_region)
               (last_over_time(nomad_cluster_failure_tolerance[3m]) < 0 and last_over_time(nomad_cluster_has_leader[3m]) == 1)
           )
+          # If every exporter is locked out, the samples above are from before the lockout.
+          unless on (job, nomad_cluster, nomad_region) (
+            nomad_cluster_state{state="unknown"} == 1
+            and on (job, instance, nomad_cluster) nomad_exporter_poll_failing{reason=~"connection_limit|tls|certificate_expired"}
+            unless on (job, nomad_cluster, nomad_region) nomad_cluster_has_leader
+          )
           or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadQuorumLost"})
         for: 0s
         labels:
@@ -376,6 +382,12 @@ groups:
               * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
             ) == 0
             or nomad:cluster_failure_tolerance:best < 0
+          )
+          # If every exporter is locked out, the samples above are from before the lockout.
+          unless on (job, nomad_cluster, nomad_region) (
+            nomad_cluster_state{state="unknown"} == 1
+            and on (job, instance, nomad_cluster) nomad_exporter_poll_failing{reason=~"connection_limit|tls|certificate_expired"}
+            unless on (job, nomad_cluster, nomad_region) nomad_cluster_has_leader
           )
           or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadNoLeader"})
         for: 2m
