@@ -20,6 +20,8 @@ from nomad_exporter.nomad.client.proxy import connect_to_proxy, open_tunnel
 from nomad_exporter.nomad.client.resolver import resolve
 from nomad_exporter.nomad.client.sockets import connect, remaining
 from nomad_exporter.nomad.client.tls import Certificates, Trust, not_after, unverified_context
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.statuses import is_at_connection_limit
 
 LOOKUP_SECONDS = 0.5
 """The timeout of the name lookup before an expired connection is replaced.
@@ -69,6 +71,11 @@ class Connections(HTTPAdapter):
         limits: Limits = timeout  # The adapter interface of requests has no other parameter that can carry the limits.
         message = format_request(str(request.method), self._request_target(str(request.url)), request.headers)
         idle = self._take_idle()
+        if idle and time.monotonic() >= idle.expires_at:
+            response = self._replace(idle, message, limits)
+            if response:
+                return response
+            idle = self._with_expiry(idle.sock)
         if idle:
             try:
                 return self._exchange(idle, message, limits)
@@ -77,11 +84,34 @@ class Connections(HTTPAdapter):
                     raise
                 self.closures += 1
         # Connect outside the except block, so that a second failure does not have the first failure as its context.
+        return self._exchange(self._connect(limits), message, limits)
+
+    def _replace(self, expired: _Connection, message: bytes, limits: Limits) -> RawResponse | None:
+        """Send a request on a new connection, and close the ``expired`` connection.
+
+        While DNS is down or the agent is at its connection limit, an expired connection is better than none. In these
+        cases, leave it open and return None.
+        """
+        if not self._can_look_up():
+            return None
+        try:
+            response = self._exchange(self._connect(limits), message, limits)
+        except Dropped:
+            return None
+        except BaseException:
+            expired.sock.close()
+            raise
+        if _is_rejection(response):
+            return None
+        expired.sock.close()
+        return response
+
+    def _connect(self, limits: Limits) -> _Connection:
         context = self.trust.context if self.trust else None
         cpu_before = time.thread_time()
         sock = self._open(context, limits.deadline)
         self._network.ages.record(time.thread_time() - cpu_before)
-        return self._exchange(self._with_expiry(sock), message, limits)
+        return self._with_expiry(sock)
 
     def close(self) -> None:
         """Close the idle connections now, and each connection in use after its request."""
@@ -128,7 +158,8 @@ class Connections(HTTPAdapter):
         except BaseException:
             connection.sock.close()
             raise
-        if response.is_reusable and self._can_keep:
+        # Nomad closes a connection that it has rejected, whatever the headers say.
+        if response.is_reusable and self._can_keep and not _is_rejection(response):
             self._keep(connection)
         else:
             connection.sock.close()
@@ -139,15 +170,11 @@ class Connections(HTTPAdapter):
         return _Connection(sock, time.monotonic() + self._network.ages.find(self._agent.name))
 
     def _take_idle(self) -> _Connection | None:
-        """Return an idle connection that can be used, or None. Close the idle connections that cannot be used."""
+        """Return an idle connection that is still open, or None. Discard those that the agent has closed."""
         while idle := self._pop_idle():
-            if _has_input(idle.sock):
-                self.closures += 1
-            elif time.monotonic() < idle.expires_at:
+            if not _has_input(idle.sock):
                 return idle
-            elif not self._can_look_up():
-                # While DNS is down, an expired connection is better than none.
-                return self._with_expiry(idle.sock)
+            self.closures += 1
             idle.sock.close()
         return None
 
@@ -224,6 +251,10 @@ class Connections(HTTPAdapter):
         self.open_sockets.add(sock)
         if self._is_aborted:
             self.abort()
+
+
+def _is_rejection(response: RawResponse) -> bool:
+    return is_at_connection_limit(Reply(response.status_code, response.content))
 
 
 def _has_input(sock: socket.socket) -> bool:

@@ -440,6 +440,21 @@ def test_old_connection_stays_in_use_while_the_name_is_unknown(monkeypatch: pyte
     assert agent.paths() == [[b"/1", b"/2"]]
 
 
+TOO_MANY = b"HTTP/1.1 429 No\r\nContent-Length: 50\r\n\r\nYour IP is issuing too many concurrent connections"
+
+
+@pytest.mark.usefixtures("no_age")
+@pytest.mark.parametrize("rejection", [NOTHING, TOO_MANY], ids=["closed", "429"])
+def test_old_connection_stays_in_use_while_the_agent_rejects_new_connections(rejection):
+    agent = KeepAliveAgent([COMPLETE] * 3, [rejection], [rejection])
+    with scripted(agent) as address, transport(address) as wire:
+        replies = [wire.get(path, PATIENCE) for path in ("/1", "/2", "/3")]
+
+    assert replies == [Reply(200, b"body")] * 3
+    assert agent.paths()[0] == [b"/1", b"/2", b"/3"]
+    assert wire.closures == 0
+
+
 def unknown_name(*_: object) -> NoReturn:
     raise socket.gaierror(socket.EAI_AGAIN, "no name server")
 
