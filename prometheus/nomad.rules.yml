@@ -513,7 +513,7 @@ groups:
               and on (job, nomad_cluster, nomad_region) nomad:cluster_voters:count >= nomad:cluster_voters_expected:best
             )
           )
-          unless on (job, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="leader_hangs"}
+          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_problem_start_timestamp_seconds{kind="leader_hangs"}[1m])
           and on (job, nomad_cluster, nomad_region, agent, member) nomad:agent_ready:best{role!="client"} == 0
           and on (job, nomad_cluster, nomad_region) min_over_time(nomad:cluster_has_leader:best[1m]) == 1
           or group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadLeaderContactLost"})
@@ -543,11 +543,13 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderContactLost'
 
       # The causes are a full disk, a state machine that hangs, or a backlog above --verdict.max-apply-lag.
+      # If the leader hangs, NomadLeaderHangs fires instead.
       - alert: NomadApplyLag
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (
             nomad:agent_problem:confirmed{kind="agent_not_ready", cause="raft_apply_lag"}
           )
+          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_problem_start_timestamp_seconds{kind="leader_hangs"}[1m])
           and on (job, nomad_cluster, nomad_region, agent, member) nomad:agent_ready:best{role!="client"} == 0
           or group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadApplyLag"})
         for: 0s
@@ -977,7 +979,7 @@ groups:
               or nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"node_lost|node_disconnected", cause!="ended"}
                 unless on (job, nomad_cluster, nomad_region, agent) last_over_time(nomad:node_ephemeral:info[5m])
                 # A leader that nobody reaches calls every client lost.
-                unless on (job, instance, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="leader_hangs"}
+                unless on (job, instance, nomad_cluster, nomad_region) last_over_time(nomad_problem_start_timestamp_seconds{kind="leader_hangs"}[1m])
               or nomad_problem_start_timestamp_seconds and on (job, nomad_cluster, nomad_region, agent, kind, driver) nomad:node_problem:confirmed
             )
             and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes

@@ -9,7 +9,14 @@ from tests.support.rule_tests import START, begun, changed, ended, firing_alerts
 
 MINUTES = START + 10
 REGION = 'job="nomad",instance="e1:9441",nomad_cluster="prod",nomad_region="global"'
-ALERTS = ["NomadQuorumLost", "NomadLeaderHangs", "NomadLeaderContactLost", "NomadNodeDown", "NomadPollFailing"]
+ALERTS = [
+    "NomadApplyLag",
+    "NomadQuorumLost",
+    "NomadLeaderHangs",
+    "NomadLeaderContactLost",
+    "NomadNodeDown",
+    "NomadPollFailing",
+]
 USELESS_LEADER = [flat(STATE + ".no_leader", 1), flat(STATE + ".ok", 0)]
 
 
@@ -25,8 +32,9 @@ def firing(series, folder):
     return {labels["alertname"]: texts for labels, texts in firing_alerts(series, ALERTS, MINUTES - 1, folder)}
 
 
-def test_blocked_leader_is_one_alert_with_the_texts_of_its_problem(tmp_path):
-    series = fault(*USELESS_LEADER, *not_ready("s2", "leader_contact_lost"), *down("1"))
+@pytest.mark.parametrize("reason", ["leader_contact_lost", "raft_apply_lag"])
+def test_useless_leader_is_one_alert_with_the_texts_of_its_problem(tmp_path, reason):
+    series = fault(*USELESS_LEADER, *not_ready("s2", reason), *down("1"))
     series[problem(REGION, "leader_hangs", summary="Nobody reaches s1.", remedy="Open it.")] = [(1, MINUTES)]
 
     [(name, texts)] = firing(series, tmp_path).items()
