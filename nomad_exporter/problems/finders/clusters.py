@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus, cluster_verdict
-from nomad_exporter.agents.judge.quorum.messages import describe_visible_voters, describe_voters, format_names
-from nomad_exporter.agents.judge.quorum.remedies import unreachable_remedy
+from nomad_exporter.agents.judge.quorum.messages import describe_visible_voters, describe_voters
+from nomad_exporter.agents.judge.quorum.remedies import running_voters_remedy
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
@@ -46,8 +46,8 @@ def problems_of_clusters(situation: Situation) -> Iterator[Problem]:
         if is_only_degraded:
             remedy = Remedy(_RESTORE_VOTERS, nomad_command("server members", region=cluster.region))
         quorum = cluster.quorum
-        if quorum and quorum.unreachable and verdict.ok:
-            remedy = unreachable_remedy(format_names(quorum, quorum.unreachable))
+        if quorum and verdict.ok:
+            remedy = running_voters_remedy(quorum) or remedy
         if quorum and kind is Kind.NO_TOLERANCE and verdict.reason is VerdictReason.WOULD_LOSE_QUORUM:
             message = describe_voters(quorum)  # The verdict's message answers a question that nobody has asked here.
         if quorum and cluster.has_omitted_servers:

@@ -26,7 +26,9 @@ UNSEEN_LINKS = "This assumes that the followers reach each other, which the expo
 _NOT_READY = "not ready"
 """The condition of a voter that is unhealthy but not lost."""
 
-_CONDITIONS = (*Loss, _NOT_READY)
+_DISPUTED = "not alive in every server's gossip"
+
+_CONDITIONS = (*Loss, _NOT_READY, _DISPUTED)
 """The conditions of unhealthy voters, in the order in which a message names them."""
 
 
@@ -103,9 +105,10 @@ def _end_with_causes(message: str, state: QuorumState) -> str:
 def _describe_unhealthy_voters(state: QuorumState) -> list[str]:
     """Return one phrase for each condition of unhealthy voters, such as "s1, s2 are not responding"."""
     voters_by_condition: dict[str, list[RaftServer]] = defaultdict(list)
+    conditions = {**dict.fromkeys(state.disputed_in_gossip, _DISPUTED), **state.lost}
     for voter, evidence in state.evidence.items():
         if is_unhealthy(evidence):
-            voters_by_condition[state.lost.get(voter, _NOT_READY)].append(voter)
+            voters_by_condition[conditions.get(voter, _NOT_READY)].append(voter)
     phrases = []
     for condition in _CONDITIONS:
         voters = voters_by_condition.get(condition)

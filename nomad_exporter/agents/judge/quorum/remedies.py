@@ -61,6 +61,20 @@ def unreachable_remedy(servers: str) -> Remedy:
     )
 
 
+def running_voters_remedy(state: QuorumState) -> Remedy | None:
+    """Return the remedy for voters that run, but do not count because of a firewall or of gossip. Otherwise None."""
+    if state.unreachable:
+        return unreachable_remedy(format_names(state, state.unreachable))
+    if not state.disputed_in_gossip:
+        return None
+    names = format_names(state, state.disputed_in_gossip)
+    return Remedy(
+        f"Compare nomad server members on each server, and check the gossip port (4648, TCP and UDP) of {names}. "
+        "After a partition, gossip can keep a returned server as leaving. If that lasts, restart the returned server "
+        "when /health/quorum allows it."
+    )
+
+
 def blocked_leader_remedy(state: QuorumState, leader: RaftServer) -> Remedy:
     """Return the remedy for a leader that no follower reaches."""
     name = state.names[leader]
@@ -138,7 +152,7 @@ def shortage_remedy(state: QuorumState) -> Remedy | None:
     if are_voters_missing and (are_all_healthy or state.has_too_few_monitored):
         return _bring_back("the servers that are missing (nomad server members)")
     if not are_all_healthy:
-        return None
+        return running_voters_remedy(state)
     if state.has_single_server:
         return ACCEPT_THE_OUTAGE
     return Remedy(

@@ -122,6 +122,15 @@ class QuorumState:
         return [voter for voter in self.unknown if self.evidence[voter] == {EvidenceSource.GOSSIP: True}]
 
     @property
+    def disputed_in_gossip(self) -> list[RaftServer]:
+        """The voters whose own polls prove them healthy, although some server's gossip does not call them alive."""
+        return [
+            voter
+            for voter, evidence in self.evidence.items()
+            if evidence.get(EvidenceSource.DIRECT) and evidence[EvidenceSource.GOSSIP] is False
+        ]
+
+    @property
     def has_too_few_monitored(self) -> bool:
         """Whether some voters are ``unmonitored``, and nothing suggests a fault of any voter."""
         return self.has_no_doubt_but_unmonitored and not self.lost

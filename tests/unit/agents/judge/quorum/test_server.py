@@ -215,6 +215,8 @@ def test_server_that_left_gossip_remains_an_unhealthy_voter() -> None:
 def test_voter_that_is_not_alive_in_gossip_is_unhealthy(status: str) -> None:
     fleet = cluster(3, **{status: [3]})
 
+    assert quorum(fleet, "s2").message.endswith("(s3 is not alive in every server's gossip).")
+    assert "gossip port (4648, TCP and UDP) of s3" in str(quorum(fleet, "s2").remedy)
     assert numbers(fleet) == (3, 2, 0)
     assert safe(fleet) == {"s3"}
 
