@@ -131,8 +131,9 @@ def test_pair_has_one_row_for_a_job(expect, other_view, shown):
 
 def test_cut_off_client_has_one_row(expect):
     lost = problem("node_lost", "clients", agent="c1", cause="servers_unreachable")
+    not_ready = problem("agent_not_ready", "clients", agent="c1", cause="servers_unreachable")
 
-    expect(FLEET, lost | problem("agent_not_ready", "clients", agent="c1"), [{"summary": "node_lost"}])
+    expect(FLEET, lost | not_ready, [{"summary": "node_lost"}])
 
 
 def test_dead_client_has_one_row(expect):

@@ -13,6 +13,7 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.metrics import PROBLEMS
 from nomad_exporter.problems.record.findings import ENDED, RECURRING
+from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
 from nomad_exporter.problems.traits import Severity
 from tools.dashboards.links import cell, row_link
 from tools.dashboards.panels.tables import AllClear, Hidden, Label, Sentences, Value, table
@@ -88,8 +89,9 @@ _OF_ANY_AGENT = present(f'kind=~"{OF_AGENTS}"')
 _UNLESS_READY = f"unless on ({AGENT}) (nomad_agent_ready == 1 unless on (job, instance, {AGENT}) {_OF_ANY_AGENT})"
 _UNLESS_DOWN = f"unless on ({AGENT}) {of_kinds(Kind.NODE_LOST, Kind.NODE_DISCONNECTED)}"
 
-_CUT_OFF_NODES = present(f'kind=~"{pattern(Kind.NODE_LOST, Kind.NODE_DISCONNECTED)}"', 'cause="servers_unreachable"')
-_UNLESS_CUT_OFF = f"unless on ({AGENT}, nomad_fault) {_CUT_OFF_NODES}"
+_CUT_OFF = "|".join(CUT_OFF_REASONS)
+_CUT_OFF_CLIENTS = present(f'kind="{Kind.AGENT_NOT_READY.label}"', f'cause=~"{_CUT_OFF}"')
+_OTHERS_NOT_READY = present(f'kind="{Kind.AGENT_NOT_READY.label}"', f'cause!~"{_CUT_OFF}"')
 
 _SILENT_CLIENTS = present(f'kind="{Kind.CLIENT_SILENT.label}"', f'cause!="{RECURRING}"')
 _RECURRING_CLIENTS = present(f'kind="{Kind.CLIENT_SILENT.label}"', f'cause="{RECURRING}"')
@@ -138,10 +140,10 @@ _ALL_ROWS: Parts = {
     "Clients that respond to no exporter. A node that is down has its row already.": _agent_rows(
         f"{_SILENT_CLIENTS} unless on ({AGENT}) nomad_agent_ready == 1 {_UNLESS_DOWN}", "client"
     ),
-    "Clients that stop responding again and again.": _agent_rows(f"{_RECURRING_CLIENTS} {_UNLESS_DOWN}", "client"),
-    "Agents that no exporter sees ready.": _agent_rows(
-        f"{of_kinds(Kind.AGENT_NOT_READY)} {_UNLESS_READY} {_UNLESS_CUT_OFF}", "cluster"
+    "Clients that stop responding again and again, or reach no server.": _agent_rows(
+        f"({_RECURRING_CLIENTS} or {_CUT_OFF_CLIENTS}) {_UNLESS_DOWN}", "client"
     ),
+    "Agents that no exporter sees ready.": _agent_rows(f"{_OTHERS_NOT_READY} {_UNLESS_READY}", "cluster"),
     **_UNREAD_JOBS,
     "Regions whose nodes no exporter can list.": _region_rows(
         f"{of_kinds(Kind.NODES_UNREAD)} unless on ({CLUSTER}) nomad_cluster_nodes", "exporter"
