@@ -356,17 +356,18 @@ groups:
             Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} had lost its quorum.
             {{- else -}}
             Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has no quorum
-            that an exporter can see:
-            {{ with printf "nomad:cluster_servers_live:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            of
-            {{ with printf "nomad:cluster_servers:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            servers respond. Without a quorum, Nomad cannot place or replace allocations.
+            that an exporter can see.
+            {{ with printf `max(nomad_cluster_voters{health="unhealthy", job=%q, nomad_cluster=%q, nomad_region=%q}) > 0` $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
+            Voters that do not respond or do not keep up: at least {{ . | first | value }} of
+            {{ with printf "nomad:cluster_voters:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}.
+            {{ end -}}
+            Without a quorum, Nomad cannot place or replace allocations.
             {{- end }}
           description: >-
             {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
             {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Dead servers and a split network look the same, so ask on other servers' machines
-            whether the cluster has a leader. First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+            whether the cluster has a leader. First look: `nomad server members`.
             If there is a leader, check only the network and the servers' disks. Otherwise start the servers that are down, and restart no server that runs.
             If too many servers are lost for good, follow https://developer.hashicorp.com/nomad/docs/manage/outage-recovery
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadQuorumLost'
@@ -1810,10 +1811,12 @@ groups:
         annotations:
           summary: >-
             The exporter gets no answer from any agent of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}, so the
-            state of Nomad is unknown. Polls fail because of TLS, credentials, DNS, a proxy or an internal error.
+            state of Nomad is unknown. Polls fail because of an expired or rejected certificate, credentials, DNS, a proxy
+            or an internal error.
           description: >-
             The exporter will soon report all agents as not ready, and a load balancer that asks the exporter will stop using
-            them. Do not restart Nomad. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
+            them. If the CA has expired, the agents cannot connect to each other either. Do not restart Nomad.
+            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllPollsFailing'
 
       - alert: NomadAclOff

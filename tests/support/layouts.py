@@ -193,7 +193,9 @@ def _cluster(labels: str, monitored: Fleet, machines: Fleet) -> Iterator[tuple[s
     quorum = voters // 2 + 1
     sees_leader = has_leader and any(server.is_live for server in servers)
     yield f"nomad_cluster_has_leader{{{labels}}}", int(sees_leader)
-    yield f'nomad_cluster_voters{{{labels},health="unknown"}}', voters
+    lost = sum(not server.is_live for server in servers)
+    yield f'nomad_cluster_voters{{{labels},health="unhealthy"}}', lost
+    yield f'nomad_cluster_voters{{{labels},health="unknown"}}', voters - lost
     yield f"nomad_cluster_voters_expected{{{labels}}}", voters
     yield f"nomad_cluster_quorum_size{{{labels}}}", quorum
     if len(servers) == voters:

@@ -17,7 +17,7 @@ from nomad_exporter.output.reports.report import OK_REASON
 OUTAGE_RECOVERY_GUIDE = "https://developer.hashicorp.com/nomad/docs/manage/outage-recovery"
 
 ASK_ELSEWHERE = (
-    "First ask on the other servers' machines whether the cluster has a leader (nomad operator raft list-peers). If "
+    "First ask on the other servers' machines whether the cluster has a leader (nomad server members). If "
     "it has, repair only the network."
 )
 """The beginning of each remedy for a quorum that may only be hidden. A recovery would then create a second cluster."""

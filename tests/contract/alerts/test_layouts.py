@@ -172,7 +172,8 @@ def test_incident(complaints: Mapping[str, Sequence[str]], name: str) -> None:
 
 SUMMARIES = {
     ("all servers killed", "NomadQuorumLost"): (
-        "Cluster prod/global has no quorum that an exporter can see: 0 of 3 servers respond. "
+        "Cluster prod/global has no quorum that an exporter can see. "
+        "Voters that do not respond or do not keep up: at least 3 of 3. "
         "Without a quorum, Nomad cannot place or replace allocations.",
         "Not responding: s1.global, s2.global, s3.global. Dead servers and a split network look the same, so ask",
     ),
