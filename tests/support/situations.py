@@ -12,6 +12,7 @@ from nomad_exporter.agents.judge.evaluate import evaluate
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.findings import Finding
+from nomad_exporter.problems.situation.cut_off_servers import advise_servers
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.web.status.overview import Overview, build_overview
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead, leaderless
@@ -33,7 +34,7 @@ def with_dead(*names: str, voters: int = 3) -> Fleet:
 def situation_of(fleet: Fleet | None = None, **fields: Any) -> Situation:
     """Return the situation of a fleet in the region ``global``. By default, the fleet is healthy."""
     snapshots = [replace(snapshot, region="global") for snapshot in (fleet or with_dead()).values()]
-    agents = evaluate(snapshots, snapshots, AT, THRESHOLDS)
+    agents = advise_servers(evaluate(snapshots, snapshots, AT, THRESHOLDS), lambda _: snapshots, AT, THRESHOLDS)
     listed = {"default"} - {discovery.cluster for discovery in fields.get("discoveries", ())}
     clusters = cluster_states(agents, {"default"}, AT, THRESHOLDS, listed=listed)
     # Fleets are polled at AT, and nodes and jobs are read before NOW.

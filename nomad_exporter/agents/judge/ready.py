@@ -182,12 +182,12 @@ def find_identity_problem(question: Question, snapshot: Snapshot) -> Verdict | N
 
 def _rebuilt_verdict(question: Question, snapshot: Snapshot) -> Verdict:
     agent = snapshot.agent
-    message = f"{agent.name} was rebuilt: it answers with a new ID, and has not joined the cluster."
+    message = "The machine was rebuilt, and has not joined the cluster with its new ID."
     remedy = REGISTER_THE_CLIENT if agent.is_client else JOIN_THE_SERVER
     if question is Question.QUORUM:
         return Verdict(question, VerdictReason.SEVERAL_AGENTS, message, remedy)
     reason = VerdictReason.NOT_REGISTERED if agent.is_client else VerdictReason.NOT_YET_VOTER
-    return Verdict(question, reason, message, remedy)
+    return Verdict(question, reason, message, remedy, finding=message)
 
 
 def _find_health_problem(health: Health | None) -> Verdict | None:

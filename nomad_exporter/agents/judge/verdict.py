@@ -22,6 +22,8 @@ class Verdict:
     message: str
     own_remedy: Remedy | None = None
     """A remedy for this situation; None if the general remedy of the reason applies."""
+    finding: str = ""
+    """The sentence of the message that tells where a server's fault lies, and that a notification repeats."""
     not_checked: tuple[VerdictReason, ...] = ()
     """The problems that the exporter could not look for, so the agent may have them."""
     named_failure: Failure | None = field(default=None, compare=False)

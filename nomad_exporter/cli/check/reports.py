@@ -69,7 +69,7 @@ def check(
     selected = [snapshot for snapshot in settled if not names or snapshot.agent.name in wanted_names]
     questions = [] if question == NOMAD_HEALTH else [Question(question)]
     evaluations = evaluate(settled, selected, now, thresholds, questions)
-    evaluations = with_advice(evaluations, nodes or {}, partial(_servers_of, settled), now)
+    evaluations = with_advice(evaluations, nodes or {}, partial(_servers_of, settled), now, thresholds)
     agents = _report_agents(question, evaluations, settled, now)
     is_about_clusters = question == Question.QUORUM and not names and len(configured or fleet) != 1
     if not is_about_clusters:

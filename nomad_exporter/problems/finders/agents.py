@@ -8,6 +8,7 @@ from nomad_exporter.agents.attribution import is_rebuilt
 from nomad_exporter.agents.judge.cluster import cluster_verdict
 from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
 from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.judge.verdict import Verdict, poll_reason
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
@@ -16,7 +17,6 @@ from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.reports.remedy import Remedy
-from nomad_exporter.problems.finders.running_servers import with_evidence_of_cluster
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About, Problem, Since, since_instant, since_last_change
 from nomad_exporter.problems.situation.silent_clients import Silence, node_id_of
@@ -28,9 +28,11 @@ ELECTION_SECONDS = 30.0
 
 _SILENT_KINDS = (Kind.AGENT_SILENT, Kind.CLIENT_SILENT, Kind.CLIENT_UNREACHABLE)
 
-_MAY_LOSE_ANOTHER = "the cluster can lose one more server at this moment. Ask /health/quorum before you stop one."
-_MAY_LOSE_NONE = "no other server may stop."
-_IS_ONLY_SERVER = "the cluster has no other server."
+_OUT_OF_REACH = "{names} cannot be reached by the exporter{place}"
+
+_MAY_LOSE_ANOTHER = "The cluster can lose one more server at this moment. Ask /health/quorum before you stop one."
+_MAY_LOSE_NONE = "No other server may stop."
+_IS_ONLY_SERVER = "The cluster has no other server."
 
 
 def problems_of_agents(situation: Situation) -> Iterator[Problem]:
@@ -43,7 +45,7 @@ def problems_of_agents(situation: Situation) -> Iterator[Problem]:
         if verdict:
             problem = _verdict_problem(evaluation, verdict, failures, situation, are_all_dead=are_all_dead)
             explained = {problem.reason, _failure_behind(verdict, evaluation.snapshot)}
-            yield _with_evidence(problem, evaluation.snapshot, situation)
+            yield problem
         for failure, sources in failures.items():
             if explained.isdisjoint([failure.reason, poll_reason(failure)]):
                 explained.add(failure.reason)
@@ -58,13 +60,6 @@ def _failure_behind(verdict: Verdict, snapshot: Snapshot) -> FailureReason | Non
     if verdict.reason is VerdictReason.SERVERS_UNREACHABLE and failure and not failure.is_own:
         return failure.reason  # Without a server, a client cannot validate the token.
     return None
-
-
-def _with_evidence(problem: Problem, snapshot: Snapshot, situation: Situation) -> Problem:
-    for cluster in situation.clusters:
-        if cluster.key == problem.region and problem.name in cluster.agents:
-            return with_evidence_of_cluster(problem, snapshot, cluster)
-    return problem
 
 
 def are_all_agents_dead(situation: Situation) -> bool:
@@ -104,16 +99,22 @@ def _verdict_problem(
         # A new server must first receive a snapshot, which can take as long as a reboot.
         is_confirmed = situation.now.wall - since.time >= REBOOT
 
+    # A silent server has a finding only if the other servers contradict its death.
+    is_out_of_reach = bool(verdict.finding) and is_unresponsive(snapshot) and not snapshot.other_agent
+    own_title = _OUT_OF_REACH if is_out_of_reach else ""
+
     region = region_of(snapshot, situation)
     return Problem(
         kind=kind,
+        own_title=own_title,
+        own_plural_title=own_title,
         own_severity=Severity.CRITICAL if are_all_dead else None,
         region=region,
         name=snapshot.agent.name,
         about=about_agent(snapshot),
         since=since,
         message=verdict.message,
-        details=_tell_tolerance(region, situation) if Role.SERVER in snapshot.known_roles else "",
+        details=_tell_about_server(verdict, region, situation) if Role.SERVER in snapshot.known_roles else "",
         remedy=verdict.remedy,
         reason=reason,
         is_confirmed=is_confirmed,
@@ -137,6 +138,12 @@ def about_agent(snapshot: Snapshot) -> About:
         is_only_client=snapshot.known_roles == {Role.CLIENT},
         node_id=node_id_of(snapshot),
     )
+
+
+def _tell_about_server(verdict: Verdict, region: RegionKey, situation: Situation) -> str:
+    """Return what follows the title and its colon in a notification about a server."""
+    sentences = f"{verdict.finding} {_tell_tolerance(region, situation)}".lstrip()
+    return sentences[0].lower() + sentences[1:]
 
 
 def _tell_tolerance(region: RegionKey, situation: Situation) -> str:

@@ -26,8 +26,6 @@ CUT_OFF_REASONS = (VerdictReason.SERVERS_UNREACHABLE, VerdictReason.NOT_REGISTER
 _OF_SERVERS = (VerdictReason.NO_LEADER, VerdictReason.LEADER_UNREACHABLE, VerdictReason.LEADER_CONTACT_LOST)
 """The reasons that take their place if the client is a server, too."""
 
-_REBUILT = "It was rebuilt, and has not joined with its new ID."
-
 ServersOf = Callable[[RegionKey], Iterable[Snapshot]]
 """Returns the monitored servers of a region."""
 
@@ -78,7 +76,7 @@ def _examine(
     judged = nodes[region].by_id.get(node_id_of(snapshot)) if region else None
     remedy = evaluation.verdicts[Question.READY].remedy
     if is_rebuilt(snapshot):
-        return CutOffClient(evaluation, region, judged, _REBUILT, remedy)
+        return CutOffClient(evaluation, region, judged, evaluation.verdicts[Question.READY].finding, remedy)
     if snapshot.may_be_server:
         return CutOffClient(evaluation, region, judged, "", remedy)  # The advice about the server repairs both roles.
 
@@ -107,7 +105,7 @@ def _find_region(
 
 def advise_cut_off(client: CutOffClient) -> Evaluation:
     """Return the client's evaluation with the cause and its remedy in the verdict ``ready``."""
-    if client.finding == _REBUILT:
+    if is_rebuilt(client.evaluation.snapshot):
         return client.evaluation  # The verdict already says so.
     verdicts = client.evaluation.verdicts
     ready = verdicts[Question.READY]

@@ -16,8 +16,7 @@ from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.discovery.gaps import find_undiscovered
 from nomad_exporter.nomad.agent import AgentKey
-from nomad_exporter.problems.situation.advice import with_advice
-from nomad_exporter.problems.situation.cut_off_clients import is_cut_off
+from nomad_exporter.problems.situation.advice import needs_advice, with_advice
 from nomad_exporter.problems.situation.healthy_clients import ClientProfile
 from nomad_exporter.problems.situation.knowledge import Knowledge
 
@@ -30,7 +29,7 @@ def evaluate_agents(
     """Return the verdicts about the agents in ``entries``, in the same order.
 
     All monitored servers provide evidence for the verdict ``quorum``, even if they are not in ``entries``. The remedy
-    for a client that is silent or cut off fits what the servers say about its node.
+    for an agent that is silent or cut off fits what the servers say about it.
     """
     selected = [entry.snapshot for entry in entries]
     if Question.QUORUM in questions:
@@ -38,8 +37,8 @@ def evaluate_agents(
     else:
         evaluations = evaluate((), selected, now, known.thresholds, questions)
     for evaluation in evaluations:
-        if evaluation.is_silent or is_cut_off(evaluation):  # That is rare, so most probes never look at the nodes.
-            return with_advice(evaluations, known.nodes(now), known.store.servers_of, now)
+        if needs_advice(evaluation):  # That is rare, so most probes never look at the nodes.
+            return with_advice(evaluations, known.nodes(now), known.store.servers_of, now, known.thresholds)
     return evaluations
 
 

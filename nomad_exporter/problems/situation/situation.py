@@ -152,7 +152,8 @@ def reduced_situation(known: Knowledge, now: Instant) -> Situation:
         *evaluate(servers, servers, now, known.thresholds),
         *evaluate((), clients, now, known.thresholds, (Question.LIVE, Question.READY)),
     ]
-    situation = situation_of_fleet(known, with_advice(agents, known.nodes(now), known.store.servers_of, now), now)
+    advised = with_advice(agents, known.nodes(now), known.store.servers_of, now, known.thresholds)
+    situation = situation_of_fleet(known, advised, now)
     return replace(situation, left_out=to_inspect.left_out)
 
 

@@ -434,7 +434,7 @@ def test_rebuilt_machine_that_has_not_joined_is_described_as_that(name, reason, 
     answer = verdict(watcher.run(3), f"/health/ready?agent={setup.name}")
 
     assert answer["reason"] == reason
-    assert answer["message"] == f"{setup.name} was rebuilt: it answers with a new ID, and has not joined the cluster."
+    assert answer["message"] == "The machine was rebuilt, and has not joined the cluster with its new ID."
     assert advice in answer["remedy"]
     pass_time(watcher.cluster, 0 if name == "c2" else 2 * LOST_SECONDS)
     [problem] = [each for each in watcher.run(2).faults() if each.cause is None]
