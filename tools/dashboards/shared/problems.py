@@ -90,11 +90,12 @@ _UNLESS_READY = f"unless on ({AGENT}) (nomad_agent_ready == 1 unless on (job, in
 _UNLESS_DOWN = f"unless on ({AGENT}) {of_kinds(Kind.NODE_LOST, Kind.NODE_DISCONNECTED)}"
 
 _CUT_OFF = "|".join(CUT_OFF_REASONS)
-_CUT_OFF_CLIENTS = present(f'kind="{Kind.AGENT_NOT_READY.label}"', f'cause=~"{_CUT_OFF}"')
 _OTHERS_NOT_READY = present(f'kind="{Kind.AGENT_NOT_READY.label}"', f'cause!~"{_CUT_OFF}"')
 
 _SILENT_CLIENTS = present(f'kind="{Kind.CLIENT_SILENT.label}"', f'cause!="{RECURRING}"')
-_RECURRING_CLIENTS = present(f'kind="{Kind.CLIENT_SILENT.label}"', f'cause="{RECURRING}"')
+_RECURRING_OR_CUT_OFF = present(
+    f'kind=~"{pattern(Kind.CLIENT_SILENT, Kind.AGENT_NOT_READY)}"', f'cause=~"{RECURRING}|{_CUT_OFF}"'
+)
 
 _OF_JOBS = present('nomad_job!=""')
 _OF_NODES = present('agent!=""', f'kind!~"{OF_AGENTS}"', 'nomad_fault!="monitoring"')
@@ -141,7 +142,7 @@ _ALL_ROWS: Parts = {
         f"{_SILENT_CLIENTS} unless on ({AGENT}) nomad_agent_ready == 1 {_UNLESS_DOWN}", "client"
     ),
     "Clients that stop responding again and again, or reach no server.": _agent_rows(
-        f"({_RECURRING_CLIENTS} or {_CUT_OFF_CLIENTS}) {_UNLESS_DOWN}", "client"
+        f"{_RECURRING_OR_CUT_OFF} {_UNLESS_DOWN}", "client"
     ),
     "Agents that no exporter sees ready.": _agent_rows(f"{_OTHERS_NOT_READY} {_UNLESS_READY}", "cluster"),
     **_UNREAD_JOBS,
