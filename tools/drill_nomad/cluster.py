@@ -127,7 +127,7 @@ class Cluster:
         return self.server_at(self.get("/v1/status/leader"))
 
     def server_at(self, address: str) -> str:
-        """Return the name of the server at an address of the form ``host:port``."""
+        """Return the name of the server at an address, with or without a port."""
         host, _, _ = address.partition(":")
         return {self.layout.host(name): name for name in self.layout.servers}[host]
 

@@ -90,8 +90,7 @@ class Play:
         self._timeline.note("REPAIR")
         if self._watch(REJOIN_SECONDS, until=self._is_recovered):
             return
-        working = self._truth.writers().intersection(self._truth.raft().voters)
-        for server in sorted(set(self._servers) - working):
+        for server in sorted({defect.server for defect in self._truth.defects()}):
             self._timeline.note(f"RESTART of {server}, which has not recovered by itself")
             self._cluster.programs[server].power_off()
             self._cluster.programs[server].start()
@@ -122,13 +121,14 @@ class Play:
 
     def _look(self) -> None:
         self._cluster.check_programs()
-        is_recovered = self._is_repaired and self._truth.is_whole()
+        defects = self._truth.defects() if self._is_repaired else set()
+        is_recovered = self._is_repaired and not defects
         exporter = self._exporter
         look = Look(time.monotonic(), exporter.status(), exporter.problems(), self._network.blocks, is_recovered)
         self._looks.append(look)
         self._timeline.sample(
             writes=self._truth.writers,
-            nomad=lambda: {"is recovered"} if is_recovered else set(),
+            defect=lambda: {f"{defect.server} {defect.text}" for defect in defects},
             status=lambda: {look.status},
             problem=lambda: set(map(str, look.problems)),
         )

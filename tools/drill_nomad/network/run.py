@@ -27,25 +27,23 @@ class _Result(NamedTuple):
     plan: Round
     tally: Tally[Record]
     has_stop: bool
+    error: str
+    """Why the round has ended early."""
 
 
 def play_rounds(nomad: Path, exporter: Sequence[str], numbers: Sequence[int], evidence: Path | None) -> bool:
     """Play the rounds, print each result and a summary, and return whether the assertions have held."""
     print(f"Playing {len(numbers)} rounds of network faults from number {numbers[0]} on {nomad}.\n", flush=True)
     results = []
-    unplayed = []
     try:
         for plan in map(generate, numbers):
-            try:
-                results.append(_play(plan, nomad, exporter, evidence))
-            except (DrillError, OSError) as error:
-                print(f"ERROR   {plan}\n          {error}", flush=True)
-                unplayed.append(str(plan.number))
+            results.append(_play(plan, nomad, exporter, evidence))
     finally:
         print(_summary(results), flush=True)
     tallies = [result.tally for result in results]
     if any(tally.violated for tally in tallies):
         return False
+    unplayed = [str(result.plan.number) for result in results if result.error]
     if unplayed:
         raise DrillError(f"these rounds were not played to their end: {', '.join(unplayed)}")
     if len(numbers) >= ROUNDS_PER_OUTAGE and not has_applied_all(DEMANDS, tallies):
@@ -66,19 +64,23 @@ def _play(plan: Round, nomad: Path, exporter: Sequence[str], evidence: Path | No
     ):
         truth = Truth(cluster)
         writers = [pool.submit(truth.write_until, stop, server) for server in servers]
-        cluster.wait_for("all servers must vote and take writes", truth.is_whole)
+        cluster.wait_for("all servers must vote and take writes", lambda: not truth.defects())
         play = Play(plan, cluster, network, truth, exporter, timeline)
-        play.perform()
+        error = ""
+        try:
+            play.perform()
+        except (DrillError, OSError) as cause:
+            error = str(cause)  # What the exporter has said so far is still judged.
         stop.set()
         for writer in writers:
             writer.result()
-        return _judge(plan, play.record, timeline)
+        return _judge(plan, play.record, timeline, error)
 
 
-def _judge(plan: Round, record: Record, timeline: Timeline) -> _Result:
+def _judge(plan: Round, record: Record, timeline: Timeline, error: str) -> _Result:
     """Judge each look of a round that has ended, and print the result."""
     tally = Tally(DEMANDS)
-    lines = []
+    lines = [f"ended early: {error}"] if error else []
     for count, look in enumerate(record.looks, start=1):
         for assertion in tally.judge(record._replace(looks=record.looks[:count])):
             seconds = look.at - record.looks[0].at
@@ -87,17 +89,19 @@ def _judge(plan: Round, record: Record, timeline: Timeline) -> _Result:
     lines.extend(sorted(f"excused: {excuse.reason}" for excuse in tally.excuses))
     for line in lines:
         timeline.note(line)
-    result = "MISS" if tally.violated else "ok"
+    result = "ERROR" if error else "ok"
+    if tally.violated:
+        result = "MISS"
     stop = "a stop was allowed" if record.stop else "no stop was allowed"
-    heading = f"{result:<7} {plan} ({stop}, load up to {max(timeline.loads):.0f})"
+    heading = f"{result:<7} {plan} ({stop}, load up to {max(timeline.loads, default=0):.0f})"
     print(heading, *lines, sep="\n          ", flush=True)
-    return _Result(plan, tally, has_stop=record.stop is not None)
+    return _Result(plan, tally, has_stop=record.stop is not None, error=error)
 
 
 def _summary(results: Sequence[_Result]) -> str:
     faults = sum(len(result.plan.steps) for result in results)
     stops = sum(result.has_stop for result in results)
-    lines = [f"\n{len(results)} rounds with {faults} faults and {stops} allowed stops were played to their end."]
+    lines = [f"\n{len(results)} rounds with {faults} faults and {stops} allowed stops were played."]
     lines.extend(summarize(DEMANDS, [result.tally for result in results]))
     for result in results:
         if result.tally.violated:

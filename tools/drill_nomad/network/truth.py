@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
-from typing import Any
+from typing import Any, NamedTuple
 
 import requests
 
@@ -14,6 +14,13 @@ from tools.drill_nomad.network.record import WRITE_SECONDS, Raft, Write
 
 _WRITE_BYTES = 2000
 """Like a small job, a write does not fit into one packet."""
+
+
+class Defect(NamedTuple):
+    """Why a server is not a full member of its cluster."""
+
+    server: str
+    text: str
 
 
 class Truth:
@@ -46,10 +53,14 @@ class Truth:
                 return raft
         return Raft()
 
-    def is_whole(self) -> bool:
-        """Return whether all servers take writes, are voters, and know each other as alive in gossip."""
+    def defects(self) -> set[Defect]:
+        """Return nothing if all servers take writes, are voters, and know each other as alive in gossip."""
         everyone = set(self._servers)
-        return self.writers() == everyone and self.raft().voters == everyone and all(map(self._knows_all, everyone))
+        defects = {Defect(server, "takes no writes") for server in everyone - self.writers()}
+        defects |= {Defect(server, "is no voter") for server in everyone - self.raft().voters}
+        for witness in self.writers():
+            defects |= self._defects_in_gossip(witness)
+        return defects
 
     def _raft_through(self, server: str) -> Raft:
         answer = self._ask(server, "GET", "/v1/operator/raft/configuration")
@@ -59,9 +70,13 @@ class Truth:
         leader = next((name for name, peer in peers.items() if peer["Leader"]), "")
         return Raft(leader, {name for name, peer in peers.items() if peer["Voter"]})
 
-    def _knows_all(self, server: str) -> bool:
-        answer = self._ask(server, "GET", "/v1/agent/members")
-        return answer is not None and [each["Status"] for each in answer["Members"]] == ["alive"] * len(self._servers)
+    def _defects_in_gossip(self, witness: str) -> set[Defect]:
+        answer = self._ask(witness, "GET", "/v1/agent/members")
+        if answer is None:
+            return {Defect(witness, "does not list its members")}
+        statuses = dict.fromkeys(self._servers, "unknown")
+        statuses |= {self._cluster.server_at(member["Addr"]): member["Status"] for member in answer["Members"]}
+        return {Defect(name, f"is {status} for {witness}") for name, status in statuses.items() if status != "alive"}
 
     def _ask(self, server: str, method: str, path: str, body: object = None) -> Any:
         with contextlib.suppress(requests.RequestException, DrillError):
