@@ -90,6 +90,7 @@ class Play:
         self._timeline.note("REPAIR")
         if self._watch(REJOIN_SECONDS, until=self._is_recovered):
             return
+        # After a partition, gossip can keep a working server as leaving until its restart. That is a real problem.
         for server in sorted({defect.server for defect in self._truth.defects()}):
             self._timeline.note(f"RESTART of {server}, which has not recovered by itself")
             self._cluster.programs[server].power_off()
