@@ -452,13 +452,13 @@ def test_connection_limit_is_one_warning_that_names_the_limit(tmp_path, failing)
 def test_last_scrape_before_a_lockout_pages_nobody(tmp_path, is_locked_out, pages):
     series = changed(
         healthy(),
-        ("nomad_cluster_has_leader", [(0, 2), ("stale", 0)]),
-        ("nomad_cluster_failure_tolerance", [(-1, 2), ("stale", 0)]),
+        ("nomad_cluster_has_leader", [(0, 1), ("stale", 0)]),
+        ("nomad_cluster_failure_tolerance", [(-1, 1), ("stale", 0)]),
         flat(STATE + ".ok", 0),
     )
     about = f'job="nomad",instance="{FIRST}",nomad_cluster="prod"'
     series = {name: values for name, values in series.items() if 'state="unknown"' not in name}
-    series[f'nomad_cluster_state{{{about},nomad_region="global",state="unknown"}}'] = [(0, START + 2), (1, 10)]
+    series[f'nomad_cluster_state{{{about},nomad_region="global",state="unknown"}}'] = [(0, START + 1), (1, 10)]
     if is_locked_out:
         series[f'nomad_exporter_poll_failing{{{about},agent="s1",reason="connection_limit"}}'] = [(1, START + 10)]
 
