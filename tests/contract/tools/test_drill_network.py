@@ -123,6 +123,14 @@ def test_working_cluster_must_not_be_critical(seconds, writers, problem, blocks,
     assert outcome(working_cluster_is_not_critical, record) == expected
 
 
+@pytest.mark.parametrize(("seconds", "term", "expected"), [(4, 3, "excused"), (4, 2, "violated"), (11, 3, "violated")])
+def test_only_a_recent_election_excuses_a_missing_leader(seconds, term, expected) -> None:
+    record = then(healthy(), seconds, "abc", Problem("no_leader", "critical"))
+    looks = [look._replace(term=term if look.problems else 2) for look in record.looks]
+
+    assert outcome(working_cluster_is_not_critical, record._replace(looks=looks)) == expected
+
+
 @pytest.mark.parametrize(("writers", "blocks", "grace"), [("", [], 20), ("abc", ALL_SILENT, 35)])
 def test_exporter_has_time_to_see_that_the_cluster_works_again(writers, blocks, grace) -> None:
     fault = then(healthy(), 60, writers, QUORUM_LOST, blocks=blocks)

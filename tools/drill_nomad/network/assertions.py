@@ -87,12 +87,20 @@ def has_been_recovered(record: Record, seconds: float) -> bool:
     return is_recovered and record.writers(now - seconds, now) == set(record.servers)
 
 
-def _awaits_proof_of_quorum(record: Record) -> bool:
-    look = record.looks[-1]
+def _is_briefly_critical(record: Record, kind: str) -> bool:
+    """Return whether the only critical problem has this kind, is unconfirmed, and is at most one poll old."""
     is_new = any(not past.critical_problems for past in record.recent_looks(HEALTH_POLL_SECONDS))
-    has_silent_server = any(EXPORTER in (block.source, block.target) for block in look.blocks)
-    is_only_doubt = all(each.kind == "quorum_lost" and not each.is_confirmed for each in look.critical_problems)
-    return is_new and has_silent_server and is_only_doubt
+    return is_new and all(each.kind == kind and not each.is_confirmed for each in record.looks[-1].critical_problems)
+
+
+def _awaits_proof_of_quorum(record: Record) -> bool:
+    has_silent_server = any(EXPORTER in (block.source, block.target) for block in record.looks[-1].blocks)
+    return has_silent_server and _is_briefly_critical(record, "quorum_lost")
+
+
+def _has_seen_election(record: Record) -> bool:
+    terms = {look.term for look in record.recent_looks(HEALTH_POLL_SECONDS) if look.term}
+    return len(terms) > 1 and _is_briefly_critical(record, "no_leader")
 
 
 def _cannot_elect_among_working_followers(record: Record) -> bool:
@@ -125,6 +133,11 @@ EXCUSES = (
         working_cluster_is_not_critical,
         _awaits_proof_of_quorum,
         "When servers fall silent, quorum_lost is listed unconfirmed until the next poll of another server.",
+    ),
+    Excuse(
+        working_cluster_is_not_critical,
+        _has_seen_election,
+        "Nomad holds writes during a short election, and no_leader is listed unconfirmed until the next poll.",
     ),
     Excuse(
         writes_survive_allowed_stop,

@@ -124,12 +124,19 @@ class Play:
         self._cluster.check_programs()
         defects = self._truth.defects() if self._is_repaired else set()
         is_recovered = self._is_repaired and not defects
-        exporter = self._exporter
-        look = Look(time.monotonic(), exporter.status(), exporter.problems(), self._network.blocks, is_recovered)
+        look = Look(
+            at=time.monotonic(),
+            status=self._exporter.status(),
+            problems=self._exporter.problems(),
+            blocks=self._network.blocks,
+            is_recovered=is_recovered,
+            term=self._truth.term(),
+        )
         self._looks.append(look)
         self._timeline.sample(
             writes=self._truth.writers,
             defect=lambda: {f"{defect.server} {defect.text}" for defect in defects},
+            term=lambda: {str(look.term)},
             status=lambda: {look.status},
             problem=lambda: set(map(str, look.problems)),
         )

@@ -42,6 +42,8 @@ class Look(NamedTuple):
     blocks: Set[Block] = frozenset()
     is_recovered: bool = False
     """Whether the faults are repaired, and each server knows all servers as voters and as alive in gossip."""
+    term: int = 0
+    """The highest Raft term among the servers that take writes, or 0 if there is none."""
 
     @property
     def critical_problems(self) -> list[Problem]:

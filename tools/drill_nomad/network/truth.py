@@ -53,6 +53,11 @@ class Truth:
                 return raft
         return Raft()
 
+    def term(self) -> int:
+        """Return the highest Raft term among the servers that take writes, or 0 if there is none."""
+        answers = [self._ask(server, "GET", "/v1/agent/self") for server in self.writers()]
+        return max((int(answer["stats"]["raft"]["term"]) for answer in answers if answer), default=0)
+
     def defects(self) -> set[Defect]:
         """Return nothing if all servers take writes, are voters, and know each other as alive in gossip."""
         everyone = set(self._servers)
