@@ -131,6 +131,13 @@ def test_only_a_recent_election_excuses_a_missing_leader(seconds, term, expected
     assert outcome(working_cluster_is_not_critical, record._replace(looks=looks)) == expected
 
 
+@pytest.mark.parametrize(("server", "writers", "expected"), [("a", "bc", "excused"), ("b", "ac", "violated")])
+def test_election_begins_with_the_stop_of_the_leader(server, writers, expected) -> None:
+    record = then(stopped(healthy(), server), 2, writers, Problem("no_leader", "critical"))
+
+    assert outcome(working_cluster_is_not_critical, record) == expected
+
+
 @pytest.mark.parametrize(("writers", "blocks", "grace"), [("", [], 20), ("abc", ALL_SILENT, 35)])
 def test_exporter_has_time_to_see_that_the_cluster_works_again(writers, blocks, grace) -> None:
     fault = then(healthy(), 60, writers, QUORUM_LOST, blocks=blocks)

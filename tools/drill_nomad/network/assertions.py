@@ -100,7 +100,15 @@ def _awaits_proof_of_quorum(record: Record) -> bool:
 
 def _has_seen_election(record: Record) -> bool:
     terms = {look.term for look in record.recent_looks(HEALTH_POLL_SECONDS) if look.term}
-    return len(terms) > 1 and _is_briefly_critical(record, "no_leader")
+    has_election = len(terms) > 1 or _has_just_stopped_leader(record)
+    return has_election and _is_briefly_critical(record, "no_leader")
+
+
+def _has_just_stopped_leader(record: Record) -> bool:
+    stop = record.stop
+    if stop is None or stop.server != stop.raft.leader:
+        return False
+    return 0 <= record.looks[-1].at - stop.at <= HEALTH_POLL_SECONDS
 
 
 def _cannot_elect_among_working_followers(record: Record) -> bool:
