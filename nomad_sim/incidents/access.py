@@ -78,7 +78,7 @@ CERTIFICATE_EXPIRED = Incident(
                     ),
                     within_polls=9,
                 ),
-                would_lose_quorum(*_OTHERS),
+                Expectation(_OTHERS, live="ok", ready="ok", quorum="insufficient_evidence"),
             ),
         ),
         Step(

@@ -66,7 +66,9 @@ def test_last_heartbeat_is_never_older_than_its_ttl() -> None:
 
 def test_heartbeat_of_ready_client_writes_no_entry() -> None:
     setups = server_setups(3)
-    cluster = Cluster([*setups, *client_setups(1, setups)], replace(Timing(), write_interval=(1e6, 1e6)), 1, 0.0)
+    cluster = Cluster(
+        [*setups, *client_setups(1, setups)], replace(Timing(), write_interval=(1e6, 1e6), barrier_interval=1e6), 1, 0.0
+    )
     pass_time(cluster, 20)
     before, last = node(cluster), raft_of(cluster, leader(cluster)).log.last
     pass_time(cluster, 60)
