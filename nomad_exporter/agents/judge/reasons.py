@@ -78,6 +78,9 @@ class VerdictReason(StrEnum):
 NOT_POLLED_REASONS = (VerdictReason.STARTING, VerdictReason.EXPORTER_STALLED)
 """The reasons that only say that polls are missing."""
 
+LEADERLESS_REASONS = (VerdictReason.NO_LEADER, VerdictReason.LEADER_UNREACHABLE, VerdictReason.LEADER_CONTACT_LOST)
+"""The reasons for which a server that does not reach a leader is not ready."""
+
 
 @dataclass(frozen=True, slots=True)
 class ReasonRow:

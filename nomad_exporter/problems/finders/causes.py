@@ -8,9 +8,8 @@ from functools import cached_property
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.cluster import ClusterState
-from nomad_exporter.agents.judge.quorum.count import is_unhealthy
 from nomad_exporter.agents.judge.quorum.evidence import NO_RESPONSE_YET
-from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.agents.judge.reasons import LEADERLESS_REASONS, VerdictReason
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
 from nomad_exporter.cluster.jobs.read.model import Backlog, PlacementReason
@@ -70,12 +69,7 @@ class _ProblemIndex:
         return next(cluster for cluster in self.situation.clusters if cluster.key == problem.region)
 
 
-_REASONS_WITHOUT_LEADER = (
-    VerdictReason.NO_LEADER,
-    VerdictReason.LEADER_UNREACHABLE,
-    VerdictReason.LEADER_CONTACT_LOST,
-    VerdictReason.SERVERS_UNREACHABLE,
-)
+_REASONS_WITHOUT_LEADER = (*LEADERLESS_REASONS, VerdictReason.SERVERS_UNREACHABLE)
 """The reasons for which every agent is not ready while its region has no leader."""
 
 
@@ -116,9 +110,8 @@ def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
         # A stalled leader proves the loss, too, but does not show which voters fail to acknowledge its entries.
         are_enough_left = quorum.count.total - len(lost_voters) >= quorum.count.quorum_size
         return [] if are_enough_left else lost_voters
-    unhealthy = {voter for voter, evidence in quorum.evidence.items() if is_unhealthy(evidence)}
     silent = {voter for voter, doubt in quorum.unknown.items() if doubt == NO_RESPONSE_YET}
-    doubtful = [quorum.names[voter] for voter in (unhealthy | silent | quorum.unreachable) - quorum.lost.keys()]
+    doubtful = [quorum.names[voter] for voter in (quorum.unhealthy | silent | quorum.unreachable) - quorum.lost.keys()]
     if kind is Kind.CLUSTER_UNKNOWN:
         return doubtful
     non_voters = [name for name in cluster.agents if name not in quorum.names.values()]

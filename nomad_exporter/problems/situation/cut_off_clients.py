@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.attribution import is_rebuilt
 from nomad_exporter.agents.judge.evaluate import Evaluation
-from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.judge.reasons import LEADERLESS_REASONS, Question, VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cluster.nodes.judge.conditions import MISSING
 from nomad_exporter.cluster.nodes.judge.texts import cut_off_remedy
@@ -22,9 +22,6 @@ from nomad_exporter.problems.situation.silent_clients import node_id_of
 
 CUT_OFF_REASONS = (VerdictReason.SERVERS_UNREACHABLE, VerdictReason.NOT_REGISTERED)
 """The reasons for which a client that reaches no server is not ready."""
-
-_OF_SERVERS = (VerdictReason.NO_LEADER, VerdictReason.LEADER_UNREACHABLE, VerdictReason.LEADER_CONTACT_LOST)
-"""The reasons that take their place if the client is a server, too."""
 
 ServersOf = Callable[[RegionKey], Iterable[Snapshot]]
 """Returns the monitored servers of a region."""
@@ -52,7 +49,7 @@ def is_cut_off(evaluation: Evaluation) -> bool:
     ready = evaluation.verdicts.get(Question.READY)
     if ready is None:
         return False
-    if ready.reason in _OF_SERVERS or is_rebuilt(evaluation.snapshot):
+    if ready.reason in LEADERLESS_REASONS or is_rebuilt(evaluation.snapshot):
         return Role.CLIENT in evaluation.snapshot.roles
     return ready.reason in CUT_OFF_REASONS
 

@@ -117,6 +117,11 @@ class QuorumState:
         }
 
     @property
+    def unhealthy(self) -> set[RaftServer]:
+        """The voters that any source reports unhealthy, whether or not they are lost."""
+        return {voter for voter, evidence in self.evidence.items() if is_unhealthy(evidence)}
+
+    @property
     def unmonitored(self) -> list[RaftServer]:
         """The voters that are unknown because the exporter does not poll them, although gossip calls them alive."""
         return [voter for voter in self.unknown if self.evidence[voter] == {EvidenceSource.GOSSIP: True}]
@@ -138,9 +143,8 @@ class QuorumState:
     @property
     def has_no_doubt_but_unmonitored(self) -> bool:
         """Whether ``unmonitored`` voters are the only reason why the health of some voters is unknown."""
-        unhealthy = {voter for voter, evidence in self.evidence.items() if is_unhealthy(evidence)}
         unmonitored = set(self.unmonitored)
-        if unhealthy - self.lost.keys() or self.has_conflict or not unmonitored:
+        if self.unhealthy - self.lost.keys() or self.has_conflict or not unmonitored:
             return False
         # A follower's log is compared with its leader's log. So without the leader, even a polled voter is unknown.
         is_leader_unmonitored = self.leader in [self.names[voter] for voter in unmonitored]
