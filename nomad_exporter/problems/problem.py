@@ -113,7 +113,7 @@ class Problem:
     """The title with its placeholders, in lower case. Empty if the usual title of the kind applies."""
 
     own_plural_title: str = ""
-    """The same for several problems that all have this ``own_title``."""
+    """The title for several such problems together. Empty if the usual title of the kind applies."""
 
     cause: Problem | None = None
     """The problem of which this problem is an effect, if there is evidence for that."""

@@ -79,7 +79,8 @@ def _examine(
 
     explanation = explain_cut_off(snapshot, region.name, servers[region]) if region else explain_cut_off(snapshot)
     is_missing = judged is not None and judged.condition in MISSING
-    # Otherwise the servers may be down, or the client may have just started. The verdict's remedy allows for that.
+    # Without a known cause or a missing node, the servers may be down, or the client may have just started.
+    # The verdict's own remedy covers both cases.
     if explanation.advice or is_missing:
         remedy = cut_off_remedy(explanation.advice)
     return CutOffClient(evaluation, region, judged, explanation.finding, remedy)

@@ -37,7 +37,7 @@ class Loss(StrEnum):
     LAGGING = "not storing new entries"
     HANGING = "not applying entries"
     STILL = "not committing entries"
-    """The leader is not seen, so the fault may be the leader's."""
+    """The follower's commit index stands still. The exporter cannot poll the leader, which may be at fault."""
 
 
 def collect_evidence(

@@ -27,6 +27,7 @@ _NOT_READY = "not ready"
 """The condition of a voter that is unhealthy but not lost."""
 
 _DISPUTED = "not alive in every server's gossip"
+"""The condition of a voter that passes its own polls, but that another server does not list as alive."""
 
 _CONDITIONS = (*Loss, _NOT_READY, _DISPUTED)
 """The conditions of unhealthy voters, in the order in which a message names them."""
@@ -66,7 +67,7 @@ def describe_visible_voters(state: QuorumState) -> str:
 
 
 def describe_lost_quorum(state: QuorumState) -> str:
-    """Format the message about too few voters. If some are only silent, say what that leaves open."""
+    """Format the message about too few voters. If they are silent, add that the network may be split."""
     message = describe_voters(state)
     if state.may_be_hidden:
         message += " The exporter cannot tell dead servers from a split network."

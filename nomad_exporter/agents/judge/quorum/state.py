@@ -69,7 +69,7 @@ class QuorumState:
     unknown: Mapping[RaftServer, str] = field(default_factory=dict)
     """The voters that are neither proven healthy nor reported unhealthy, each with the reason for the doubt."""
     unreachable: frozenset[RaftServer] = frozenset()
-    """The voters that do not respond, but are not lost, because what the other servers say contradicts a loss."""
+    """The voters that do not respond to the exporter, but probably run according to the other servers."""
     is_quorum_proven: bool = False
     """Whether some voters are ``unreachable``, and a server has reached its leader since they fell silent."""
     gossip: Mapping[str, str] = field(default_factory=dict)
@@ -168,7 +168,7 @@ class QuorumState:
 
     @property
     def may_be_hidden(self) -> bool:
-        """Whether silence alone denies the quorum, so that the fault may be only in the network."""
+        """Whether so many voters are silent that the rest is no quorum. A split network would look the same."""
         silent = sum(loss is Loss.UNRESPONSIVE for loss in self.lost.values())
         return self.count.total - silent < self.count.quorum_size and not self.has_single_server
 
