@@ -11,6 +11,7 @@ import yaml
 
 from nomad_exporter.cli.init.rules import Rule as Rule
 from nomad_exporter.cli.init.rules import RuleChanges, change_rules
+from nomad_exporter.cli.init.side_effects import JOB_ALERT
 
 RULES = Path(__file__).parent.parent / "prometheus" / "nomad.rules.yml"
 """The rules for the exporter's metrics about agents, clusters, jobs and itself."""
@@ -22,6 +23,9 @@ JOB_RULES = RULES.with_name("nomad-jobs.rules.yml")
 """The rules for runs and deployments of jobs, and for jobs that cannot be read. They need ``RULES``."""
 
 FILES = (RULES, JOB_RULES, WORKLOAD_RULES)
+
+PRIVATE_PREFIX = "nomad_internal:"
+"""The start of the name of each record that a release may change or remove."""
 
 Group = Mapping[str, Any]
 """A group as in the file, with the keys ``name``, ``rules`` and perhaps ``interval``."""
@@ -56,9 +60,7 @@ SHARED_BY_JOBS = ("NomadSchedulingStalled", "NomadDependencyFailing")
 def load_job_alerts() -> Sequence[Rule]:
     """Return the alerting rules that need an exporter which reads jobs."""
     with_causes = [
-        alert
-        for alert in load_alerts([RULES])
-        if "nomad:job_problem:confirmed" in alert["expr"] or alert["alert"] in SHARED_BY_JOBS
+        alert for alert in load_alerts([RULES]) if JOB_ALERT.search(alert["alert"]) or alert["alert"] in SHARED_BY_JOBS
     ]
     return [*with_causes, *load_alerts([JOB_RULES])]
 

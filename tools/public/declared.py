@@ -53,7 +53,7 @@ from tools.catalogue import ALL_SOURCES, FAMILIES, all_labels
 from tools.dashboards.generate import BOARDS
 from tools.docs.exporter import exported_kinds, own_metrics
 from tools.docs.generate import documented_values
-from tools.rules import load_alerts, load_rules
+from tools.rules import PRIVATE_PREFIX, load_alerts, load_rules
 
 # Settings.
 
@@ -161,7 +161,8 @@ def alerts() -> Iterator[str]:
 
 
 def recording_rules() -> Iterator[str]:
-    return (rule["record"] for rule in load_rules() if "record" in rule)
+    names = (rule["record"] for rule in load_rules() if "record" in rule)
+    return (name for name in names if not name.startswith(PRIVATE_PREFIX))
 
 
 def dashboards() -> Iterator[str]:

@@ -14,10 +14,7 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
 {{- range $group := $rules.groups }}
   {{- $kept := list }}
   {{- range $rule := $group.rules }}
-    {{- if eq (get $rule "record") "nomad:node_ephemeral:info" }}
-      {{- include "nomad-exporter.selectNames" (list $rule "node_pool" "EPHEMERAL_POOLS" $values.ephemeralNodes.pools) }}
-      {{- include "nomad-exporter.selectNames" (list $rule "node_class" "EPHEMERAL_CLASSES" $values.ephemeralNodes.classes) }}
-    {{- end }}
+    {{- include "nomad-exporter.nameEphemeralNodes" (list $rule $values.ephemeralNodes) }}
     {{- $isEnabled := true }}
     {{- if $rule.alert }}
       {{- /* Notifications also derive their link to the status page from this annotation. */}}
@@ -62,24 +59,29 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
 {{- toYaml $rules }}
 {{- end }}
 
-{{/*
-Make a rule's matcher select exactly some names; call with a list of the rule, the label, its placeholder and the names.
-Without names the placeholder stays, because an empty regular expression would select every node without the label.
-*/}}
-{{- define "nomad-exporter.selectNames" -}}
+{{/* Replace the placeholders in the expression of a rule; call with a list of the rule and the ephemeral nodes. */}}
+{{- define "nomad-exporter.nameEphemeralNodes" -}}
 {{- $rule := index . 0 }}
-{{- $label := index . 1 }}
-{{- $placeholder := index . 2 }}
+{{- $nodes := index . 1 }}
+{{- /* Without names a placeholder stays, because an empty regular expression would select every node without the label. */}}
+{{- $pools := include "nomad-exporter.quotedPattern" ($nodes.pools | default (list "EPHEMERAL_POOLS")) }}
+{{- $classes := include "nomad-exporter.quotedPattern" ($nodes.classes | default (list "EPHEMERAL_CLASSES")) }}
+{{- /* With two replacements in a row, the second could change a name that the first has written. */}}
+{{- $parts := list }}
+{{- range $part := splitList `"EPHEMERAL_POOLS"` $rule.expr }}
+  {{- $parts = append $parts (replace `"EPHEMERAL_CLASSES"` $classes $part) }}
+{{- end }}
+{{- $_ := set $rule "expr" (join $pools $parts) }}
+{{- end }}
+
+{{/* A string of PromQL with a regular expression for exactly some names; call with the list of names. */}}
+{{- define "nomad-exporter.quotedPattern" -}}
 {{- $patterns := list }}
-{{- range $name := index . 3 }}
+{{- range $name := . }}
   {{- $patterns = append $patterns (regexQuoteMeta $name) }}
 {{- end }}
-{{- if $patterns }}
-  {{- /* PromQL's strings have the escapes of Go, which %q writes. */}}
-  {{- $old := printf "%s=~%q" $label $placeholder }}
-  {{- $new := printf "%s=~%q" $label (join "|" $patterns) }}
-  {{- $_ := set $rule "expr" (replace $old $new $rule.expr) }}
-{{- end }}
+{{- /* PromQL's strings have the escapes of Go, which %q writes. */}}
+{{- printf "%q" (join "|" $patterns) }}
 {{- end }}
 
 {{/* Refuse changes of unknown alerts and severities; call with a list of the rules and the changes. */}}

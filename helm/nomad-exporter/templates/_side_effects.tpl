@@ -45,7 +45,7 @@ nomad_exporter/cli/init/side_effects.py has the same warnings for `nomad-exporte
               {{- $lines = append $lines (printf "%s: the label %s tells alerts apart. With a fixed value, the rule can fail, and Alertmanager can group or hide the wrong alerts. Use another name." $rule.alert $label) }}
             {{- end }}
           {{- end }}
-        {{- else if contains "nomad:job_problem:confirmed" $rule.expr }}
+        {{- else if regexMatch "(Job|Deployment)[A-Z]" $rule.alert }}
           {{- $lines = append $lines (printf "%s: the %s rule is switched off, so %s never raise this alert. To choose which jobs page you, keep both rules, and set config.verdict.critical_jobs." $rule.alert $severity (get $jobsOfSeverity $severity)) }}
         {{- else }}
           {{- $lines = append $lines (printf "%s: the %s rule is switched off. The other rule has a different condition, so check in the runbook that it covers what you need." $rule.alert $severity) }}

@@ -17,7 +17,7 @@ Rule = Mapping[str, Any]
 CHANGED_MARK = "# This file was written with --alerts-file. To update it, pass that option again."
 """The first line of each rule file, if the user has any changes. Later releases must recognize this line."""
 
-_EPHEMERAL_RECORD = "nomad:node_ephemeral:info"
+_PLACEHOLDER = re.compile(r'"EPHEMERAL_(POOLS|CLASSES)"')
 
 _REGEX_SYNTAX = re.compile(r"[\\.+*?()|\[\]{}^$]")
 """Matches the characters that Go's ``regexp.QuoteMeta`` escapes."""
@@ -71,24 +71,25 @@ def change_rules(text: str, changes: RuleChanges) -> str:
 
 
 def _change_rule(rule: Rule, changes: RuleChanges) -> Rule | Removed:
+    rule = {**rule, "expr": _name_ephemeral_nodes(rule["expr"], changes)}
     if "alert" in rule:
         return _change_alert(rule, changes)
-    if rule["record"] != _EPHEMERAL_RECORD:
-        return rule
-    expression = _select_names(rule["expr"], "node_pool", "EPHEMERAL_POOLS", changes.ephemeral_pools)
-    expression = _select_names(expression, "node_class", "EPHEMERAL_CLASSES", changes.ephemeral_classes)
-    return {**rule, "expr": expression}
+    return rule
 
 
-def _select_names(expression: str, label: str, placeholder: str, names: Sequence[str]) -> str:
-    """Return the expression with a matcher for exactly the ``names``, instead of the matcher for the placeholder."""
-    # An empty regular expression would select every node without the label.
-    if not names:
-        return expression
-    pattern = "|".join(_REGEX_SYNTAX.sub(r"\\\g<0>", name) for name in names)
-    # PromQL understands all escapes that JSON writes for a printable text.
-    quoted_pattern = json.dumps(pattern, ensure_ascii=False)
-    return expression.replace(f'{label}=~"{placeholder}"', f"{label}=~{quoted_pattern}")
+def _name_ephemeral_nodes(expression: str, changes: RuleChanges) -> str:
+    """Return the expression with a regular expression for exactly the user's names in the place of each placeholder."""
+
+    def fill(placeholder: re.Match[str]) -> str:
+        names = changes.ephemeral_pools if placeholder[1] == "POOLS" else changes.ephemeral_classes
+        # An empty regular expression would select every node without the label.
+        if not names:
+            return placeholder[0]
+        pattern = "|".join(_REGEX_SYNTAX.sub(r"\\\g<0>", name) for name in names)
+        # PromQL understands all escapes that JSON writes for a printable text.
+        return json.dumps(pattern, ensure_ascii=False)
+
+    return _PLACEHOLDER.sub(fill, expression)
 
 
 def _change_alert(rule: Rule, changes: RuleChanges) -> Rule | Removed:

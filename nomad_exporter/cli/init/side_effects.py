@@ -31,11 +31,13 @@ LIFETIMES = {
 }
 """How long a rule sees one fault, for the rules that look back for a limited time."""
 
+JOB_ALERT = re.compile(r"(Job|Deployment)[A-Z]")
+"""Occurs in the name of each alert about the state of one job."""
+
 _URGENCY = {"info": 0, "warning": 1, "critical": 2}
 _UNIT_SECONDS = {"ms": 0, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400, "y": 365 * 86400}
 _MATCHER = re.compile(r'(?P<label>\w+)(?P<operator>[=!~]+)"(?P<pattern>.*)"')
 
-_JOB_PROBLEMS = "nomad:job_problem:confirmed"
 _JOBS_OF_SEVERITY = {"critical": "the critical jobs", "warning": "the jobs that are not critical"}
 
 
@@ -45,7 +47,6 @@ class _Alert:
 
     name: str
     original_severity: str
-    expression: str
     change: AlertChange
 
     @property
@@ -75,12 +76,12 @@ def list_side_effects(rules: Iterable[Rule], inhibit_rules: Iterable[InhibitRule
 def _with_change(rule: Rule, changes: RuleChanges) -> _Alert:
     severity = rule["labels"]["severity"]
     change = changes.alerts.get((rule["alert"], severity), AlertChange())
-    return _Alert(rule["alert"], severity, rule["expr"], change)
+    return _Alert(rule["alert"], severity, change)
 
 
 def _about_missing_rule(alert: _Alert) -> str:
     start = f"{alert.name}: the {alert.original_severity} rule is switched off"
-    if _JOB_PROBLEMS in alert.expression:
+    if JOB_ALERT.search(alert.name):
         return (
             f"{start}, so {_JOBS_OF_SEVERITY[alert.original_severity]} never raise this alert. "
             "To choose which jobs page you, keep both rules, and set --verdict.critical-jobs."

@@ -10,7 +10,7 @@ import pytest
 from nomad_exporter.cli.init.alerts_file import read_changes
 from nomad_exporter.cli.init.rules import AlertChange, RuleChanges, change_rules, list_severities
 from nomad_exporter.config.errors import DocumentError
-from tools.rules import FILES
+from tools.rules import FILES, parse_groups
 
 ROOT = Path(__file__).parents[3]
 
@@ -110,3 +110,23 @@ def test_example_of_the_manual_keeps_the_comments_of_the_rules(read):
     comments = re.findall(r"^ *# .*", "".join(texts), re.MULTILINE)
     assert [comment for comment in comments if comment not in changed] == []
     assert "# NomadVersionSkew (info) is switched off" in changed
+
+
+def test_placeholders_are_replaced_once_in_records_and_alerts():
+    text = """groups:
+      - name: nodes
+        rules:
+          - record: a
+            expr: a{node_pool=~"EPHEMERAL_POOLS"}
+          - alert: B
+            expr: b{node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
+            labels: {severity: warning}
+    """
+    changes = RuleChanges(ephemeral_pools=["EPHEMERAL_CLASSES"], ephemeral_classes=["spot", "m5.large"])
+
+    [group] = parse_groups(change_rules(text, changes))
+
+    assert [rule["expr"] for rule in group["rules"]] == [
+        'a{node_pool=~"EPHEMERAL_CLASSES"}',
+        r'b{node_pool!~"EPHEMERAL_CLASSES", node_class!~"spot|m5\\.large"}',
+    ]
