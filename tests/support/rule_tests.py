@@ -10,10 +10,18 @@ import subprocess
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
+from typing import Any
 
 from tests.support.real_tools import require_tool
-from tools.rules import RULES, load_groups
+from tools.rules import FILES, RULES, Group, parse_groups
+
+DEPRECATED = "nomad-deprecated"
+"""How the names of the groups begin that a user can switch off."""
+
+RULER_LABELS: Mapping[str, str] = {}
+"""What the ruler of the tests adds to the result of every rule, as ``labels`` on a group or vmalert do."""
 
 STEP = 1.0
 """Minutes between scrapes, and between evaluations: the longest interval that the rules allow."""
@@ -76,36 +84,64 @@ def _run(tests: Sequence[RuleTest], folder: Path) -> Mapping[str, Sequence[str]]
             for minute, firing in test.firing.items()
         ],
     }
-    is_ok, output = _run_promtool(content, folder, tests[0].rules, tests[0].evaluation_seconds)
+    output = run_promtool(shipped_rules(tests[0].rules), content, folder, tests[0].evaluation_seconds)
     complaints = defaultdict(list)
     for world, complaint in re.findall(r'job=~\\"(t\d+) .*?(time:.*?)(?=\n +expr:|\Z)', output, re.DOTALL):
         complaints[numbered[world].name].append(complaint)
-    assert is_ok or complaints, output
+    assert "FAILED" not in output or complaints, output
     return complaints
 
 
-def _run_promtool(
-    test: Mapping[str, object], folder: Path, rules: Files, evaluation_seconds: int | None = None
-) -> tuple[bool, str]:
-    """Run one test, and return whether it passed, and the output."""
-    interval = f"{evaluation_seconds}s" if evaluation_seconds else test["interval"]
+def shipped_rules(files: Files = FILES) -> list[str]:
+    """Return the texts of rule files as the tests load them: see ``for_tests``."""
+    return [for_tests(file.read_text()) for file in ([files] if isinstance(files, Path) else files)]
+
+
+@cache
+def for_tests(text: str) -> str:
+    """Return a rule file without its deprecated groups, and with the ``RULER_LABELS`` on every rule."""
+    groups = [group for group in parse_groups(text) if not group["name"].startswith(DEPRECATED)]
+    for group in groups:
+        for rule in group["rules"]:
+            rule["labels"] = {**RULER_LABELS, **rule.get("labels", {})}
+    return json.dumps({"groups": groups})  # YAML includes JSON.
+
+
+def run_promtool(
+    rules: Sequence[str], test: Mapping[str, Any], folder: Path, evaluation_seconds: int | None = None
+) -> str:
+    """Run one test on the texts of rule files, and return the output.
+
+    Raise AssertionError if promtool has failed for another reason than an unexpected result.
+    """
+    asked = frozenset(each["alertname"] for each in test.get("alert_rule_test", ()))
+    groups = [group for text in rules for group in _groups_with_texts_of(text, asked)]
+    rule_file = folder / "tested.rules.yml"
+    rule_file.write_text(json.dumps({"groups": groups}))
+    content = {
+        "rule_files": [str(rule_file)],
+        "evaluation_interval": f"{evaluation_seconds}s" if evaluation_seconds else test["interval"],
+        # Otherwise promtool evaluates the groups in any order, and an alert that reads another may be a step late.
+        "group_eval_order": [group["name"] for group in groups],
+        "tests": [test],
+    }
     file = folder / "rules_test.yml"
-    files = [rules] if isinstance(rules, Path) else rules
-    # Otherwise promtool evaluates the groups in any order, and an alert that reads another group may be a step late.
-    order = [group["name"] for group in load_groups(files)]
-    # YAML includes JSON.
-    file.write_text(
-        json.dumps(
-            {
-                "rule_files": [*map(str, files)],
-                "evaluation_interval": interval,
-                "group_eval_order": order,
-                "tests": [test],
-            }
-        )
-    )
+    file.write_text(json.dumps(content))
     done = promtool_test_rules(file)
-    return done.returncode == 0, done.stdout + done.stderr
+    output = done.stdout + done.stderr
+    assert done.returncode == 0 or (" got:" in output and " err: " not in output), output
+    return output
+
+
+@cache
+def _groups_with_texts_of(text: str, names: frozenset[str]) -> Sequence[Group]:
+    """Return the groups of a file with the annotations of only some alerts, as each evaluation runs their queries."""
+    groups = parse_groups(text)
+    for group in groups:
+        for rule in group["rules"]:
+            if rule.get("alert") not in names:
+                rule.pop("annotations", None)
+    return groups
 
 
 def promtool_test_rules(file: Path) -> subprocess.CompletedProcess[str]:
@@ -328,11 +364,16 @@ def firing_alerts(
         ],
     }
     # promtool shows the texts of an alert only if it expects another one.
-    _, output = _run_promtool(test, folder, rules)
+    return parse_alerts(run_promtool(shipped_rules(rules), test, folder))
+
+
+def parse_alerts(output: str) -> list[tuple[Mapping[str, str], Mapping[str, str]]]:
+    """Return the labels and the annotations of each alert that promtool has not expected."""
     found = re.findall(r"Labels:(.*)\n\s*Annotations:(.*)", output)
-    return [(_parse_labels(labels), _parse_labels(annotations)) for labels, annotations in found]
+    return [(parse_labels(labels), parse_labels(annotations)) for labels, annotations in found]
 
 
-def _parse_labels(text: str) -> Mapping[str, str]:
-    """Return the names and values that promtool has printed. Go quotes a string as Python does."""
-    return {name: ast.literal_eval(value) for name, value in re.findall(r'(\w+)=("(?:[^"\\]|\\.)*")', text)}
+def parse_labels(text: str) -> Mapping[str, str]:
+    """Return the labels that promtool has printed, except the ``RULER_LABELS``. Go quotes a string as Python does."""
+    found = re.findall(r'(\w+)=("(?:[^"\\]|\\.)*")', text)
+    return {name: ast.literal_eval(value) for name, value in found if name not in RULER_LABELS}

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from pathlib import Path
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import NamedTuple
 
 import pytest
 
 from nomad_sim.model.jobs.catalogue import CART
-from tests.simulation.divided import CLIENTS, FIRST_HALF, SECOND_HALF, Monitoring, WatchedCluster
+from nomad_sim.setup import Setup
+from tests.simulation.machines import OWN_NETWORK, client_setup
 from tests.simulation.prometheus import Timeline
+from tests.simulation.watched import WatchedCluster, WatchedExporter, discovering, machines
 from tests.support.profiles import share
 
 pytestmark = [
@@ -21,18 +23,34 @@ pytestmark = [
 
 HEALTHY_MINUTES = 3
 
+HALVES = {
+    "first": discovering(filter='ID matches "^[0-7]"'),
+    "second": discovering(filter='ID matches "^[89a-f]"', has_jobs=False),
+}
+
+CLIENTS = ("c0", "c1", "c2", "c8", "c9", "ca")
+"""The ID of each client begins with the last character of its name, so each half has three clients."""
+
+
+def client(name: str) -> Setup:
+    digit = name[-1]
+    setup = client_setup(name, f"{OWN_NETWORK}.{10 + int(digit, 16)}", False)
+    return replace(setup, id=digit + setup.id[1:], prometheus_metrics=True)
+
 
 @pytest.fixture
-def watched(tmp_path: Path) -> WatchedCluster:
-    return WatchedCluster(tmp_path)
+def watched() -> Iterator[WatchedCluster]:
+    with WatchedCluster([*machines(clients=0), *map(client, CLIENTS)]) as cluster:
+        yield cluster
 
 
 @pytest.fixture
-def divided(watched: WatchedCluster) -> Monitoring:
-    monitoring = watched.add_monitoring()
-    monitoring.start_exporter("first", FIRST_HALF)
-    monitoring.start_exporter("second", SECOND_HALF, has_jobs=False)
-    return monitoring
+def divided(watched: WatchedCluster) -> Mapping[str, WatchedExporter]:
+    return {name: watched.start_exporter(config, name, has_telemetry=True) for name, config in HALVES.items()}
+
+
+def alerts_of(divided: Mapping[str, WatchedExporter]) -> Timeline:
+    return (divided["first"].scrapes + divided["second"].scrapes).alerts()
 
 
 def notified(timeline: Timeline) -> set[str]:
@@ -112,14 +130,13 @@ INCIDENTS: Mapping[str, Incident] = {
 
 @pytest.mark.parametrize("name", share(INCIDENTS, full=list(INCIDENTS)[1:]))
 def test_two_exporters_raise_the_same_alerts_as_one_in_every_minute(watched, divided, name):
-    undivided = watched.add_monitoring()
-    undivided.start_exporter("only")
+    undivided = watched.start_exporter(has_telemetry=True)
     watched.watch(HEALTHY_MINUTES)
 
     INCIDENTS[name].play(watched)
-    timeline = divided.finish()
+    timeline = alerts_of(divided)
 
-    assert timeline == undivided.finish()
+    assert timeline == undivided.scrapes.alerts()
     assert min(timeline) > HEALTHY_MINUTES
     assert notified(timeline) == INCIDENTS[name].alerts
 
@@ -130,11 +147,9 @@ def test_two_exporters_raise_the_same_alerts_as_one_in_every_minute(watched, div
 def test_lost_exporter_is_one_alert_within_three_minutes(watched, divided, lost, stays_target):
     watched.watch(HEALTHY_MINUTES)
 
-    divided.kill_exporter(lost)
-    if not stays_target:
-        divided.targets.remove(lost)
+    divided[lost].stop(is_target=stays_target)
     watched.watch(20)  # Longer than NomadExporterDown and NomadJobsUnread wait.
-    timeline = divided.finish()
+    timeline = alerts_of(divided)
 
     assert notified(timeline) == {"NomadClientsNotPolled warning"}
     assert list(timeline) == list(range(HEALTHY_MINUTES + 3, watched.minute + 1))
@@ -143,12 +158,11 @@ def test_lost_exporter_is_one_alert_within_three_minutes(watched, divided, lost,
 def test_rolling_restart_at_new_addresses_raises_nothing(watched, divided):
     watched.watch(HEALTHY_MINUTES)
 
-    for instance, expression in {"second": SECOND_HALF, "first": FIRST_HALF}.items():
-        divided.kill_exporter(instance)
+    for name in ("second", "first"):
+        divided[name].stop()
         watched.watch(1)
-        divided.targets.remove(instance)
-        divided.start_exporter(f"new {instance}", expression, has_jobs=instance == "first")
+        divided[name].start(f"new {name}")
         watched.watch(1)
     watched.watch(16)
 
-    assert divided.finish() == {}
+    assert alerts_of(divided) == {}

@@ -1,0 +1,93 @@
+"""What exporters have served, and the alerts of a Prometheus that has scraped some of it.
+
+An exporter does not change its cluster. So an incident is played once, and each test chooses among the scrapes:
+``first + second`` is a pair, and ``first.until(9) + late`` is a restart if ``late`` was started in minute 9.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Container, Iterable, Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import NamedTuple
+
+from tests.simulation.prometheus import SimulatedPrometheus, Timeline
+from tests.support.alertmanager import Labels
+from tests.support.rule_tests import shipped_rules
+
+FORMING_MINUTES = 2
+"""The Unix time of minute 0, on the clocks of the cluster, the exporters and Prometheus."""
+
+
+class Scrape(NamedTuple):
+    """One scrape of the target with these labels. ``body`` is None if the scrape has failed."""
+
+    minute: int
+    target: Labels
+    body: str | None
+
+
+class Scrapes(tuple[Scrape, ...]):
+    """The scrapes of one Prometheus. Its ``rules`` are texts of rule files, by default the ``shipped_rules``."""
+
+    __slots__ = ()
+
+    def __add__(self, other: Iterable[Scrape]) -> Scrapes:
+        return Scrapes((*self, *other))
+
+    def until(self, minute: int) -> Scrapes:
+        """Return the scrapes of targets that vanish after a minute."""
+        return Scrapes(scrape for scrape in self if scrape.minute <= minute)
+
+    def since(self, minute: int) -> Scrapes:
+        """Return the scrapes of targets that appear in a minute."""
+        return Scrapes(scrape for scrape in self if scrape.minute >= minute)
+
+    def failing(self, minutes: Container[int]) -> Scrapes:
+        """Return the scrapes, of which those in some minutes have failed."""
+        return Scrapes(scrape._replace(body=None) if scrape.minute in minutes else scrape for scrape in self)
+
+    def labelled(self, **labels: str) -> Scrapes:
+        """Return the scrapes with other or further labels of the targets, such as ``instance``."""
+        return Scrapes(scrape._replace(target={**scrape.target, **labels}) for scrape in self)
+
+    def alerts(self, until: int = 0, rules: Sequence[str] = (), state: str = "firing") -> Timeline:
+        """Return the alerts that have a state, up to the last scrape or to the minute ``until``."""
+        last = until or max(scrape.minute for scrape in self)
+        with TemporaryDirectory() as folder:
+            prometheus = self._stored(rules or shipped_rules())
+            timeline = prometheus.alerts(Path(folder), state, FORMING_MINUTES + last)
+        return {minute - FORMING_MINUTES: alerts for minute, alerts in timeline.items()}
+
+    def texts(self, names: Iterable[str], minute: int, rules: Sequence[str] = ()) -> list[tuple[Labels, Labels]]:
+        """Return the labels and the annotations of the alerts with these names that are firing in a minute."""
+        with TemporaryDirectory() as folder:
+            return self._stored(rules or shipped_rules()).texts(names, FORMING_MINUTES + minute, Path(folder))
+
+    def _stored(self, rules: Sequence[str]) -> SimulatedPrometheus:
+        prometheus = SimulatedPrometheus(rules)
+        for minute, target, body in self:
+            prometheus.store(FORMING_MINUTES + minute, target, body)
+        return prometheus
+
+
+class Span(NamedTuple):
+    """An alert that fires without a break, from its first minute to its last: one warning and one all-clear."""
+
+    labels: Labels
+    first: int
+    last: int
+
+
+def spans(timeline: Timeline) -> list[Span]:
+    """Return the spans of all alerts. An alert that pauses or changes a label has several."""
+    found: defaultdict[frozenset[tuple[str, str]], list[Span]] = defaultdict(list)
+    for minute, alerts in sorted(timeline.items()):
+        for labels in alerts:
+            own = found[frozenset(labels.items())]
+            if own and own[-1].last == minute - 1:
+                own[-1] = own[-1]._replace(last=minute)
+            else:
+                own.append(Span(labels, minute, minute))
+    return [span for own in found.values() for span in own]
