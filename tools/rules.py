@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 import yaml
 
+from nomad_exporter.cli.init.rules import Group as Group
 from nomad_exporter.cli.init.rules import Rule as Rule
 from nomad_exporter.cli.init.rules import RuleChanges, change_rules
 from nomad_exporter.cli.init.side_effects import JOB_ALERT
@@ -26,9 +26,6 @@ FILES = (RULES, JOB_RULES, WORKLOAD_RULES)
 
 PRIVATE_PREFIX = "nomad_internal:"
 """The start of the name of each record that a release may change or remove."""
-
-Group = Mapping[str, Any]
-"""A group as in the file, with the keys ``name``, ``rules`` and perhaps ``interval``."""
 
 
 def parse_groups(text: str) -> Sequence[Group]:

@@ -376,6 +376,43 @@ def test_documented_silence_covers_one_job_and_nothing_else(alertmanager: Alertm
     eventually_equal(silenced, about_the_job)
 
 
+def inhibit_rule_of_guide() -> dict[str, list[str]]:
+    [block] = re.findall(r"```yaml\ninhibit_rules:\n(.*?)```", GUIDE, re.DOTALL)
+    [rule] = yaml.safe_load(block)
+    return dict(rule)
+
+
+def inhibit_rule_of_chart() -> dict[str, list[str]]:
+    """Return the rule of the chart's README as the operator writes it for the namespace ``platform``."""
+    readme = (DOCS.parent / "helm/nomad-exporter/README.md").read_text()
+    [block] = re.findall(r"```yaml\ninhibitRules:\n(.*?)```", readme, re.DOTALL)
+    [rule] = yaml.safe_load(block)
+    written = {"equal": rule["equal"]}
+    for side in ("source", "target"):
+        matchers = ['{name}{matchType}"{value}"'.format(**matcher) for matcher in rule[f"{side}Match"]]
+        written[f"{side}_matchers"] = [*matchers, 'namespace="platform"']
+    return written
+
+
+@pytest.mark.parametrize("rule", [inhibit_rule_of_guide(), inhibit_rule_of_chart()], ids=["guide", "chart"])
+def test_documented_rule_makes_a_lost_quorum_one_page_with_other_routes(
+    rule: dict[str, list[str]], tmp_path: Path, scope: Labels
+) -> None:
+    file = tmp_path / "own.yml"
+    route = {"receiver": "pager", "group_by": ["alertname"]}
+    file.write_text(yaml.safe_dump({"route": route, "receivers": [{"name": "pager"}], "inhibit_rules": [rule]}))
+    labels = {**scope, "namespace": "platform"}
+    lost = of_servers("NomadQuorumLost", "critical", **labels)
+    no_leader = of_servers("NomadNoLeader", "critical", **labels)
+    not_ready = of_clients("NomadClientsNotReady", "critical", **labels)
+    in_other_region = {**no_leader, "nomad_region": "us"}
+
+    with running_alertmanager(tmp_path, file) as own:
+        own.send([no_leader, not_ready, lost, in_other_region])
+
+        eventually_equal(lambda: own.groups(scope["cluster"]), [("pager", [in_other_region]), ("pager", [lost])])
+
+
 def test_amtool_accepts_the_files() -> None:
     done = subprocess.run([require_tool("amtool"), "check-config", CONFIG], capture_output=True, text=True)
 

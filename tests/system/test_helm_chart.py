@@ -14,6 +14,7 @@ import pytest
 import yaml
 
 from nomad_exporter.cli.init.files import check_rule_changes, read_rule_changes
+from nomad_exporter.cli.init.rules import RuleChanges
 from nomad_exporter.cli.init.side_effects import IDENTIFYING_LABELS
 from tests.support.agents import refusing
 from tests.support.exporter import run
@@ -81,7 +82,7 @@ EVERYTHING: dict[str, Any] = {
     "networkPolicy": {"enabled": True},
 }
 
-INGRESS_OF_README, SCRAPE_OF_README, ALERTS_OF_README = map(
+INGRESS_OF_README, SCRAPE_OF_README, ALERTS_OF_README, NAMESPACE_OF_README = map(
     yaml.safe_load,
     re.findall(r"```yaml\n((?:ingress|scrapeConfig|prometheusRule):.*?)```", (CHART / "README.md").read_text(), re.S),
 )
@@ -396,6 +397,12 @@ def test_alerts_are_changed_by_name_and_severity() -> None:
     assert all(changed[key] == rule for key, rule in project.items() if key[0] in others)
 
 
+def test_example_of_the_readme_gives_every_alert_a_namespace() -> None:
+    changed = alerts(rules(**NAMESPACE_OF_README["prometheusRule"]))
+
+    assert {rule["labels"]["namespace"] for rule in changed.values()} == {"platform"}
+
+
 def test_runbooks_are_at_another_address() -> None:
     project, changed = alerts(rules()), alerts(rules(runbooks=WIKI))
 
@@ -506,6 +513,8 @@ ONE_LINE_TEXTS = [text for text in ODD_TEXTS if text.isprintable() and "{{" not 
 
 SETTINGS_OF_BOTH: dict[str, dict[str, Any]] = {
     "some alerts": {"alerts": CHANGED_ALERTS},
+    "labels for all": {"alertLabels": {"namespace": "007", "team": "c"}, "alerts": CHANGED_ALERTS},
+    "no deprecated records": {"deprecatedRecords": False},
     "odd texts": {
         "runbooks": WIKI,
         "ephemeralNodes": {"pools": ["spot", "spot-2"], "classes": [*ONE_LINE_TEXTS, "[a]{1}^$*?"]},
@@ -562,6 +571,18 @@ def test_notes_have_the_same_warnings_as_init(changes: dict[str, Any], tmp_path:
     assert warnings == check_rule_changes(read_rule_changes(file))
 
 
+def with_labels(labels: dict[str, str]) -> dict[str, Any]:
+    return {**FLEET, "prometheusRule": {"enabled": True, "alertLabels": labels}}
+
+
+def test_notes_warn_of_the_same_labels_for_all_alerts_as_init() -> None:
+    labels = dict.fromkeys([*IDENTIFYING_LABELS, "team"], "a")
+
+    notes = helm("helm4", "install", "prod", CHART, "--dry-run=client", values=with_labels(labels)).stdout
+
+    assert re.findall(r"^alertLabels: .*", notes, re.MULTILINE) == check_rule_changes(RuleChanges(alert_labels=labels))
+
+
 REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     "no agents": ({}, r"config.agents must list the Nomad agents to monitor"),
     "unknown value": ({"replica": 2}, r"replica\b"),
@@ -589,6 +610,9 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
         with_alerts(NomadExporterDown={"critical": {"labels": {"nomad_fault": "a"}}}),
         r"NomadExporterDown: .* nomad_fault must",
     ),
+    "one severity for all alerts": (with_labels({"severity": "info"}), r"alertLabels: the label severity must"),
+    "our own label for all alerts": (with_labels({"nomad_fault": "a"}), r"alertLabels: the label nomad_fault must"),
+    "wrong name of a label": (with_labels({"my-team": "a"}), r"alertLabels.*my-team"),
     "one pool without a list": (with_ephemeral(pools="spot"), r"ephemeralNodes.pools.*array"),
     "empty name of a class": (with_ephemeral(classes=[""]), r"ephemeralNodes.classes.0"),
     "unknown kind of ephemeral nodes": (with_ephemeral(datacenters=["a"]), r"ephemeralNodes.*datacenters"),

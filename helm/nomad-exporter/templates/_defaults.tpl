@@ -25,6 +25,8 @@ prometheusRule:
   ephemeralNodes:
     pools: []
     classes: []
+  deprecatedRecords: true
+  alertLabels: {}
   alerts: {}
 startupProbe: {}
 livenessProbe: {}

@@ -9,7 +9,17 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
 {{- $rules := .Files.Get "files/prometheus/nomad.rules.yml" | fromYaml -}}
 {{- $jobs := .Files.Get "files/prometheus/nomad-jobs.rules.yml" | fromYaml -}}
 {{- $workloads := .Files.Get "files/prometheus/nomad-workloads.rules.yml" | fromYaml -}}
-{{- $_ := set $rules "groups" (concat $rules.groups $jobs.groups $workloads.groups) -}}
+{{- $groups := list -}}
+{{- range $group := concat $rules.groups $jobs.groups $workloads.groups }}
+  {{- if or $values.deprecatedRecords (not (hasPrefix "nomad-deprecated" $group.name)) }}
+    {{- $groups = append $groups $group }}
+  {{- end }}
+{{- end }}
+{{- $_ := set $rules "groups" $groups -}}
+{{- range $name, $_ := pick $values.alertLabels "alert_source" "nomad_fault" "severity" }}
+  {{- fail (printf "prometheusRule.alertLabels: the label %s must not be set, because the routes and inhibit rules of Alertmanager depend on it" $name) }}
+{{- end }}
+{{- $ofAll := dict "runbooks" $values.runbooks "labels" $values.alertLabels -}}
 {{- include "nomad-exporter.checkAlerts" (list $rules $values.alerts) -}}
 {{- range $group := $rules.groups }}
   {{- $kept := list }}
@@ -24,7 +34,7 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
       {{- /* From the general to the special: the last change counts. */}}
       {{- $ofAlert := get $values.alerts $rule.alert | default dict }}
       {{- $ofSeverity := get $ofAlert $rule.labels.severity | default dict }}
-      {{- range $change := list (pick $values "runbooks") $ofAlert $ofSeverity }}
+      {{- range $change := list $ofAll $ofAlert $ofSeverity }}
         {{- if hasKey $change "enabled" }}
           {{- $isEnabled = $change.enabled }}
         {{- end }}

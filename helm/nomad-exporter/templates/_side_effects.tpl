@@ -1,13 +1,20 @@
 {{/*
-One line for each change in prometheusRule.alerts that can lose an alert, or send it to the wrong receiver.
+One line for each change in prometheusRule that can lose an alert, or send it to the wrong receiver.
 nomad_exporter/cli/init/side_effects.py has the same warnings for `nomad-exporter init`, and explains the tables.
 */}}
 {{- define "nomad-exporter.sideEffects" -}}
-{{- $identifying := list "alertname" "cluster" "job" "instance" "nomad_cluster" "nomad_region" "agent" "member" "nomad_namespace" "nomad_job" "task_group" "task" "driver" "disk" "cause" "reason" "source" "filter" }}
+{{- $identifying := list "alertname" "cluster" "job" "instance" "nomad_cluster" "nomad_region" "agent" "member" "nomad_namespace" "nomad_job" "task_group" "task" "driver" "disk" "cause" "reason" "source" "filter" "kind" }}
 {{- $lifetimes := dict "NomadAllocationsLost" "15m" "NomadTaskOutOfMemory" "1h" "NomadAllocationsFailing" "1d" "NomadClientsNotPolled" "1d" "NomadExporterDown" "1d" "NomadJobsUnread" "1d" }}
 {{- $urgency := dict "info" 0 "warning" 1 "critical" 2 }}
 {{- $jobsOfSeverity := dict "critical" "the critical jobs" "warning" "the jobs that are not critical" }}
+{{- $aboutLabel := "%s: the label %s tells alerts apart. With a fixed value, the rule can fail, and Alertmanager can group or hide the wrong alerts. Use another name." }}
 {{- $lines := list }}
+
+{{- range $label, $_ := .Values.prometheusRule.alertLabels }}
+  {{- if has $label $identifying }}
+    {{- $lines = append $lines (printf $aboutLabel "alertLabels" $label) }}
+  {{- end }}
+{{- end }}
 
 {{- /* The rules after the changes. */}}
 {{- $alerts := list }}
@@ -42,7 +49,7 @@ nomad_exporter/cli/init/side_effects.py has the same warnings for `nomad-exporte
         {{- if $isEnabled }}
           {{- range $label := keys ($ofAlert.labels | default dict) ($ofSeverity.labels | default dict) }}
             {{- if has $label $identifying }}
-              {{- $lines = append $lines (printf "%s: the label %s tells alerts apart. With a fixed value, the rule can fail, and Alertmanager can group or hide the wrong alerts. Use another name." $rule.alert $label) }}
+              {{- $lines = append $lines (printf $aboutLabel $rule.alert $label) }}
             {{- end }}
           {{- end }}
         {{- else if regexMatch "(Job|Deployment)[A-Z]" $rule.alert }}

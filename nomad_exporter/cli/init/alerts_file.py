@@ -4,6 +4,8 @@
 
     runbooks: https://wiki.example.org/nomad
     ephemeralNodes: {pools: [spot], classes: [preemptible]}
+    deprecatedRecords: false
+    alertLabels: {namespace: monitoring}
     alerts:
       NomadVersionSkew: {enabled: false}
       NomadExporterDown: {labels: {team: platform}, critical: {for: 5m}}
@@ -30,7 +32,7 @@ Entries = Mapping[str, Node]
 Severities = Mapping[str, Collection[str]]
 """The severities of the rules of each alert, by the name of the alert."""
 
-KEYS = ("runbooks", "ephemeralNodes", "alerts")
+KEYS = ("runbooks", "ephemeralNodes", "deprecatedRecords", "alertLabels", "alerts")
 EPHEMERAL_KEYS = ("pools", "classes")
 ALERT_KEYS = ("enabled", "for", "severity", "labels", "runbooks")
 
@@ -57,6 +59,8 @@ def read_changes(file: Path, severities: Severities) -> RuleChanges:
         runbooks=_read_runbooks(top.get("runbooks")),
         ephemeral_pools=_read_names(ephemeral.get("pools"), _parse_pool),
         ephemeral_classes=_read_names(ephemeral.get("classes"), _parse_name),
+        has_deprecated_records="deprecatedRecords" not in top or top["deprecatedRecords"].parse(_parse_boolean),
+        alert_labels=_read_labels_of_all_alerts(top.get("alertLabels")),
         alerts=_read_alerts(top.get("alerts"), severities),
     )
 
@@ -137,6 +141,13 @@ def _read_labels(labels: Node | None) -> Mapping[str, str]:
         if name in RESERVED_LABELS:
             node.fail("must not be set, because the routes and inhibit rules of Alertmanager depend on this label")
     return {name: node.parse(_parse_label_value) for name, node in entries.items()}
+
+
+def _read_labels_of_all_alerts(labels: Node | None) -> Mapping[str, str]:
+    entries = _entries(labels)
+    if "severity" in entries:
+        entries["severity"].fail("must not be set for all alerts. Set the severity of an alert below alerts.")
+    return _read_labels(labels)
 
 
 def _read_runbooks(node: Node | None) -> str:

@@ -14,8 +14,14 @@ from nomad_exporter.cli.init.yaml_edit import Removed, edit_yaml, parse_yaml
 Rule = Mapping[str, Any]
 """A rule as in the file: an alert has the key ``alert``, a recording rule the key ``record``."""
 
+Group = Mapping[str, Any]
+"""A group as in the file, with the keys ``name``, ``rules`` and perhaps ``interval``."""
+
 CHANGED_MARK = "# This file was written with --alerts-file. To update it, pass that option again."
 """The first line of each rule file, if the user has any changes. Later releases must recognize this line."""
+
+DEPRECATED_PREFIX = "nomad-deprecated"
+"""The start of the name of each group whose records no alert and no dashboard reads."""
 
 _PLACEHOLDER = re.compile(r'"EPHEMERAL_(POOLS|CLASSES)"')
 
@@ -42,6 +48,9 @@ class RuleChanges:
     runbooks: str = ""
     ephemeral_pools: Sequence[str] = ()
     ephemeral_classes: Sequence[str] = ()
+    has_deprecated_records: bool = True
+    alert_labels: Mapping[str, str] = field(default_factory=dict)
+    """The labels to add to all alerts. Those of an ``AlertChange`` take precedence."""
     alerts: Mapping[tuple[str, str], AlertChange] = field(default_factory=dict)
     """The change of each rule, by its alert and its original severity."""
 
@@ -65,9 +74,14 @@ def change_rules(text: str, changes: RuleChanges) -> str:
     if changes == RuleChanges():
         return text
     document = parse_yaml(text)
-    for group in document["groups"]:
-        group["rules"] = [_change_rule(rule, changes) for rule in group["rules"]]
+    document["groups"] = [_change_group(group, changes) for group in document["groups"]]
     return f"{CHANGED_MARK}\n{edit_yaml(text, document)}"
+
+
+def _change_group(group: Group, changes: RuleChanges) -> Group | Removed:
+    if group["name"].startswith(DEPRECATED_PREFIX) and not changes.has_deprecated_records:
+        return Removed(f"The group {group['name']} is switched off by --alerts-file.")
+    return {**group, "rules": [_change_rule(rule, changes) for rule in group["rules"]]}
 
 
 def _change_rule(rule: Rule, changes: RuleChanges) -> Rule | Removed:
@@ -99,7 +113,7 @@ def _change_alert(rule: Rule, changes: RuleChanges) -> Rule | Removed:
     if not change.is_enabled:
         return Removed(f"{alert} ({severity}) is switched off by --alerts-file.")
     # The labels and annotations are copied, because rules may share them through an alias.
-    changed = {**rule, "labels": {**rule["labels"], **change.labels}}
+    changed = {**rule, "labels": {**rule["labels"], **changes.alert_labels, **change.labels}}
     if change.wait:
         changed["for"] = change.wait
     runbooks = change.runbooks or changes.runbooks

@@ -18,6 +18,7 @@ InhibitRule = Mapping[str, Any]
 IDENTIFYING_LABELS = (
     *("alertname", "cluster", "job", "instance", "nomad_cluster", "nomad_region", "agent", "member"),
     *("nomad_namespace", "nomad_job", "task_group", "task", "driver", "disk", "cause", "reason", "source", "filter"),
+    "kind",
 )
 """The labels that tell the alerts of one rule apart, or by which ``alertmanager.yml`` groups and inhibits alerts."""
 
@@ -64,9 +65,11 @@ def list_side_effects(rules: Iterable[Rule], inhibit_rules: Iterable[InhibitRule
     enabled = [alert for alert in alerts if alert.change.is_enabled]
     enabled_names = {alert.name for alert in enabled}
     lines = list(_about_inhibition(enabled, inhibit_rules))
+    lines.extend(_about_labels("alertLabels", changes.alert_labels))
     for alert in alerts:
         if alert.change.is_enabled:
-            lines.extend(_about_labels(alert))
+            lines.extend(_about_severity(alert))
+            lines.extend(_about_labels(alert.name, alert.change.labels))
             lines.extend(_about_wait(alert))
         elif alert.name in enabled_names:
             lines.append(_about_missing_rule(alert))
@@ -89,16 +92,19 @@ def _about_missing_rule(alert: _Alert) -> str:
     return f"{start}. The other rule has a different condition, so check in the runbook that it covers what you need."
 
 
-def _about_labels(alert: _Alert) -> Iterator[str]:
+def _about_severity(alert: _Alert) -> Iterator[str]:
     if alert.severity not in _URGENCY:
         yield (
             f"{alert.name}: our alertmanager.yml has no route for the severity {alert.severity}, so the alert goes to "
             "the receiver of warnings. Use critical, warning or info in lower case, or add a route."
         )
-    for label in alert.change.labels:
+
+
+def _about_labels(key: str, labels: Iterable[str]) -> Iterator[str]:
+    for label in labels:
         if label in IDENTIFYING_LABELS:
             yield (
-                f"{alert.name}: the label {label} tells alerts apart. With a fixed value, the rule can fail, and "
+                f"{key}: the label {label} tells alerts apart. With a fixed value, the rule can fail, and "
                 "Alertmanager can group or hide the wrong alerts. Use another name."
             )
 

@@ -10,7 +10,7 @@ import pytest
 from nomad_exporter.cli.init.alerts_file import read_changes
 from nomad_exporter.cli.init.rules import AlertChange, RuleChanges, change_rules, list_severities
 from nomad_exporter.config.errors import DocumentError
-from tools.rules import FILES, parse_groups
+from tools.rules import FILES, load_groups, load_rules, parse_groups
 
 ROOT = Path(__file__).parents[3]
 
@@ -26,7 +26,9 @@ def read(tmp_path):
     return read_text
 
 
-@pytest.mark.parametrize("text", ["", 'runbooks: ""\nephemeralNodes: {pools: [], classes: }\nalerts:\n#  a: b\n'])
+@pytest.mark.parametrize(
+    "text", ["", 'runbooks: ""\nephemeralNodes: {pools: [], classes: }\nalertLabels:\nalerts:\n#  a: b\n']
+)
 def test_empty_values_change_nothing(read, text):
     assert read(text) == RuleChanges()
 
@@ -54,7 +56,11 @@ def of_alert(text):
 
 
 WRONG = {
-    "prometheusRule: {}": "prometheusRule: unknown key; known: alerts, ephemeralNodes, runbooks",
+    "prometheusRule: {}": "prometheusRule: unknown key; known: alertLabels, alerts, deprecatedRecords, ephemeralNodes",
+    "deprecatedRecords: ": "deprecatedRecords: must be one of true, false",
+    "alertLabels: [a]": "alertLabels: must be a mapping",
+    "alertLabels: {severity: critical}": "alertLabels.severity: must not be set for all alerts",
+    "alertLabels: {alert_source: mine}": "alertLabels.alert_source: must not be set",
     "alerts: [NomadJobDown]": "alerts: must be a mapping",
     "alerts: {NomadJobDown: false}": "alerts.NomadJobDown: must be a mapping",
     "alerts: {JobsDown: {}}": "alerts: unknown alert JobsDown (did you mean NomadJobDown?)",
@@ -130,3 +136,22 @@ def test_placeholders_are_replaced_once_in_records_and_alerts():
         'a{node_pool=~"EPHEMERAL_CLASSES"}',
         r'b{node_pool!~"EPHEMERAL_CLASSES", node_class!~"spot|m5\\.large"}',
     ]
+
+
+def test_labels_are_added_to_all_alerts_and_to_no_record(read):
+    changes = read("alertLabels: {team: platform}\nalerts: {NomadJobDown: {labels: {team: shop}}}")
+
+    groups = [group for file in FILES for group in parse_groups(change_rules(file.read_text(), changes))]
+
+    rules = [rule for group in groups for rule in group["rules"]]
+    for rule in rules:
+        if "alert" in rule:
+            assert rule["labels"].pop("team") == ("shop" if rule["alert"] == "NomadJobDown" else "platform")
+    assert rules == load_rules()
+
+
+@pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
+def test_only_the_deprecated_groups_are_switched_off(read, file):
+    changed = change_rules(file.read_text(), read("deprecatedRecords: false"))
+
+    assert parse_groups(changed) == [group for group in load_groups([file]) if "deprecated" not in group["name"]]

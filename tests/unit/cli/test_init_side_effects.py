@@ -7,6 +7,7 @@ import pytest
 
 from nomad_exporter.cli.init.alerts_file import RESERVED_LABELS
 from nomad_exporter.cli.init.files import check_rule_changes, read_rule_changes
+from nomad_exporter.cli.init.rules import RuleChanges
 from nomad_exporter.cli.init.side_effects import IDENTIFYING_LABELS
 
 ROOT = Path(__file__).parents[3]
@@ -52,6 +53,12 @@ def test_change_that_can_lose_an_alert_has_one_warning(check, text, message):
 )
 def test_harmless_change_has_no_warning(check, text):
     assert check(text) == []
+
+
+def test_identifying_label_for_all_alerts_has_one_warning():
+    [warning] = check_rule_changes(RuleChanges(alert_labels={"job": "nomad", "namespace": "platform"}))
+
+    assert warning.startswith("alertLabels: the label job tells alerts apart")
 
 
 def test_every_label_that_groups_or_inhibits_is_checked():
