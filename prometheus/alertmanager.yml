@@ -97,9 +97,12 @@ inhibit_rules:
     equal: [cluster, job, nomad_cluster, nomad_region]
 
   # Without an exporter, everything that is known about Nomad is out of date.
-  - source_matchers: [alert_source="nomad-exporter", alertname="NomadExporterDown", severity="critical", job!=""]
+  - source_matchers: [alert_source="nomad-exporter", alertname="NomadExporterDown", severity="critical", job!="", nomad_cluster=""]
     target_matchers: [alert_source="nomad-exporter", alertname!="NomadExporterDown"]
     equal: [cluster, job]
+  - source_matchers: [alert_source="nomad-exporter", alertname="NomadExporterDown", severity="critical", nomad_cluster!=""]
+    target_matchers: [alert_source="nomad-exporter", alertname!="NomadExporterDown"]
+    equal: [cluster, job, nomad_cluster]
 
   # Two clusters with one name contradict each other.
   - source_matchers: [alert_source="nomad-exporter", alertname="NomadTwoLeaders", nomad_cluster!=""]

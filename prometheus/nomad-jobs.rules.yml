@@ -147,7 +147,7 @@ groups:
           )
           and on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_has_leader[3m]) == 1
           unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs_monitored == 1
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadJobsUnread"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadJobsUnread"})
         for: 15m
         labels:
           severity: warning
@@ -174,7 +174,7 @@ groups:
               and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_omitted_values{source="jobs"}[3m])
             or nomad_cluster_jobs and on (job) (nomad_exporter_build_info unless on (job) nomad:exporter_settled:bool)
           )
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadJobsIncomplete"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadJobsIncomplete"})
         for: 15m
         labels:
           severity: warning

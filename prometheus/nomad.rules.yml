@@ -344,7 +344,7 @@ groups:
             and on (job, instance, nomad_cluster) nomad_exporter_poll_failing{reason=~"connection_limit|tls|certificate_expired"}
             unless on (job, nomad_cluster, nomad_region) nomad_cluster_has_leader
           )
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadQuorumLost"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadQuorumLost"})
         for: 0s
         labels:
           severity: critical
@@ -390,7 +390,7 @@ groups:
             and on (job, instance, nomad_cluster) nomad_exporter_poll_failing{reason=~"connection_limit|tls|certificate_expired"}
             unless on (job, nomad_cluster, nomad_region) nomad_cluster_has_leader
           )
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadNoLeader"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadNoLeader"})
         for: 2m
         labels:
           severity: critical
@@ -420,7 +420,7 @@ groups:
             last_over_time(nomad_cluster_state{state=~"ok|degraded|no_tolerance"}[3m]) == 1
             and on (job, instance) nomad:exporter_settled:bool == 1
           )
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadLeaderHangs"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadLeaderHangs"})
         for: 2m
         labels:
           severity: critical
@@ -482,7 +482,7 @@ groups:
           )
             and on (job, nomad_cluster, nomad_region) nomad:cluster_voters:count < nomad:cluster_voters_expected:best
             unless on (job, nomad_cluster, agent) (nomad_agent_info{role!="client"} and nomad_agent_info{role!="client"} offset 90s)
-          or group by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (nomad:alert:held{alertname="NomadAgentNotLive"})
+          or on (job, nomad_cluster, nomad_region, agent, member, nomad_fault) group by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (nomad:alert:held{alertname="NomadAgentNotLive"})
         for: 0s
         labels:
           severity: warning
@@ -517,7 +517,7 @@ groups:
           unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_problem_start_timestamp_seconds{kind="leader_hangs"}[1m])
           and on (job, nomad_cluster, nomad_region, agent, member) nomad:agent_ready:best{role!="client"} == 0
           and on (job, nomad_cluster, nomad_region) min_over_time(nomad:cluster_has_leader:best[1m]) == 1
-          or group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadLeaderContactLost"})
+          or on (job, nomad_cluster, nomad_region, agent, member) group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadLeaderContactLost"})
         for: 0s
         labels:
           severity: warning
@@ -552,7 +552,7 @@ groups:
           )
           unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_problem_start_timestamp_seconds{kind="leader_hangs"}[1m])
           and on (job, nomad_cluster, nomad_region, agent, member) nomad:agent_ready:best{role!="client"} == 0
-          or group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadApplyLag"})
+          or on (job, nomad_cluster, nomad_region, agent, member) group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadApplyLag"})
         for: 0s
         labels:
           severity: warning
@@ -599,7 +599,7 @@ groups:
               * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
             )
           ) > 1
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTwoLeaders"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTwoLeaders"})
         for: 2m
         # The alert lasts through a failed scrape.
         keep_firing_for: 2m
@@ -625,7 +625,7 @@ groups:
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
           ) >= 4
           and on (job, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="leader_flapping"}
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadLeaderFlapping"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadLeaderFlapping"})
         for: 2m
         # The alert lasts until the next election, because this fault keeps returning.
         keep_firing_for: 10m
@@ -647,7 +647,7 @@ groups:
         expr: |
           nomad:cluster_failure_tolerance:best == 0
           and on (job, nomad_cluster, nomad_region) (nomad:cluster_voters_expected:best >= 3 or nomad:cluster_voters:count >= 3)
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadNoFailureTolerance"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadNoFailureTolerance"})
         for: 20m
         labels:
           severity: warning
@@ -669,7 +669,7 @@ groups:
       - alert: NomadVotersMissing
         expr: |
           nomad:cluster_voters:count < nomad:cluster_voters_expected:best
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadVotersMissing"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadVotersMissing"})
         for: 20m
         labels:
           severity: warning
@@ -688,7 +688,7 @@ groups:
       - alert: NomadConflictingViews
         expr: |
           min by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_state{state="conflicting"}[3m])) == 1
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadConflictingViews"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadConflictingViews"})
         for: 2m
         labels:
           severity: warning
@@ -715,7 +715,7 @@ groups:
               group by (job, instance, nomad_cluster, agent, member, nomad_region) (last_over_time(nomad_agent_member_info[3m]))
             and on (job, instance, nomad_cluster, agent, nomad_region) nomad:agent_info:view{role!="client"}
           )
-          or group by (job, nomad_cluster, nomad_region, member) (nomad:alert:held{alertname="NomadServerFailed"})
+          or on (job, nomad_cluster, nomad_region, member) group by (job, nomad_cluster, nomad_region, member) (nomad:alert:held{alertname="NomadServerFailed"})
         for: 10m
         labels:
           severity: warning
@@ -736,7 +736,7 @@ groups:
         expr: |
           max by (job, nomad_cluster, nomad_region) (nomad:agent_known_peers:max)
           != min by (job, nomad_cluster, nomad_region) (nomad:agent_known_peers:max)
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadServersNotConverging"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadServersNotConverging"})
         for: 15m
         labels:
           severity: warning
@@ -761,7 +761,7 @@ groups:
           ) == 0
           and on (job, nomad_cluster, nomad_region) last_over_time(nomad_agent_members{status="failed"}[3m]) > 0
           and on (job, nomad_cluster, nomad_region) last_over_time(nomad_agent_members{status="failed"}[3m] offset 3m) > 0
-          or group by (job, nomad_cluster, nomad_region) (last_over_time(nomad:alert:held{alertname="NomadRegionLost"}[2m]))
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (last_over_time(nomad:alert:held{alertname="NomadRegionLost"}[2m]))
         for: 2m
         labels:
           severity: warning
@@ -871,7 +871,7 @@ groups:
           nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.1
           and nomad:cluster_clients_not_ready:count >= 2
           unless nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.5
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsNotReady", severity="warning"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsNotReady", severity="warning"})
         for: 10m
         labels:
           severity: warning
@@ -898,7 +898,7 @@ groups:
             sum without (eligible) (last_over_time(nomad_cluster_nodes{status="ready", eligible="false"}[3m]))
             / sum without (eligible) (last_over_time(nomad_cluster_nodes{status="ready"}[3m]))
           ) >= 0.5
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsIneligible"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsIneligible"})
         for: 2h
         labels:
           severity: warning
@@ -931,7 +931,7 @@ groups:
             or nomad:client_unreachable:info
               and on (job, nomad_cluster, nomad_region) last_over_time(nomad:alert:held{alertname="NomadClientsUnreachable"}[15m])
           )
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsUnreachable"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsUnreachable"})
         for: 2m
         labels:
           severity: warning
@@ -1070,7 +1070,7 @@ groups:
           or count by (job, nomad_cluster, nomad_region) (nomad:node_problem:confirmed{kind=~"node_lost|node_disconnected"}) > 1
             and count by (job, nomad_cluster, nomad_region) (nomad:node_problem:confirmed{kind=~"node_lost|node_disconnected"}) > nomad:cluster_clients:count / 2
             and on (job, nomad_cluster, nomad_region) ALERTS{alertname="NomadClientsNotReady", alertstate="firing", severity="critical"}
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsNotReady", severity="critical"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsNotReady", severity="critical"})
         for: 0s
         labels:
           severity: critical
@@ -1377,7 +1377,7 @@ groups:
             last_over_time(nomad_agent_serf_health_score[3m])
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
           ) >= 1
-          or group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadGossipUnhealthy"})
+          or on (job, nomad_cluster, nomad_region, agent, member) group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadGossipUnhealthy"})
         for: 15m
         labels:
           severity: warning
@@ -1399,7 +1399,7 @@ groups:
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
           ) == 0
           and on (job, nomad_cluster) last_over_time(nomad_agent_serf_encrypted[3m]) == 1
-          or group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadGossipEncryptionOff"})
+          or on (job, nomad_cluster, nomad_region, agent, member) group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadGossipEncryptionOff"})
         for: 2m
         labels:
           severity: warning
@@ -1497,21 +1497,34 @@ groups:
             >= on (job, instance) group_left () sum by (job, instance) (count_over_time(nomad_exporter_build_info[3m]))
           )
 
-      # The rule remembers the scrape jobs of the last day. With absent(), the alert would have no labels, and one
-      # scrape job would hide the loss of another.
+      # The clusters of each exporter. All labels of the target stay, because exporters at two sites can have one address.
+      - record: nomad_internal:exporter_clusters:info
+        expr: |
+          group without (nomad_region, state) (
+            nomad_cluster_state or nomad_cluster_servers or nomad_cluster_clients or nomad_exporter_discovery_agents
+          )
+
+      # A scrape job of the last day has no exporter, or one of its clusters has none. A cluster is not missed if an
+      # exporter that had it still runs, because the cluster was then removed from the configuration.
       - alert: NomadExporterDown
         expr: |
           group by (job) (last_over_time(nomad_exporter_build_info[1d]))
           unless on (job) last_over_time(nomad_exporter_build_info[3m])
+          or group by (job, nomad_cluster) (last_over_time(nomad_internal:exporter_clusters:info[1d]))
+            and on (job) last_over_time(nomad_exporter_build_info[3m])
+            unless on (job, nomad_cluster) (
+              last_over_time(nomad_internal:exporter_clusters:info[1d])
+              and ignoring (nomad_cluster) last_over_time(nomad_internal:exporter_clusters:info[3m])
+            )
         for: 2m
         labels:
           severity: critical
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Prometheus scrapes no exporter of the scrape job {{ $labels.job }}, so the state of Nomad is unknown.
+            Prometheus scrapes no exporter of {{ with $labels.nomad_cluster }}the cluster {{ . }} in {{ end }}the scrape job {{ $labels.job }}, so the state of Nomad is unknown.
           description: >-
-            Until an exporter is back, no other alert of this scrape job can begin or end.
+            Until an exporter is back, no other alert about its agents or jobs can begin or end.
             First look: `systemctl status nomad-exporter` on the exporter's machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterDown'
 
@@ -1612,7 +1625,7 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_agents{state="polled"}[3m]) == 0)
           unless on (job, nomad_cluster) nomad:exporter_agents:count
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadDiscoveryFailing", severity="critical"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadDiscoveryFailing", severity="critical"})
         for: 2m
         labels:
           severity: critical
@@ -1630,7 +1643,7 @@ groups:
       - alert: NomadDiscoveryFailing
         expr: |
           group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_failing{reason!="connection_limit"}[3m]))
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadDiscoveryFailing", severity="warning"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadDiscoveryFailing", severity="warning"})
         for: 10m
         labels:
           severity: warning
@@ -1648,7 +1661,7 @@ groups:
         expr: |
           max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_answering_seeds[3m])) == 0
           unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_exporter_discovery_failing[3m])
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadSeedsDown"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadSeedsDown"})
         for: 20m
         labels:
           severity: warning
@@ -1666,7 +1679,7 @@ groups:
       - alert: NomadAgentsRefused
         expr: |
           max by (job, nomad_cluster, nomad_region, reason) (last_over_time(nomad_exporter_discovery_refused_agents[3m])) > 0
-          or group by (job, nomad_cluster, nomad_region, reason) (nomad:alert:held{alertname="NomadAgentsRefused"})
+          or on (job, nomad_cluster, nomad_region, reason) group by (job, nomad_cluster, nomad_region, reason) (nomad:alert:held{alertname="NomadAgentsRefused"})
         for: 10m
         labels:
           severity: warning
@@ -1761,7 +1774,7 @@ groups:
             )
             > on (job, instance) group_left () 0.5 * sum by (job, instance) (count_over_time(nomad_exporter_build_info[5m]))
           )
-          or group by (job, nomad_cluster, nomad_region, reason) (nomad:alert:held{alertname="NomadPollFailing"})
+          or on (job, nomad_cluster, nomad_region, reason) group by (job, nomad_cluster, nomad_region, reason) (nomad:alert:held{alertname="NomadPollFailing"})
         for: 2m
         labels:
           severity: warning
@@ -1801,7 +1814,7 @@ groups:
             nomad:region_agents:count and on (job, instance) nomad_exporter_build_info
             unless nomad:region_agents:count <= count by (job, instance, nomad_cluster, nomad_region) (nomad:agent_poll_failed:view)
           )
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadAllPollsFailing"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadAllPollsFailing"})
         for: 0s
         # The alert lasts until the alerts that it inhibits have ended.
         keep_firing_for: 2m
@@ -1825,7 +1838,7 @@ groups:
             nomad:agent_acl_off:instance
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_access_fault:view
           )
-          or group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadAclOff"})
+          or on (job, nomad_cluster, nomad_region, agent, member) group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadAclOff"})
         for: 2m
         labels:
           severity: warning
@@ -1874,7 +1887,7 @@ groups:
         expr: |
           min by (job, nomad_cluster, nomad_region) (nomad:credential_expiring:seconds{credential="token"})
           or group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_problem_start_timestamp_seconds{kind="jobs_token_expiring"}[90s]))
-          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadExporterTokenExpiring"})
+          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadExporterTokenExpiring"})
         for: 1m
         labels:
           severity: warning
