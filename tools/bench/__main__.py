@@ -17,6 +17,7 @@ from functools import partial
 from pathlib import Path
 from statistics import median
 
+from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from tests.support import dashboards
 from tools import rules
 from tools.bench import (
@@ -119,12 +120,16 @@ def measure_checks(sizes: Sequence[int], repeats: int) -> Table:
     return table
 
 
-def measure_rules(size: int, repeats: int, other: Path | None) -> Table:
+def measure_rules(size: int, repeats: int, other: Path | None, program: str) -> Table:
     """Measure the rules about a fleet: healthy, with faults, and with telemetry. Also those in the folder ``other``."""
-    file_sets: dict[str, Sequence[Path]] = {"": rules.FILES}
+    shipped = rules.load_groups()
+    group_sets = {
+        "": shipped,
+        ", no deprecated records": [group for group in shipped if not group["name"].startswith(DEPRECATED_PREFIX)],
+    }
     if other:
-        file_sets[", other rules"] = sorted(other.glob(RULE_FILES))
-    prefixes = rule_cost.metric_prefixes([rule for files in file_sets.values() for rule in rules.load_rules(files)])
+        group_sets[", other rules"] = rules.load_groups(sorted(other.glob(RULE_FILES)))
+    prefixes = rule_cost.metric_prefixes([rule for groups in group_sets.values() for rule in _rules_of(groups)])
     exported = rule_series.scrape_exporter(SERVER, CLIENT, size)
     fleets = {
         f"{size:,} clients": exported,
@@ -135,12 +140,16 @@ def measure_rules(size: int, repeats: int, other: Path | None) -> Table:
     for name, scraped in fleets.items():
         with ExitStack() as stack:
             measurements = {}
-            for suffix, files in file_sets.items():
-                prometheus = stack.enter_context(rule_cost.running())
-                rule_cost.fill(prometheus, scraped, rules.load_rules(files))
-                measurements[name + suffix] = partial(rule_cost.measure, prometheus, rules.load_groups(files))
+            for suffix, groups in group_sets.items():
+                prometheus = stack.enter_context(rule_cost.running(program))
+                feed = rule_cost.fill(prometheus, scraped, _rules_of(groups))
+                measurements[name + suffix] = partial(rule_cost.measure, feed, groups)
             table |= repeat(measurements, repeats)
     return table
+
+
+def _rules_of(groups: Sequence[rules.Group]) -> Sequence[rules.Rule]:
+    return [rule for group in groups for rule in group["rules"]]
 
 
 def measure_panels(repeats: int, other: Path | None) -> Table:
@@ -280,9 +289,11 @@ def _measure_check_tables(arguments: argparse.Namespace) -> dict[str, Table]:
 
 
 def _measure_rule_tables(arguments: argparse.Namespace) -> dict[str, Table]:
-    if not _has("prometheus"):
-        return {}
-    return {"Rules": measure_rules(arguments.rule_clients, arguments.repeats, arguments.other_rules)}
+    tables = {}
+    for program in filter(_has, arguments.prometheus):
+        title = f"Rules on Prometheus {rule_cost.major_version(program)}"
+        tables[title] = measure_rules(arguments.rule_clients, arguments.repeats, arguments.other_rules, program)
+    return tables
 
 
 def _measure_panel_tables(arguments: argparse.Namespace) -> dict[str, Table]:
@@ -318,6 +329,12 @@ def main() -> None:
         "--allocations", type=int, nargs="+", default=[1000, 10000], help="numbers of allocations with service checks"
     )
     parser.add_argument("--rule-clients", type=int, default=5000, help="size of the fleet for the table about rules")
+    parser.add_argument(
+        "--prometheus",
+        nargs="+",
+        default=["prometheus"],
+        help="programs that evaluate the rules, one of each major version",
+    )
     parser.add_argument("--only", nargs="+", choices=_PARTS, default=_PARTS, help="parts to measure (default: all)")
     parser.add_argument(
         "--other", type=_build, nargs="+", default=[], help="folders with other builds of the package nomad_exporter"

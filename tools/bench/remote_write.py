@@ -18,10 +18,11 @@ _SNAPPY_LITERAL = b"\xfc"
 
 @dataclass(frozen=True)
 class Series:
-    """A series whose value never changes. ``labels`` include ``__name__``."""
+    """A series with a constant value. ``labels`` include ``__name__``."""
 
     labels: Mapping[str, str]
-    value: float
+    value: float | None
+    """None stands for the Unix time of each sample."""
 
 
 def encode_request(all_series: Sequence[Series], times: Sequence[int]) -> bytes:
@@ -36,9 +37,12 @@ def _labels(labels: Mapping[str, str]) -> bytes:
     return b"".join(_field(1, _field(1, name) + _field(2, value)) for name, value in pairs)
 
 
-def _samples(value: float, times: Iterable[int]) -> bytes:
-    start = _SAMPLE_VALUE + struct.pack("<d", value) + _SAMPLE_TIME
-    return b"".join(_field(2, start + _varint(1000 * second)) for second in times)
+def _samples(value: float | None, times: Iterable[int]) -> bytes:
+    return b"".join(_sample(second if value is None else value, second) for second in times)
+
+
+def _sample(value: float, second: int) -> bytes:
+    return _field(2, _SAMPLE_VALUE + struct.pack("<d", value) + _SAMPLE_TIME + _varint(1000 * second))
 
 
 def _field(number: int, content: bytes) -> bytes:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 import socket
 import subprocess
 import time
@@ -28,8 +29,11 @@ from tools.rules import Group, Rule
 HISTORY_SECONDS = 3600 - 15
 """The age of the oldest samples. Prometheus refuses a sample that is an hour older than its newest one."""
 
-FUTURE_SECONDS = 1800
-"""How far ahead the samples are written, so that Prometheus does nothing but evaluate rules while it is measured."""
+FUTURE_SECONDS = 570
+"""How far ahead the samples are written, so that Prometheus does nothing but evaluate rules while it is measured.
+
+Prometheus 3 refuses a sample that is more than ten minutes ahead.
+"""
 
 EVALUATIONS = 6
 """The evaluations of one measurement. A single one would include a garbage collection only by chance."""
@@ -80,6 +84,23 @@ class Prometheus:
                 raise RuntimeError(f"Prometheus refused samples: {response.text}")
 
 
+@dataclass
+class Feed:
+    """The scraped series in a Prometheus, which has their samples up to the Unix time ``until``."""
+
+    prometheus: Prometheus
+    series: Sequence[Series]
+    until: int
+
+    def write_ahead(self) -> None:
+        """Add the samples up to ``FUTURE_SECONDS`` from now."""
+        step = int(INTERVAL)
+        times = range(self.until + step, int(time.time()) + FUTURE_SECONDS, step)
+        if times:
+            self.prometheus.write(self.series, times[0], times[-1])
+            self.until = times[-1]
+
+
 def metric_prefixes(rules: Sequence[Rule]) -> tuple[str, ...]:
     """Return the start of the name of each scraped metric that the rules or the reference can read."""
     expressions = " ".join([REFERENCE, *(rule["expr"] for rule in rules)])
@@ -88,7 +109,7 @@ def metric_prefixes(rules: Sequence[Rule]) -> tuple[str, ...]:
 
 
 @contextmanager
-def running() -> Iterator[Prometheus]:
+def running(program: str = "prometheus") -> Iterator[Prometheus]:
     """Run an empty Prometheus without rules within the block."""
     with socket.create_server(("127.0.0.1", 0)) as unused:
         address = f"127.0.0.1:{unused.getsockname()[1]}"
@@ -101,7 +122,7 @@ def running() -> Iterator[Prometheus]:
         }
         (folder / "prometheus.yml").write_text(json.dumps(config))
         command = [
-            "prometheus",
+            str(Path(shutil.which(program) or program).absolute()),
             "--config.file=prometheus.yml",
             "--storage.tsdb.path=data",
             f"--web.listen-address={address}",
@@ -118,6 +139,13 @@ def running() -> Iterator[Prometheus]:
                 process.kill()
 
 
+def major_version(program: str) -> str:
+    """Return the first number of the version of a Prometheus."""
+    with running(program) as prometheus:
+        version: str = prometheus.get("status/buildinfo")["version"]
+    return version.partition(".")[0]
+
+
 def _is_ready(prometheus: Prometheus) -> bool:
     try:
         return requests.get(f"{prometheus.url}/-/ready", timeout=MAX_READY_SECONDS).ok
@@ -125,7 +153,7 @@ def _is_ready(prometheus: Prometheus) -> bool:
         return False
 
 
-def fill(prometheus: Prometheus, scraped: Sequence[Series], rules: Sequence[Rule]) -> None:
+def fill(prometheus: Prometheus, scraped: Sequence[Series], rules: Sequence[Rule]) -> Feed:
     """Store the series that the rules read, scraped and recorded ones, as if Prometheus had run for an hour."""
     prefixes = metric_prefixes(rules)
     used = [series for series in scraped if series.labels["__name__"].startswith(prefixes)]
@@ -134,7 +162,7 @@ def fill(prometheus: Prometheus, scraped: Sequence[Series], rules: Sequence[Rule
     for rule in rules:
         if "record" in rule:
             prometheus.write(_results(prometheus, rule, now), now - HISTORY_SECONDS, now)
-    prometheus.write(used, now + int(INTERVAL), now + FUTURE_SECONDS)
+    return Feed(prometheus, used, now)
 
 
 def _results(prometheus: Prometheus, rule: Rule, at: int) -> list[Series]:
@@ -152,13 +180,16 @@ def measure_reference(prometheus: Prometheus) -> float:
     return (cpu_seconds(prometheus.process.pid) - before) / REFERENCE_QUERIES
 
 
-def measure(prometheus: Prometheus, groups: Sequence[Group]) -> Figures:
+def measure(feed: Feed, groups: Sequence[Group]) -> Figures:
     """Return the cost of the rules in one minute. Prometheus evaluates no rules before and after."""
+    feed.write_ahead()
+    prometheus = feed.prometheus
     reference_seconds = measure_reference(prometheus)
     # In one group, each evaluation of all rules has a beginning and an end.
     rules = [rule for group in groups for rule in (*group["rules"], _END_OF_GROUP)]
     _load_groups(prometheus, [{"name": "all", "rules": [_FIRST_RULE, *rules, _LAST_RULE]}])
     costs = _measure_groups(prometheus)
+    recorded = _count_recorded(prometheus, groups)
     _load_groups(prometheus, [])
 
     usual = _in_one_minute(groups, costs, INTERVAL)
@@ -167,7 +198,15 @@ def measure(prometheus: Prometheus, groups: Sequence[Group]) -> Figures:
         "of one query": usual.seconds / reference_seconds,
         "samples/min": usual.samples,
         "CPU s/min at 1m": _in_one_minute(groups, costs, _MINUTE).seconds,
+        "recorded series": recorded,
     }
+
+
+def _count_recorded(prometheus: Prometheus, groups: Sequence[Group]) -> int:
+    """Return the number of series that the recording rules have now."""
+    names = "|".join(rule["record"] for group in groups for rule in group["rules"] if "record" in rule)
+    [row] = prometheus.get("query", query=f'count({{__name__=~"{names}", __name__!=""}}) or vector(0)')["result"]
+    return int(row["value"][1])
 
 
 def _load_groups(prometheus: Prometheus, groups: Sequence[object]) -> None:
@@ -250,4 +289,4 @@ def _check_rules(prometheus: Prometheus) -> None:
     if errors:
         raise RuntimeError(f"rules have failed: {errors}")
     if not prometheus.get("query", query=f"count_over_time(nomad_exporter_build_info[{INTERVAL:g}s])")["result"]:
-        raise RuntimeError(f"the measurement must end within {FUTURE_SECONDS} s; lower --repeats")
+        raise RuntimeError(f"a measurement must end within {FUTURE_SECONDS} s; lower --rule-clients")
