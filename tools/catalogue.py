@@ -24,7 +24,7 @@ from nomad_exporter.config.model import build_config
 from nomad_exporter.nomad.session import Request
 from nomad_exporter.nomad.sources import SOURCES, Source
 from nomad_exporter.output.metrics.family import Family
-from nomad_exporter.problems.metrics import PROBLEMS
+from nomad_exporter.problems.metrics import DUE, JUDGED, PROBLEMS
 from tests.support.settings import settings
 
 _CONFIG = build_config(settings(), agents=())
@@ -51,6 +51,8 @@ FAMILIES: tuple[Family[Any], ...] = (
     *DISCOVERY,
     OMITTED_TARGETS,
     PROBLEMS,
+    DUE,
+    JUDGED,
     *(family for metrics in _SUBJECT_METRICS for family in metrics.families),
 )
 """The families about agents, clusters, discovery and problems, followed by the families of the subjects of regions."""
@@ -63,6 +65,8 @@ _NOT_ABOUT_AN_AGENT = (
     OMITTED_FAMILIES,
     OMITTED_TARGETS,
     PROBLEMS,
+    DUE,
+    JUDGED,
     *(family for metrics in _SUBJECT_METRICS for family in metrics.region_families),
 )
 

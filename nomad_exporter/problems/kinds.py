@@ -1,4 +1,4 @@
-"""The kinds of problems, a closed list. A kind needs its row here and a finder, and then reaches every output."""
+"""The kinds of problems, a closed list. A kind needs its row here, a finder, and an alert in ``alert_table.py``."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Kind(Enum):
         of_one="servers of {regions} contradict each other", of_several="",
     )
     QUORUM_LOST = KindRow(
-        Severity.CRITICAL, Fault.SERVERS, _SERVERS, SymptomGroup.CLUSTER, wait=45, normal_starts=ANY_NUMBER,
+        Severity.CRITICAL, Fault.SERVERS, _SERVERS, SymptomGroup.CLUSTER, wait=30, normal_starts=ANY_NUMBER,
         of_one="cluster {regions} has no quorum", of_several="clusters {regions} have no quorum",
     )
     LEADER_HANGS = KindRow(
@@ -240,8 +240,9 @@ class Kind(Enum):
         Severity.UNKNOWN, Fault.MONITORING, _CLIENTS, SymptomGroup.ALONE, wait=600, normal_starts=ANY_NUMBER,
         of_one="the state of nodes{place} is unknown", of_several="",
     )
+    # These waits are longer than the first reads of a large region.
     JOBS_UNREAD = KindRow(
-        Severity.UNKNOWN, Fault.MONITORING, _JOBS, SymptomGroup.ALONE, wait=600, normal_starts=ANY_NUMBER,
+        Severity.UNKNOWN, Fault.MONITORING, _JOBS, SymptomGroup.ALONE, wait=900, normal_starts=ANY_NUMBER,
         of_one="the state of jobs{place} is unknown", of_several="",
     )
     JOBS_INCOMPLETE = KindRow(
@@ -249,7 +250,7 @@ class Kind(Enum):
         of_one="jobs{place} are read only in part", of_several="",
     )
     JOB_UNREAD = KindRow(
-        Severity.UNKNOWN, Fault.MONITORING, _JOBS, SymptomGroup.JOB, wait=600, normal_starts=ANY_NUMBER,
+        Severity.UNKNOWN, Fault.MONITORING, _JOBS, SymptomGroup.JOB, wait=780, normal_starts=ANY_NUMBER,
         of_one="the state of job {names} is unknown{place}", of_several="the state of {count} jobs is unknown{place}",
     )
     CHECKS_UNKNOWN = KindRow(
@@ -326,6 +327,9 @@ _RANKS = {kind: rank for rank, kind in enumerate(Kind)}
 
 OUTAGES = (Kind.QUORUM_LOST, Kind.LEADER_HANGS, Kind.NO_LEADER)
 """The kinds in which a region has no leader that works."""
+
+MISSING_NODES = (Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
+"""The kinds in which a node that should work sends no heartbeats."""
 
 DEPENDENCIES = (Kind.VAULT_FAILING, Kind.REGISTRY_FAILING)
 """The kinds about a service outside Nomad, of which only the errors of jobs are known."""

@@ -1,14 +1,24 @@
-"""The family of the problems. It has series only while something is wrong."""
+"""The families of the problems and of their alerts."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import starmap
 
 from nomad_exporter.base.text import truncate
 from nomad_exporter.nomad.job_meta import meta_label
 from nomad_exporter.output.metrics.compression import Part, SharedText
 from nomad_exporter.output.metrics.family import Family, Samples
-from nomad_exporter.output.metrics.formats import Format, format_header, format_label, format_value
+from nomad_exporter.output.metrics.formats import (
+    Format,
+    format_header,
+    format_label,
+    format_value,
+    render_family,
+    render_sections,
+)
+from nomad_exporter.problems.record.alerts import Alerts, Judgement, Labels
 from nomad_exporter.problems.record.findings import Finding, cause_label
 
 MAX_TEXT_LENGTH = 1000
@@ -88,3 +98,49 @@ class ProblemsText:
             text = SharedText((problem_lines(findings),))
             self._newest = (findings, text)
         return [format_header(PROBLEMS.header, format), text] if text else []
+
+
+_DUE_LABELS = (
+    *("alert", "topic", "scope", "subject", "severity", "nomad_cluster", "nomad_region", "nomad_fault", "kind"),
+    *("reason", "agent", "member", "driver", "node_pool", "node_class", "nomad_namespace", "nomad_job"),
+)
+
+
+def _due_times(alerts: Alerts) -> Mapping[Labels, int]:
+    return dict.fromkeys(alerts.ended, 0) | {labels: math.ceil(time) for labels, time in alerts.due.items()}
+
+
+def _due(alerts: Alerts) -> Samples:
+    by_labels = [(dict(labels), time) for labels, time in _due_times(alerts).items()]
+    return [(tuple(labels.get(name, "") for name in _DUE_LABELS), time) for labels, time in by_labels]
+
+
+DUE: Family[Alerts] = Family(
+    "nomad_alert_due_timestamp_seconds",
+    "When the exporter last saw that an alert is due; 0 for ten minutes after the alert's end.",
+    "problems",
+    _due,
+    _DUE_LABELS,
+)
+"""An alert about a job also has the labels of ``nomad_job_meta``."""
+
+JUDGED: Family[Alerts] = Family(
+    "nomad_alert_judged_timestamp_seconds",
+    "When the exporter last judged all alerts of a name; absent while it cannot tell.",
+    "problems",
+    lambda alerts: [(judgement, math.ceil(alerts.at.wall)) for judgement in alerts.judgements],
+    Judgement._fields,
+)
+
+
+def render_alerts(alerts: Alerts | None, format: Format) -> bytes:
+    """Render the series from which the rules select the alerts."""
+    if alerts is None:
+        return b""
+    due = [
+        f"{DUE.name}{{{','.join(starmap(format_label, labels))}}} {time}\n".encode()
+        for labels, time in _due_times(alerts).items()
+    ]
+    judged = [render_family(JUDGED, alerts, "")]
+    sections = [(format_header(DUE.header, format), due), (format_header(JUDGED.header, format), judged)]
+    return b"".join(render_sections(sections))

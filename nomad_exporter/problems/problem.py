@@ -63,6 +63,9 @@ class About(NamedTuple):
     affected_jobs: frozenset[JobKey] = frozenset()
     """The jobs whose allocations show the fault of a node."""
 
+    missing: tuple[str, ...] = ()
+    """The servers or the regions that gossip has lost."""
+
     job_key: JobKey | None = None
     job: JudgedJob | None = None
     """None if the problem is about no job, or about a job that is missing."""
@@ -109,6 +112,9 @@ class Problem:
     own_severity: Severity | None = None
     """None if the usual severity of the kind applies."""
 
+    own_wait: float | None = None
+    """None if the usual wait of the kind applies."""
+
     own_title: str = ""
     """The title with its placeholders, in lower case. Empty if the usual title of the kind applies."""
 
@@ -129,6 +135,9 @@ class Problem:
 
     is_excused: bool = False
     """Whether this observation may be normal work, such as a deployment, or a hiccup, such as a single time-out."""
+
+    is_implied: bool = False
+    """Whether a listed problem says the same, as a dead server does about failed gossip. Only alerts read it."""
 
     returns: int = 0
     """How often a recurring problem has come back. 0 for any other problem."""
@@ -159,6 +168,15 @@ class Problem:
     def severity(self) -> Severity:
         """How bad the problem is."""
         return self.own_severity or self.kind.value.severity
+
+    @property
+    def wait(self) -> float | None:
+        """The seconds for which normal work can look like this problem. None if its finder decides by the evidence."""
+        return self.kind.value.wait if self.own_wait is None else self.own_wait
+
+    def as_kind(self, kind: Kind) -> Problem:
+        """Return a problem of another kind about the same subject, by whose keys such a problem can be looked up."""
+        return replace(self, kind=kind)
 
     def title_template(self, *, is_plural: bool, is_first: bool) -> str:
         """Return the title with its placeholders. ``is_first`` says that the title begins a sentence."""

@@ -15,6 +15,7 @@ from nomad_exporter.cluster.regions.render import RenderedListing, render_region
 from nomad_exporter.http_server.http import Request, Response
 from nomad_exporter.output.metrics.compression import Part, compress, join
 from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.problems.metrics import render_alerts
 from nomad_exporter.problems.situation.evaluations import evaluate_alike, evaluate_clusters
 from nomad_exporter.web.selection import select_agents
 from nomad_exporter.web.site import Site
@@ -41,10 +42,12 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
         if site.pacer and site.store.pending:
             # Some clients of a large fleet have not been polled yet, so the numbers of clients would be too low.
             clusters = [replace(cluster, clients=None) for cluster in clusters]
+        record = site.record(now)
         other_parts = [
             *render_regions(_listings_of(site, clusters, now), exposition_format),
             render_discovery(site.discoveries, [entry.snapshot for entry in entries], exposition_format),
-            *site.problems_text.render(site.record(now).findings, exposition_format),
+            *site.problems_text.render(record.findings, exposition_format),
+            render_alerts(record.alerts, exposition_format),
             site.self_metrics.recent_page(exposition_format, now),
         ]
         parts = chain(render_page(groups, clusters, now, max_age, exposition_format), other_parts)

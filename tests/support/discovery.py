@@ -141,5 +141,5 @@ class Watcher:
 
     def faults(self):
         """Return the list of problems, without the notices."""
-        problems = find_problems(whole_situation(self.site, self.now()))
+        problems = [each for each in find_problems(whole_situation(self.site, self.now())) if not each.is_implied]
         return [problem for problem in problems if problem.severity is not Severity.NOTICE]

@@ -42,7 +42,7 @@ def situation_of(fleet: Fleet | None = None, **fields: Any) -> Situation:
 
 
 def problems_of(fleet: Fleet | None = None, **fields: Any) -> list[Problem]:
-    return find_problems(situation_of(fleet, **fields))
+    return [problem for problem in find_problems(situation_of(fleet, **fields)) if not problem.is_implied]
 
 
 def findings_of(fleet: Fleet | None = None, *, at: float | None = None, **fields: Any) -> list[Finding]:

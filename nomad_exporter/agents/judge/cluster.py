@@ -141,6 +141,11 @@ class ClusterState:
         return self.quorum is not None and self.quorum.has_single_server
 
     @property
+    def has_no_live_server(self) -> bool:
+        """Whether servers are monitored, and none of them is live."""
+        return self.servers is not None and self.servers[AgentState.NOT_LIVE] == len(self.agents)
+
+    @property
     def leader(self) -> Leader | None:
         """The leader of the newest term; None while no server reaches its leader."""
         if self.quorum is None or not self.has_leader:

@@ -73,11 +73,11 @@ def _clients_by_selection(region: Region) -> Samples:
     # The roster keeps a dead client only if it is selected, so the rosters of two exporters would not add up.
     running = [node.id for node in clients.nodes if node.status != DOWN]
     selected = len(clients.selected.intersection(running))
-    label = _filter_label(clients.filter)
+    label = filter_label(clients.filter)
     return [((label, "true"), selected), ((label, "false"), len(running) - selected)]
 
 
-def _filter_label(expression: str) -> str:
+def filter_label(expression: str) -> str:
     """Return a filter, or the beginning of a long filter with a checksum that tells it from similar filters."""
     if len(expression) <= MAX_FILTER_LENGTH:
         return expression

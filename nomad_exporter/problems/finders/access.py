@@ -11,7 +11,7 @@ from nomad_exporter.cluster.jobs.judge.texts import format_time
 from nomad_exporter.cluster.jobs.subject import JOBS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import Remedy
-from nomad_exporter.problems.finders.agents import about_agent, region_of
+from nomad_exporter.problems.finders.agents import about_agent
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem
 from nomad_exporter.problems.situation.expiry import URGENT_SECONDS, expiring_certificate, expiring_token
@@ -78,7 +78,7 @@ def problems_of_access(situation: Situation) -> Iterator[Problem]:
     for snapshot in snapshots:
         expires = expiring_certificate(snapshot.certificates.peer, now)
         if expires is not None:
-            region = region_of(snapshot, situation)
+            region = situation.region_of(snapshot)
             about = about_agent(snapshot)
             yield _expiry(Kind.CERTIFICATE_EXPIRING, region, expires, now, _RENEW_ON_AGENT, snapshot.agent.name, about)
         # A cluster without ACLs is a choice, but a single agent without them is a mistake.
@@ -92,7 +92,7 @@ def problems_of_access(situation: Situation) -> Iterator[Problem]:
         for snapshot in responding:
             expires = credential.expiry(snapshot, now)
             if expires is not None:
-                region = region_of(snapshot, situation)
+                region = situation.region_of(snapshot)
                 earliest[region] = min(expires, earliest.get(region, expires))
         for region, expires in earliest.items():
             yield _expiry(kind, region, expires, now, credential.remedy, "", About())
@@ -119,7 +119,7 @@ def _expiry(
 def _acl_off(snapshot: Snapshot, situation: Situation) -> Problem:
     return Problem(
         kind=Kind.ACL_OFF,
-        region=region_of(snapshot, situation),
+        region=situation.region_of(snapshot),
         name=snapshot.agent.name,
         about=about_agent(snapshot),
         message="Another agent of the cluster has ACLs enabled.",

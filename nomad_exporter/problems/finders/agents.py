@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
-from nomad_exporter.agents.attribution import is_rebuilt
 from nomad_exporter.agents.judge.cluster import cluster_verdict
 from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.server_health import is_unresponsive
-from nomad_exporter.agents.judge.verdict import Verdict, poll_reason
+from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
-from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About, Problem, Since, since_instant, since_last_change
 from nomad_exporter.problems.situation.silent_clients import Silence, node_id_of
@@ -39,27 +37,9 @@ def problems_of_agents(situation: Situation) -> Iterator[Problem]:
     """Yield the problems of the agents in service. Dead agents are only a warning, unless all agents are dead."""
     are_all_dead = are_all_agents_dead(situation)
     for evaluation in situation.agents_in_service:
-        failures = _failures(evaluation.snapshot)
         verdict = evaluation.first_no
-        explained: set[VerdictReason | FailureReason | None] = set()
         if verdict:
-            problem = _verdict_problem(evaluation, verdict, failures, situation, are_all_dead=are_all_dead)
-            explained = {problem.reason, _failure_behind(verdict, evaluation.snapshot)}
-            yield problem
-        for failure, sources in failures.items():
-            if explained.isdisjoint([failure.reason, poll_reason(failure)]):
-                explained.add(failure.reason)
-                yield _failed_poll(evaluation.snapshot, failure, sources, situation)
-
-
-def _failure_behind(verdict: Verdict, snapshot: Snapshot) -> FailureReason | None:
-    """Return the reason of the failed polls that a verdict explains, although the verdict has another reason."""
-    if is_rebuilt(snapshot):
-        return FailureReason.OTHER_AGENT
-    failure = snapshot[SELF].failure
-    if verdict.reason is VerdictReason.SERVERS_UNREACHABLE and failure and not failure.is_own:
-        return failure.reason  # Without a server, a client cannot validate the token.
-    return None
+            yield _verdict_problem(evaluation, verdict, situation, are_all_dead=are_all_dead)
 
 
 def are_all_agents_dead(situation: Situation) -> bool:
@@ -72,14 +52,7 @@ def _is_dead(evaluation: Evaluation, situation: Situation) -> bool:
     return evaluation.state is AgentState.NOT_LIVE and situation.silence_of(evaluation) is not Silence.UNREACHABLE
 
 
-def _verdict_problem(
-    evaluation: Evaluation,
-    verdict: Verdict,
-    failures: Mapping[Failure, object],
-    situation: Situation,
-    *,
-    are_all_dead: bool,
-) -> Problem:
+def _verdict_problem(evaluation: Evaluation, verdict: Verdict, situation: Situation, *, are_all_dead: bool) -> Problem:
     snapshot = evaluation.snapshot
     kind = _find_kind(evaluation, situation.silence_of(evaluation))
 
@@ -91,19 +64,20 @@ def _verdict_problem(
         since = since_instant(silent.answered + min(silent.rest, silent.age(situation.now)), situation.now)
 
     reason: VerdictReason | FailureReason = verdict.reason
+    failures = [state.failure for state in snapshot.source_states if state.failure]
     if reason is VerdictReason.POLL_ERROR and failures:
-        reason = next(iter(failures)).reason  # It is more specific, and has the same remedy.
+        reason = failures[0].reason  # It is more specific, and has the same remedy.
 
     is_confirmed = None
     if reason is VerdictReason.NOT_YET_VOTER and since:
         # A new server must first receive a snapshot, which can take as long as a reboot.
-        is_confirmed = situation.now.wall - since.time >= REBOOT
+        is_confirmed = situation.now.wall - since.time >= REBOOT and not _is_spare(snapshot, situation)
 
     # A silent server has a finding only if the other servers contradict its death.
     is_out_of_reach = bool(verdict.finding) and is_unresponsive(snapshot) and not snapshot.other_agent
     own_title = _OUT_OF_REACH if is_out_of_reach else ""
 
-    region = region_of(snapshot, situation)
+    region = situation.region_of(snapshot)
     return Problem(
         kind=kind,
         own_title=own_title,
@@ -133,8 +107,9 @@ def _is_hiccup(kind: Kind, evaluation: Evaluation, since: Since | None, now: Ins
 def about_agent(snapshot: Snapshot) -> About:
     """Return what a problem says about its agent."""
     answer = snapshot[SELF].answer
+    named_by = answer or snapshot.agent.registration
     return About(
-        member=answer.name if answer else "",
+        member=named_by.name if named_by else "",
         is_only_client=snapshot.known_roles == {Role.CLIENT},
         node_id=node_id_of(snapshot),
     )
@@ -167,35 +142,10 @@ def _find_kind(evaluation: Evaluation, silence: Silence | None) -> Kind:
     return Kind.AGENT_NOT_READY
 
 
-def _failures(snapshot: Snapshot) -> Mapping[Failure, list[str]]:
-    """Return the distinct failures of the agent's newest polls, each with the names of the sources that had it."""
-    sources: dict[Failure, list[str]] = {}
-    if not any(state.failure for state in snapshot.states.values()):
-        return sources
-    for state in snapshot.source_states:
-        if state.failure:
-            sources.setdefault(state.failure, []).append(state.source.name)
-    return sources
-
-
-def _failed_poll(snapshot: Snapshot, failure: Failure, sources: list[str], situation: Situation) -> Problem:
-    return Problem(
-        kind=Kind.POLL_FAILING,
-        region=region_of(snapshot, situation),
-        name=snapshot.agent.name,
-        about=about_agent(snapshot),
-        message=f"Poll of {', '.join(sources)} failed ({failure.detail}).",
-        remedy=Remedy(failure_remedy(failure)),
-        reason=failure.reason,
-    )
-
-
-def region_of(snapshot: Snapshot, situation: Situation) -> RegionKey:
-    """Return the region that an agent has reported, or else the region among whose servers it is counted."""
-    agent = snapshot.agent
-    if snapshot.known_region:
-        return RegionKey(agent.cluster, snapshot.known_region)
-    for cluster in situation.clusters:
-        if cluster.name == agent.cluster and agent.name in cluster.agents:
-            return cluster.key
-    return RegionKey(agent.cluster, UNKNOWN_REGION)
+def _is_spare(server: Snapshot, situation: Situation) -> bool:
+    """Return whether a server may lack a vote on purpose. Nomad Enterprise keeps spare servers as non-voters."""
+    answer = server[SELF].answer
+    if answer is None or "+ent" not in answer.version:
+        return False
+    quorums = [cluster.quorum for cluster in situation.clusters if cluster.key == server.server_region]
+    return any(quorum and quorum.expected and quorum.count.total >= quorum.expected for quorum in quorums)

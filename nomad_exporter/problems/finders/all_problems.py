@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 
 from nomad_exporter.problems.finders.access import problems_of_access
 from nomad_exporter.problems.finders.agents import problems_of_agents
@@ -13,12 +13,12 @@ from nomad_exporter.problems.finders.coverage import problems_of_coverage
 from nomad_exporter.problems.finders.critical_jobs import problems_of_critical_jobs
 from nomad_exporter.problems.finders.dependencies import with_dependencies
 from nomad_exporter.problems.finders.exporter import problems_of_exporter
+from nomad_exporter.problems.finders.failed_polls import with_failed_polls
 from nomad_exporter.problems.finders.failing_clients import problems_of_failing_clients
 from nomad_exporter.problems.finders.jobs import problems_of_jobs
 from nomad_exporter.problems.finders.nodes import problems_of_nodes
 from nomad_exporter.problems.finders.scheduler import problems_of_scheduler
 from nomad_exporter.problems.finders.servers import problems_of_servers
-from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import Severity
@@ -29,10 +29,11 @@ _SEVERITY_RANKS = {severity: rank for rank, severity in enumerate(Severity)}
 def find_problems(situation: Situation, earlier: Iterable[Problem] = ()) -> list[Problem]:
     """Return all problems, the worst first. Problems of one severity and kind keep the order of their finder.
 
+    The result includes the implied problems, which the record does not list.
     ``earlier`` is the result of a previous call. The finders reuse parts of it to save work.
     """
     problems = list(_ask_finders(situation, earlier))
-    return worst_first(connect_causes(with_dependencies(_without_repeats(problems)), situation))
+    return worst_first(connect_causes(with_dependencies(with_failed_polls(problems, situation)), situation))
 
 
 def _ask_finders(situation: Situation, earlier: Iterable[Problem]) -> Iterator[Problem]:
@@ -53,16 +54,6 @@ def _ask_finders(situation: Situation, earlier: Iterable[Problem]) -> Iterator[P
 def worst_first(problems: Iterable[Problem]) -> list[Problem]:
     """Return the problems by severity, and then by kind. Equal problems keep their order."""
     return sorted(problems, key=_rank)
-
-
-def _without_repeats(problems: Sequence[Problem]) -> list[Problem]:
-    """Leave out the failed polls that a problem of their region already reports, such as a failed read of jobs."""
-    reported = {(problem.region, problem.remedy) for problem in problems if not problem.name}
-    return [
-        problem
-        for problem in problems
-        if problem.kind is not Kind.POLL_FAILING or (problem.region, problem.remedy) not in reported
-    ]
 
 
 def _rank(problem: Problem) -> tuple[int, int]:

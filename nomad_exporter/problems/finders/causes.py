@@ -17,7 +17,7 @@ from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, Cause
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import LOCKED_OUT, FailureReason
 from nomad_exporter.problems.finders.scheduler import last_backlog
-from nomad_exporter.problems.kinds import OUTAGES, Kind
+from nomad_exporter.problems.kinds import MISSING_NODES, OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
 from nomad_exporter.problems.situation.situation import Situation
@@ -25,8 +25,6 @@ from nomad_exporter.problems.traits import Fault, Severity
 
 NOTICE_SECONDS = 120.0
 """How long after the loss of an allocation the list of nodes may first show the loss of its node."""
-
-_MISSING_NODES = (Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
 
 _UNREADABLE_KINDS = (Kind.AGENT_UNKNOWN, Kind.AGENT_NOT_READY)
 _UNREADABLE_REASONS = (*LOCKED_OUT, FailureReason.TIMEOUT)
@@ -202,7 +200,7 @@ def _lost_only_server(problem: Problem, index: _ProblemIndex) -> Problem | None:
 
 def _missing_node(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of the node that has the ID of a client, even if the list of nodes is out of date."""
-    nodes = (index.by_node.get((kind, problem.about.node_id)) for kind in _MISSING_NODES)
+    nodes = (index.by_node.get((kind, problem.about.node_id)) for kind in MISSING_NODES)
     return next((node for node in nodes if node and node.region.cluster == problem.region.cluster), None)
 
 
@@ -223,7 +221,7 @@ def _node_of_lost_allocation(problem: Problem, index: _ProblemIndex) -> Problem 
     if trouble is None or trouble.cause not in (Cause.NODE_LOST, Cause.NODE_DISCONNECTED):
         return None
     began = trouble.began - index.situation.node_skews.get(problem.region, 0)
-    for kind in _MISSING_NODES:
+    for kind in MISSING_NODES:
         node = index.by_node.get((kind, trouble.origin.node_id))
         # A batch job stays failed after its node is back. It says nothing about a later absence of that node.
         if node and node.since and (not node.since.is_exact or node.since.time <= began + NOTICE_SECONDS):
@@ -321,16 +319,16 @@ _RULES = (
         _broken_server,
     ),
     _Rule([Kind.AGENT_NOT_READY, Kind.NODES_UNREAD, Kind.JOBS_UNREAD], OUTAGES, _missing_leader),
-    _Rule([Kind.AGENT_NOT_READY, *_MISSING_NODES], [Kind.LEADER_HANGS], _blocked_leader),
+    _Rule([Kind.AGENT_NOT_READY, *MISSING_NODES], [Kind.LEADER_HANGS], _blocked_leader),
     _Rule([Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD], [Kind.AGENT_SILENT, Kind.AGENT_UNKNOWN], _unseen_server),
     _Rule([Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD, Kind.JOBS_UNREAD], _UNREADABLE_KINDS, _unreadable_server),
     _Rule([Kind.JOBS_UNREAD], [Kind.NOT_DISCOVERED], _failed_discovery),
     _Rule([Kind.DISCOVERY_FAILING], [Kind.QUORUM_LOST], _lost_only_server),
     _Rule([Kind.DISCOVERY_FAILING], _UNREADABLE_KINDS, _lockout_of_discovery),
-    _Rule([Kind.CLIENT_SILENT], _MISSING_NODES, _missing_node),
-    _Rule([Kind.AGENT_NOT_READY], _MISSING_NODES, _node_of_cut_off_client),
-    _Rule(_BROKEN_JOBS, _MISSING_NODES, _cut_off_node_of_allocation),
-    _Rule(_BROKEN_JOBS, _MISSING_NODES, _node_of_lost_allocation),
+    _Rule([Kind.CLIENT_SILENT], MISSING_NODES, _missing_node),
+    _Rule([Kind.AGENT_NOT_READY], MISSING_NODES, _node_of_cut_off_client),
+    _Rule(_BROKEN_JOBS, MISSING_NODES, _cut_off_node_of_allocation),
+    _Rule(_BROKEN_JOBS, MISSING_NODES, _node_of_lost_allocation),
     _Rule(_BROKEN_JOBS | {Kind.JOB_ROLLED_BACK}, [Kind.NODE_FAILING], _failing_client),
     _Rule(_BROKEN_JOBS, [Kind.DRIVER_UNHEALTHY], _unhealthy_driver),
     _Rule(_BROKEN_JOBS, [Kind.DRIVER_UNHEALTHY], _driver_of_returned_client),

@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.cluster.discovery.cluster import Discovery
 from nomad_exporter.cluster.discovery.gaps import find_failures, find_refusals, find_shared_ids, find_undiscovered
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.token_excess import EXCESS_TEXTS
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import Severity
+
+NO_AGENT_SECONDS = 120.0
+"""How long discovery may find no agent to poll. Until it finds one, no fault of the cluster is noticed."""
 
 _CORRECT_CONFIGURATION = Remedy(
     "Read the error in the exporter's log, and correct the file. Do not restart the exporter before that, because it "
@@ -24,7 +29,8 @@ _CORRECT_CONFIGURATION = Remedy(
 def problems_of_exporter(situation: Situation) -> Iterator[Problem]:
     """Yield the problems of each discovery, of each kind of excess of a cluster's tokens, and of a failed reload."""
     for discovery in situation.discoveries:
-        yield from _problems_of_discovery(discovery)
+        for problem in _problems_of_discovery(discovery):
+            yield replace(problem, own_wait=_find_wait(discovery, situation))
 
     snapshots = [evaluation.snapshot for evaluation in situation.agents]
     excesses = dict.fromkeys((each.agent.cluster, each.token_excess) for each in snapshots if each.token_excess)
@@ -39,6 +45,15 @@ def problems_of_exporter(situation: Situation) -> Iterator[Problem]:
         clusters.update(discovery.cluster for discovery in situation.discoveries)
         for cluster in sorted(clusters):
             yield _problem(Kind.RELOAD_FAILED, cluster, message, _CORRECT_CONFIGURATION)
+
+
+def _find_wait(discovery: Discovery, situation: Situation) -> float | None:
+    """Return the wait for the problems of a discovery, or None if the wait of their kind applies."""
+    if not situation.has_agents_in(discovery.cluster):
+        return NO_AGENT_SECONDS
+    if discovery.failure and discovery.failure.reason is FailureReason.CONNECTION_LIMIT:
+        return Kind.POLL_FAILING.value.wait
+    return None
 
 
 def _problems_of_discovery(discovery: Discovery) -> Iterator[Problem]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.verdict import in_brackets
@@ -15,13 +16,13 @@ from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.cluster.jobs.read.model import Capability, Deployment, DeploymentStatus, JobKind, Jobs
 from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.nomad.failures import FailureReason, failure_remedy
+from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason, failure_remedy
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem, Since, as_last_seen
 from nomad_exporter.problems.situation.region_nodes import last_known_nodes
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import NEVER, Severity
 
 PROMOTION_SECONDS = 3600.0
 """How long healthy canaries may wait for their promotion until they count as forgotten."""
@@ -102,6 +103,9 @@ class _Read(NamedTuple):
     autoscaled_pools: frozenset[str]
     """The node pools in which a new client has replaced another client."""
 
+    unreadable_namespaces: frozenset[str]
+    """The namespaces in which the token can only list the jobs."""
+
 
 def problems_of_jobs(situation: Situation, earlier: Iterable[Problem] = ()) -> Iterator[Problem]:
     """Yield the problems of the jobs of all regions. The jobs of ``--verdict.critical-jobs`` come first.
@@ -143,14 +147,18 @@ def _describe_read(entry: RegionJobs, situation: Situation) -> _Read:
     last_nodes = last_known_nodes(situation.nodes.get(entry.region))
     groups = last_nodes.autoscaled_groups if last_nodes else ()
     pools = frozenset(pool for _datacenter, pool, _class in groups)
-    return _Read(entry.region, read_at + entry.skew, entry.skew, pools)
+    namespaces = entry.last_known.jobs.namespaces if entry.last_known else {}
+    unreadable = frozenset(name for name, denied in namespaces.items() if Capability.READ_JOB_SCALING in denied)
+    return _Read(entry.region, read_at + entry.skew, entry.skew, pools, unreadable)
 
 
 def _fault(read: _Read, judged: JudgedJob) -> Problem:
     kind = _find_kind(judged)
     since = Since(judged.since - read.skew, is_exact=not judged.is_since_first_read)
-    is_certain = None if kind is Kind.JOB_UNREAD else _is_confirmed(read, judged)
-    return _job_problem(kind, read.region, judged, since, is_certain)
+    if kind is not Kind.JOB_UNREAD:
+        return _job_problem(kind, read.region, judged, since, _is_confirmed(read, judged))
+    unread = _job_problem(kind, read.region, judged, since, None)
+    return replace(unread, own_wait=NEVER) if judged.job.key.namespace in read.unreadable_namespaces else unread
 
 
 def _is_confirmed(read: _Read, judged: JudgedJob) -> bool:
@@ -237,6 +245,13 @@ def _what_is_unread(region: RegionKey, jobs: Jobs) -> Iterator[Problem]:
             remedy=Remedy(failure_remedy(failure)),
             reason=failure.reason,
         )
+    elif undecodable := sum(jobs.omitted.values()):
+        yield Problem(
+            kind=Kind.JOBS_INCOMPLETE,
+            region=region,
+            message=f"Jobs in Nomad's list that cannot be decoded: {undecodable}.",
+            remedy=Remedy(FAILURE_REASONS[FailureReason.DECODE].remedy),
+        )
     # If a token was rejected, a new capability would not help. The problem of that failure has the right remedy.
     is_rejected = failure is not None and failure.reason is FailureReason.UNAUTHORIZED
     for capability, loss in _LOSSES.items():
@@ -251,5 +266,5 @@ def _what_is_unread(region: RegionKey, jobs: Jobs) -> Iterator[Problem]:
             region=region,
             message=f"The capability {capability} is missing{where}. Not detected: {loss.undetected}.",
             remedy=None if is_rejected else Remedy(loss.advice),
-            is_confirmed=False if loss.severity is Severity.NOTICE else None,
+            own_wait=NEVER,  # A token with fewer capabilities may be a choice.
         )

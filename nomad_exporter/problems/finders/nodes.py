@@ -211,17 +211,18 @@ def _find_escalations(nodes: JudgedNodes, now: Instant) -> Mapping[NodeCondition
 
 def _has_lost_most(nodes: JudgedNodes) -> bool:
     """Return whether most of the nodes that should work are lost or disconnected, and at least two."""
-    missing = _count(nodes, MISSING)
-    return missing > 1 and missing > OUTAGE_SHARE * (missing + _count(nodes, RUNNING))
+    missing = count_nodes(nodes, MISSING)
+    return missing > 1 and missing > OUTAGE_SHARE * (missing + count_nodes(nodes, RUNNING))
 
 
 def _is_maintenance_overdue(nodes: JudgedNodes, now: Instant) -> bool:
     """Return whether a large share of the running nodes has been in maintenance for hours."""
     overdue = sum(now.wall - judged.since > MAINTENANCE_SECONDS for judged in nodes.with_condition(*MAINTENANCE))
-    return overdue > 0 and overdue >= MAINTENANCE_SHARE * _count(nodes, RUNNING)
+    return overdue > 0 and overdue >= MAINTENANCE_SHARE * count_nodes(nodes, RUNNING)
 
 
-def _count(nodes: JudgedNodes, conditions: Iterable[NodeCondition]) -> int:
+def count_nodes(nodes: JudgedNodes, conditions: Iterable[NodeCondition]) -> int:
+    """Return how many nodes have one of these conditions."""
     return sum(nodes.counts[condition] for condition in conditions)
 
 

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.tone import Tone
-from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.agents.snapshot import Snapshot, SourceState
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Member
-from nomad_exporter.nomad.sources import MEMBERS, SELF
+from nomad_exporter.nomad.sources import MEMBERS, SELF, A
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 from nomad_exporter.problems.finders.agents import about_agent
@@ -26,6 +27,9 @@ FLAPPING_ELECTIONS = 4
 
 ELECTIONS_PER_RESTARTED = 2
 """How many elections a server explains that was restarted. In two rolling restarts, it can be the leader twice."""
+
+SLOW_SECONDS = 180.0
+"""For how long the last answer of a server counts while its polls time out."""
 
 _MEMBERS = "server members"
 _PEERS = "operator raft list-peers"
@@ -71,20 +75,21 @@ def problems_of_servers(situation: Situation) -> Iterator[Problem]:
         region = evaluation.snapshot.server_region
         if region:
             by_region[region].append(evaluation.snapshot)
-    with_key = {region.cluster for region, servers in by_region.items() if any(map(_encrypts, servers))}
+    now = situation.now
+    all_servers = [server for servers in by_region.values() for server in servers]
+    with_key = {server.agent.cluster for server in all_servers if _stat(server, "serf.encrypted", now)}
 
     for cluster in situation.clusters:
         servers = by_region.get(cluster.key, ())
-        yield from _flapping(cluster.key, servers, situation.now)
-        yield from _lost_regions(cluster.key, servers)
+        yield from _flapping(cluster.key, servers, now)
+        yield from _lost_regions(cluster.key, servers, now)
         # A cluster without any gossip key is a choice, but a single server without the key is a mistake.
         for server in servers:
-            if cluster.name in with_key and _stat(server, "serf.encrypted") == 0:
+            if cluster.name in with_key and _stat(server, "serf.encrypted", now) == 0:
                 yield _problem(Kind.GOSSIP_UNENCRYPTED, cluster.key, "Another server encrypts its gossip.", server)
         # While the cluster itself has a problem, these signs only repeat that problem.
-        if cluster.tone is Tone.OK:
-            yield from _missing_voters(cluster)
-            yield from _faults_of_gossip(cluster.key, servers)
+        for problem in (*_missing_voters(cluster), *_faults_of_gossip(cluster.key, servers, now)):
+            yield problem if cluster.tone is Tone.OK else replace(problem, is_implied=True)
 
 
 def _flapping(region: RegionKey, servers: Sequence[Snapshot], now: Instant) -> Iterator[Problem]:
@@ -107,53 +112,64 @@ def _missing_voters(cluster: ClusterState) -> Iterator[Problem]:
         yield _problem(Kind.VOTERS_MISSING, cluster.key, message)
 
 
-def _faults_of_gossip(region: RegionKey, servers: Sequence[Snapshot]) -> Iterator[Problem]:
-    views = [[member for member in view if member.region == region.name] for view in _views(servers)]
-    failed = sorted({member.name for view in views for member in view if member.status == "failed"})
-    alive = {sum(member.status == "alive" for member in view) for view in views}
+def _faults_of_gossip(region: RegionKey, servers: Sequence[Snapshot], now: Instant) -> Iterator[Problem]:
+    believed = [member for view in _views(_with_leader(servers), now) for member in view]
+    failed = sorted({member.name for member in believed if (member.region, member.status) == (region.name, "failed")})
     if failed:
-        yield _problem(Kind.SERVERS_FAILED, region, f"Other servers report as failed: {format_list(failed)}.")
-    elif len(alive) > 1:
+        message = f"Other servers report as failed: {format_list(failed)}."
+        yield _problem(Kind.SERVERS_FAILED, region, message, missing=failed)
+    views = [[member for member in view if member.region == region.name] for view in _views(servers, now)]
+    alive = {sum(member.status == "alive" for member in view) for view in views}
+    if len(alive) > 1:
         message = f"One server knows {max(alive)} alive servers, but another knows only {min(alive)}."
-        yield _problem(Kind.GOSSIP_DIVERGES, region, message)
+        yield replace(_problem(Kind.GOSSIP_DIVERGES, region, message), is_implied=bool(failed))
     for server in servers:
-        score = _stat(server, "serf.health_score")
+        score = _stat(server, "serf.health_score", now)
         if score:
             yield _problem(Kind.GOSSIP_UNHEALTHY, region, f"Its health score is {score}, and 0 is healthy.", server)
 
 
-def _lost_regions(region: RegionKey, servers: Sequence[Snapshot]) -> Iterator[Problem]:
+def _lost_regions(region: RegionKey, servers: Sequence[Snapshot], now: Instant) -> Iterator[Problem]:
     """Yield a problem if gossip knows no alive server of another region. Servers that have left are not missed."""
-    others = [member for view in _views(servers) for member in view if member.region != region.name]
+    others = [member for view in _views(_with_leader(servers), now) for member in view if member.region != region.name]
     with_failed = {member.region for member in others if member.status == "failed"}
     lost = sorted(with_failed - {member.region for member in others if member.status == "alive"})
     if lost:
-        yield _problem(Kind.REGION_LOST, region, f"Gossip knows no alive server of {format_list(lost)}.")
+        yield _problem(Kind.REGION_LOST, region, f"Gossip knows no alive server of {format_list(lost)}.", missing=lost)
 
 
-def _views(servers: Sequence[Snapshot]) -> list[Sequence[Member]]:
-    """Return the members of gossip as each server sees them. Only a server that reaches its leader is believed."""
-    states = [server[MEMBERS] for server in servers if server.reaches_leader]
-    return [state.answer.members for state in states if state.answer and not state.failure]
+def _with_leader(servers: Sequence[Snapshot]) -> list[Snapshot]:
+    """Return the servers that are believed if they call another server failed."""
+    return [server for server in servers if server.reaches_leader]
 
 
-def _stat(server: Snapshot, path: str) -> Number | None:
-    """Return a stat of a server, or None if the newest poll has not shown it."""
-    state = server[SELF]
-    return state.answer.numbers.get(path) if state.answer and not state.failure else None
+def _views(servers: Sequence[Snapshot], now: Instant) -> list[Sequence[Member]]:
+    """Return the members of gossip as each server sees them."""
+    answers = [_recent_answer(server[MEMBERS], now) for server in servers]
+    return [answer.members for answer in answers if answer]
 
 
-def _encrypts(server: Snapshot) -> bool:
-    return bool(_stat(server, "serf.encrypted"))
+def _stat(server: Snapshot, path: str, now: Instant) -> Number | None:
+    """Return a stat of a server, or None if no recent poll has shown it."""
+    answer = _recent_answer(server[SELF], now)
+    return answer.numbers.get(path) if answer else None
 
 
-def _problem(kind: Kind, region: RegionKey, message: str, server: Snapshot | None = None) -> Problem:
+def _recent_answer(state: SourceState[A], now: Instant) -> A | None:
+    """Return the newest answer. It outlasts a few time-outs, because an overloaded server has these faults together."""
+    is_only_slow = state.has_timed_out and state.age(now) <= SLOW_SECONDS
+    return state.answer if state.failure is None or is_only_slow else None
+
+
+def _problem(
+    kind: Kind, region: RegionKey, message: str, server: Snapshot | None = None, missing: Sequence[str] = ()
+) -> Problem:
     advice, subcommand = _REMEDIES[kind]
     return Problem(
         kind=kind,
         region=region,
         name=server.agent.name if server else "",
-        about=about_agent(server) if server else About(),
+        about=about_agent(server) if server else About(missing=tuple(missing)),
         message=message,
         details=message,
         remedy=Remedy(advice, nomad_command(subcommand, region=region.name)),

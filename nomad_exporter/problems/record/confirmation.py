@@ -47,13 +47,13 @@ def _confirms_its_cause(problem: Problem) -> bool:
 
     That holds for a broken job, because it no longer matters then whether the job's client only reboots. It also holds
     for a client that does not respond. While the list of nodes is out of date, the client's silence is the only
-    evidence that its node is still lost.
+    evidence that its node is still lost. An implied problem is not listed, so its cause must stand for its alert.
     """
-    return problem.about.job is not None or problem.repeats_its_cause
+    return problem.about.job is not None or problem.repeats_its_cause or problem.is_implied
 
 
 def _is_among(confirmed: Container[ProblemKey], problem: Problem) -> bool:
-    if _may_recover_elsewhere(problem):
+    if problem.is_implied or _may_recover_elsewhere(problem):
         return problem.key in confirmed
     return any(each.key in confirmed for each in problem.with_causes())
 
@@ -87,7 +87,7 @@ def _has_outlasted_patience(problem: Problem, now: float) -> bool:
         return problem.is_confirmed
     if problem.repeats_its_cause and problem.cause and problem.cause.last_seen is None:
         return False  # Only its node shows whether a replacement can be expected.
-    wait = problem.kind.value.wait
+    wait = problem.wait
     if wait is None or problem.since is None:
         raise ValueError(f"the finder of {problem.kind.label} must decide whether its problem is confirmed")
     seen_until = now if problem.last_seen is None else problem.last_seen

@@ -15,6 +15,7 @@ from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.problems.finders.all_problems import worst_first
 from nomad_exporter.problems.kinds import BLIND, REBOOT, Kind
 from nomad_exporter.problems.problem import Problem, ProblemKey, SymptomGroupKey
+from nomad_exporter.problems.record.alerts import Alerts
 from nomad_exporter.problems.record.all_clear import PendingAllClear, ended_findings, next_all_clears
 from nomad_exporter.problems.record.confirmation import confirm
 from nomad_exporter.problems.record.findings import Finding, to_findings
@@ -70,6 +71,9 @@ class Record:
     problems: Sequence[Problem] = ()
     """The present problems, the worst first. Neither their ``since`` nor their ``is_confirmed`` is None."""
 
+    implied: Sequence[Problem] = ()
+    """The present problems that are not listed, because one of the ``problems`` says the same."""
+
     ended: Sequence[EndedProblem] = ()
     """The problems that have ended within ``KEEP_SECONDS``, the oldest first."""
 
@@ -79,6 +83,9 @@ class Record:
 
     findings: Sequence[Finding] = ()
     """The problems that ``/metrics`` exports, as ``exported`` returns them."""
+
+    alerts: Alerts | None = None
+    """The alerts that follow from the problems. The recorder adds them to each record."""
 
     first_look_began: Instant | None = None
     """When the exporter started. None as soon as it has seen everything once, or after ``FIRST_LOOK_SECONDS``."""
@@ -115,7 +122,8 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
     """Return the record after the problems that the finders have ``found`` now."""
     confirmed_keys = {problem.key for problem in before.problems if problem.is_confirmed}
     histories = follow(before.histories, found, confirmed_keys, now)
-    problems = worst_first(confirm(with_histories(found, histories, now), now.wall, confirmed_keys))
+    decided = worst_first(confirm(with_histories(found, histories, now), now.wall, confirmed_keys))
+    problems = [problem for problem in decided if not problem.is_implied]
 
     ongoing_problems = {}
     confirmed = []
@@ -145,6 +153,7 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
     record = Record(
         at=now,
         problems=problems,
+        implied=[problem for problem in decided if problem.is_implied],
         ended=_next_ended(before.ended, ended, [*confirmed, *(each.problem for each in ended)], now),
         ongoing_problems=ongoing_problems,
         histories=histories,

@@ -12,11 +12,13 @@ from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.finders.all_problems import find_problems, worst_first
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, as_last_seen, since_instant, with_causes_from
+from nomad_exporter.problems.record.alert_context import Context
+from nomad_exporter.problems.record.alerts import Alerts, next_alerts
 from nomad_exporter.problems.record.events import step_events
 from nomad_exporter.problems.record.record import Record, Step, exported, first_record, next_step
 from nomad_exporter.problems.record.steady_state import SteadyState, find_steady_state
 from nomad_exporter.problems.situation.knowledge import Knowledge
-from nomad_exporter.problems.situation.situation import reduced_situation
+from nomad_exporter.problems.situation.situation import Situation, reduced_situation
 from nomad_exporter.problems.traits import Severity
 
 PROBLEMS_PER_SECOND = 50
@@ -71,23 +73,30 @@ class Recorder:
         if now.since(self._record.at) < _pause_after(self._record):
             return
         try:
-            step = self._next_step(now)
+            situation = reduced_situation(self._knowledge(), now)
+            step = self._next_step(situation)
+            alerts = self._next_alerts(situation, step.record)
         except Exception:
             self._trouble = _FAILED
             raise
-        self._record = step.record
+        self._record = replace(step.record, alerts=alerts)
         self._trouble = ""
         events = step_events(step)
         if events:
             self._log(events)
 
-    def _next_step(self, now: Instant) -> Step:
-        found = find_problems(reduced_situation(self._knowledge(), now), self._steady_state.found)
+    def _next_step(self, situation: Situation) -> Step:
+        now = situation.now
+        found = find_problems(situation, self._steady_state.found)
         if self._steady_state.lasts(found, now):
             return Step(replace(self._record, at=now), confirmed=(), ended=())
         step = next_step(self._record, found, now)
         self._steady_state = find_steady_state(self._record, found, step.record)
         return step
+
+    def _next_alerts(self, situation: Situation, record: Record) -> Alerts:
+        before = self._record.alerts or Alerts(started=record.at, at=record.at)
+        return next_alerts(before, Context(situation, [*record.problems, *record.implied], record.all_clears))
 
     @property
     def is_calm(self) -> bool:
@@ -103,7 +112,7 @@ class Recorder:
         if trouble:
             return _as_unknown(record, trouble, known, now)
         if _is_starting(record, known, now):
-            # The findings stay, because the rules need to know what exactly a restarted exporter has not read yet.
+            # The findings stay, because the rules of 0.5.0 need to know what a restarted exporter has not read yet.
             return replace(_as_unknown(record, _NOT_YET, known, now), findings=record.findings)
         return record
 

@@ -36,7 +36,8 @@ def find_steady_state(before: Record, found: Sequence[Problem], after: Record) -
     """Return the steady state that follows a step. It lasts for 0 seconds unless that step has changed nothing."""
     if after.problems != before.problems or _follows_the_past(after):
         return SteadyState(found, after.at, 0.0)
-    deadlines = [_seconds_until_confirmed(problem, after.at) for problem in after.problems if not problem.is_confirmed]
+    waiting = [problem for problem in (*after.problems, *after.implied) if not problem.is_confirmed]
+    deadlines = [_seconds_until_confirmed(problem, after.at) for problem in waiting]
     deadlines += [KEEP_SECONDS - after.at.since(oldest.ended) for oldest in after.ended[:1]]
     if after.first_look_began:
         deadlines.append(FIRST_LOOK_SECONDS - after.at.since(after.first_look_began))
@@ -51,7 +52,7 @@ def _follows_the_past(record: Record) -> bool:
 
 def _seconds_until_confirmed(problem: Problem, now: Instant) -> float:
     """Return the time until the wait of a problem's kind is over. If it is over, only new evidence can confirm it."""
-    wait = problem.kind.value.wait
+    wait = problem.wait
     if wait is None or problem.since is None:
         return math.inf
     remaining = problem.since.time + wait - now.wall

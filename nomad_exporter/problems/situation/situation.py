@@ -9,12 +9,13 @@ from typing import Any
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
 from nomad_exporter.agents.judge.reasons import Question
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.discovery.cluster import Discovery
 from nomad_exporter.cluster.jobs.judge.region import RegionJobs
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
-from nomad_exporter.nomad.agent import AgentKey, RegionKey
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.situation.advice import with_advice
 from nomad_exporter.problems.situation.cut_off_clients import CutOffClients, find_cut_off_clients
@@ -93,6 +94,20 @@ class Situation:
     def has_several_regions(self) -> bool:
         """Whether the situation covers several regions, so that texts must name the region."""
         return max(len(self.clusters), len(self.jobs)) > 1
+
+    def has_agents_in(self, cluster: str) -> bool:
+        """Return whether any agent of a cluster is polled."""
+        return any(evaluation.snapshot.agent.cluster == cluster for evaluation in self.agents)
+
+    def region_of(self, snapshot: Snapshot) -> RegionKey:
+        """Return the region that an agent has reported, or else the region among whose servers it is counted."""
+        agent = snapshot.agent
+        if snapshot.known_region:
+            return RegionKey(agent.cluster, snapshot.known_region)
+        for cluster in self.clusters:
+            if cluster.name == agent.cluster and agent.name in cluster.agents:
+                return cluster.key
+        return RegionKey(agent.cluster, UNKNOWN_REGION)
 
     def has_node(self, judged: JudgedNode) -> bool:
         """Return whether the situation is about a node."""

@@ -10,6 +10,7 @@ from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, VerdictReason
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF
 from nomad_exporter.problems.finders.agents import problems_of_agents
+from nomad_exporter.problems.finders.failed_polls import with_failed_polls
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Since
 from nomad_exporter.problems.situation.situation import situation_of_agents
@@ -23,7 +24,9 @@ DEAD = [failed(HEALTH)] * 3
 def problems(*readings):
     """Return the problems of an agent with these readings, five seconds later."""
     store = store_of(*readings)
-    return list(problems_of_agents(situation_of_agents(site_of(store), store.entries(), NOW + 5.0)))
+    situation = situation_of_agents(site_of(store), store.entries(), NOW + 5.0)
+    found = with_failed_polls(list(problems_of_agents(situation)), situation)
+    return [problem for problem in found if not problem.is_implied]
 
 
 def test_healthy_agent_has_no_problem():

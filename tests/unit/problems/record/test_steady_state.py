@@ -9,6 +9,7 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.record import recorder
 from nomad_exporter.problems.record.record import KEEP_SECONDS, Record, first_record, next_step
 from nomad_exporter.problems.record.recorder import Recorder
+from nomad_exporter.problems.situation.situation import Situation
 from tests.support.pages import NOW
 from tests.unit.problems.record.test_record import NOT_READY, SILENT, UNREAD, of_job, problem
 
@@ -29,8 +30,9 @@ class Twins:
         self.computed_steps = 0
         self.expected = first_record(NOW)
         self.recorder = Recorder(lambda: None, lambda: self.now, lambda _: None)
-        monkeypatch.setattr(recorder, "reduced_situation", lambda *_: None)
+        monkeypatch.setattr(recorder, "reduced_situation", lambda _, now: Situation(now=now, agents=[]))
         monkeypatch.setattr(recorder, "find_problems", lambda *_: self.found)
+        monkeypatch.setattr(recorder, "next_alerts", lambda *_: None)  # No step of the alerts is ever skipped.
         monkeypatch.setattr(recorder, "next_step", self._count)
 
     def _count(self, *arguments):

@@ -1,0 +1,122 @@
+"""The problems of polls that fail. If another problem already reports the failure, they are only implied."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+
+from nomad_exporter.agents.attribution import is_rebuilt
+from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.agents.judge.verdict import poll_reason
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
+from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.problems.finders.agents import about_agent
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.situation.situation import Situation
+from nomad_exporter.problems.traits import SymptomGroup
+
+UNREADABLE_SECONDS = 20.0
+"""How long no agent of a region may answer. The wait is short, because verdicts expire after ``--poll.max-age``."""
+
+LIMIT_SECONDS = 60.0
+"""For how long a connection limit still counts. At that limit, polls succeed whenever they get a connection."""
+
+_NOT_OF_ONE_AGENT = frozenset(
+    {
+        FailureReason.CERTIFICATE_EXPIRED,
+        FailureReason.CREDENTIALS,
+        FailureReason.DNS,
+        FailureReason.INTERNAL,
+        FailureReason.PROXY,
+        FailureReason.TLS,
+        FailureReason.UNAUTHORIZED,
+    }
+)
+"""The reasons with which one fault can fail the polls of all agents, although these run."""
+
+
+def with_failed_polls(problems: Sequence[Problem], situation: Situation) -> list[Problem]:
+    """Return the ``problems``, and one more for each agent and each reason with which its polls fail."""
+    return [*problems, *_failed_polls(problems, situation)]
+
+
+def _failed_polls(problems: Sequence[Problem], situation: Situation) -> Iterator[Problem]:
+    of_agents = {(each.region, each.name): each for each in problems if _is_about_verdict(each)}
+    of_regions = {(each.region, each.remedy): each for each in problems if not each.name}
+    unreadable_regions = find_unreadable_regions(situation)
+    for evaluation in situation.agents_in_service:
+        snapshot = evaluation.snapshot
+        region = situation.region_of(snapshot)
+        own = of_agents.get((region, snapshot.agent.name))
+        reported = {_failure_behind(own, snapshot)}
+        for failure, sources in _failures(snapshot, situation.now).items():
+            is_in_verdict = own is not None and own.reason in (failure.reason, poll_reason(failure))
+            is_silence = is_in_verdict and evaluation.is_silent and failure.reason not in _NOT_OF_ONE_AGENT
+            if failure.reason in reported or is_silence:
+                continue
+            reported.add(failure.reason)
+            remedy = Remedy(failure_remedy(failure))
+            implied_by = own if is_in_verdict else of_regions.get((region, remedy))
+            yield Problem(
+                kind=Kind.POLL_FAILING,
+                region=region,
+                name=snapshot.agent.name,
+                about=about_agent(snapshot),
+                message=f"Poll of {', '.join(sources)} failed ({failure.detail}).",
+                remedy=remedy,
+                reason=failure.reason,
+                cause=implied_by,
+                is_implied=implied_by is not None,
+                is_confirmed=True if region in unreadable_regions else None,
+            )
+
+
+def _is_about_verdict(problem: Problem) -> bool:
+    return problem.kind.value.symptom_group is SymptomGroup.AGENT
+
+
+def _failure_behind(problem: Problem | None, snapshot: Snapshot) -> FailureReason | None:
+    """Return the reason of the failed polls that an agent's problem explains, although it has another reason."""
+    if problem is None:
+        return None
+    if is_rebuilt(snapshot):
+        return FailureReason.OTHER_AGENT
+    failure = snapshot[SELF].failure
+    if problem.reason is VerdictReason.SERVERS_UNREACHABLE and failure and not failure.is_own:
+        return failure.reason  # Without a server, a client cannot validate the token.
+    return None
+
+
+def _failures(snapshot: Snapshot, now: Instant) -> Mapping[Failure, list[str]]:
+    """Return the distinct failures of the agent's newest polls, each with the names of the sources that had it."""
+    sources = defaultdict(list)
+    for state in snapshot.source_states:
+        if state.failure:
+            sources[state.failure].append(state.source.name)
+        elif state.last_failure and snapshot.may_be_server:
+            failure, at = state.last_failure
+            if failure.reason is FailureReason.CONNECTION_LIMIT and now.since(at) < LIMIT_SECONDS:
+                sources[failure].append(state.source.name)
+    return sources
+
+
+def find_unreadable_regions(situation: Situation) -> frozenset[RegionKey]:
+    """Return the regions in which all agents have stopped answering, for a reason that need not be their death."""
+    locked_out = set()
+    once_read = set()
+    answering = set()
+    for evaluation in situation.agents:
+        region = situation.region_of(evaluation.snapshot)
+        health = evaluation.snapshot[HEALTH]
+        if health.answered:
+            once_read.add(region)
+        if health.failure is None or health.age(situation.now) <= UNREADABLE_SECONDS:
+            answering.add(region)
+        elif health.failure.reason in _NOT_OF_ONE_AGENT:
+            locked_out.add(region)
+    return frozenset((locked_out & once_read) - answering)

@@ -1,0 +1,141 @@
+"""What the conditions of an alert can ask beside its own problem, such as whether the region has a leader."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from nomad_exporter.agents.judge.cluster import ClusterState
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.cluster.discovery.cluster import Discovery
+from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey
+from nomad_exporter.problems.finders.failed_polls import find_unreadable_regions
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import Problem, ProblemKey, SymptomGroupKey
+from nomad_exporter.problems.record.all_clear import PendingAllClear
+from nomad_exporter.problems.situation.region_nodes import last_known_nodes
+from nomad_exporter.problems.situation.situation import Situation
+
+_ByKind = Mapping[tuple[RegionKey, Kind], Sequence[Problem]]
+
+
+@dataclass(frozen=True)
+class Context:
+    """A situation, its problems including the implied ones, and the problems whose all-clear is not due."""
+
+    situation: Situation
+    problems: Sequence[Problem]
+    all_clears: Mapping[ProblemKey, PendingAllClear]
+
+    def present(self, region: RegionKey, *kinds: Kind) -> list[Problem]:
+        """Return the present problems of a region that have one of these kinds."""
+        return [problem for kind in kinds for problem in self._present.get((region, kind), ())]
+
+    def uncleared(self, region: RegionKey, *kinds: Kind) -> list[Problem]:
+        """Return the problems of a region whose all-clear is not due, and that have one of these kinds."""
+        return [problem for kind in kinds for problem in self._uncleared.get((region, kind), ())]
+
+    def symptom_of(self, problem: Problem) -> Problem | None:
+        """Return the worst present problem in the symptom group of an earlier problem."""
+        return self._symptoms.get(problem.symptom_group_key)
+
+    def servers_of(self, region: RegionKey) -> list[Snapshot]:
+        """Return the monitored servers of a region."""
+        cluster = self.clusters.get(region)
+        return [self.snapshots[region.cluster, name] for name in cluster.agents] if cluster else []
+
+    def nodes_of(self, region: RegionKey) -> JudgedNodes | None:
+        """Return the nodes of a region, even if they are out of date."""
+        return last_known_nodes(self.situation.nodes.get(region))
+
+    def node_of(self, problem: Problem) -> JudgedNode | None:
+        """Return the node of the agent that a problem is about. If it has never answered, only its name can tell."""
+        if not problem.about.node_id:
+            return self._nodes_by_name.get((problem.region.cluster, problem.name))
+        nodes = self.nodes_of(problem.region)
+        return nodes.by_id.get(problem.about.node_id) if nodes else None
+
+    def has_leader(self, region: RegionKey) -> bool:
+        """Return whether a monitored server of a region reaches its leader."""
+        return region in self.clusters and self.clusters[region].has_leader
+
+    def has_answers_from(self, region: RegionKey) -> bool:
+        """Return whether any agent of a region has ever answered."""
+        return region in self._regions_with_answers
+
+    def can_see_servers(self, region: RegionKey) -> bool:
+        """Return whether the exporter would notice if a region had no leader."""
+        cluster = self.clusters.get(region)
+        if cluster is None or cluster.servers is None:
+            return False
+        return not (cluster.lockout or cluster.are_polls_overdue or cluster.is_out_of_reach)
+
+    def can_see_nodes(self, region: RegionKey) -> bool:
+        """Return whether the list of a region's nodes is up to date."""
+        return isinstance(self.situation.nodes.get(region), JudgedNodes)
+
+    def can_see_jobs(self, region: RegionKey) -> bool:
+        """Return whether the verdicts about a region's jobs are up to date."""
+        return any(entry.region == region and isinstance(entry.known, JudgedJobs) for entry in self.situation.jobs)
+
+    @cached_property
+    def snapshots(self) -> Mapping[AgentKey, Snapshot]:
+        """The servers, and the clients that are worth a look."""
+        return {evaluation.snapshot.agent.key: evaluation.snapshot for evaluation in self.situation.agents}
+
+    @cached_property
+    def clusters(self) -> Mapping[RegionKey, ClusterState]:
+        """The state of each region."""
+        return {cluster.key: cluster for cluster in self.situation.clusters}
+
+    @cached_property
+    def discoveries(self) -> Mapping[str, Discovery]:
+        """The discoveries by the name of their cluster."""
+        return {discovery.cluster: discovery for discovery in self.situation.discoveries}
+
+    @cached_property
+    def regions(self) -> Sequence[RegionKey]:
+        """The monitored regions. A cluster of which no agent is discovered has the unknown region."""
+        undiscovered = self.discoveries.keys() - {region.cluster for region in self.clusters}
+        return [*self.clusters, *(RegionKey(cluster, UNKNOWN_REGION) for cluster in sorted(undiscovered))]
+
+    @cached_property
+    def unreadable_regions(self) -> frozenset[RegionKey]:
+        """The regions in which a fault on the exporter's side fails the polls of all agents."""
+        return find_unreadable_regions(self.situation)
+
+    @cached_property
+    def _regions_with_answers(self) -> frozenset[RegionKey]:
+        return frozenset(self.situation.region_of(snapshot) for snapshot in self.snapshots.values() if snapshot.roles)
+
+    @cached_property
+    def _present(self) -> _ByKind:
+        return _by_kind(self.problems)
+
+    @cached_property
+    def _uncleared(self) -> _ByKind:
+        return _by_kind(pending.problem for pending in self.all_clears.values())
+
+    @cached_property
+    def _symptoms(self) -> Mapping[SymptomGroupKey, Problem]:
+        return {problem.symptom_group_key: problem for problem in reversed(self.problems)}
+
+    @cached_property
+    def _nodes_by_name(self) -> Mapping[AgentKey, JudgedNode]:
+        by_name = {}
+        for region in self.situation.nodes:
+            nodes = self.nodes_of(region)
+            for judged in nodes.nodes if nodes else ():
+                by_name[region.cluster, judged.node.name] = judged
+        return by_name
+
+
+def _by_kind(problems: Iterable[Problem]) -> _ByKind:
+    by_kind = defaultdict(list)
+    for problem in problems:
+        by_kind[problem.region, problem.kind].append(problem)
+    return by_kind

@@ -1,0 +1,206 @@
+"""Subjects: whom or what an alert is about. Each function yields the subjects of one problem, with their labels."""
+
+# All functions for one column of the table take the same arguments.
+# ruff: noqa: ARG001
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from nomad_exporter.cluster.discovery.trust import Refusal
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, name_in_region
+from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.nomad.job_meta import meta_label
+from nomad_exporter.nomad.models import Member
+from nomad_exporter.nomad.sources import MEMBERS
+from nomad_exporter.problems.faults import fault_of
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.record.alert_context import Context
+from nomad_exporter.problems.traits import Fault, Severity
+
+NO_NODES = "nodes_unknown"
+"""The ``reason`` of an alert about clients that began without a list of nodes. Another exporter may have that list."""
+
+
+class Subject(NamedTuple):
+    """What an alert is about."""
+
+    name: str = ""
+    """Tells the alerts of one name and region apart. Empty if the alert is about the whole region."""
+
+    labels: Mapping[str, str] = {}
+    """The labels of the alert. They can replace ``nomad_region`` and ``severity``."""
+
+
+def region(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield the region of a problem."""
+    yield Subject()
+
+
+def known_region(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield the region of an agent, without a label if the agent has never told it."""
+    yield Subject("", _region_label(problem))
+
+
+def _region_label(problem: Problem) -> Mapping[str, str]:
+    return {"nomad_region": ""} if problem.region.name == UNKNOWN_REGION else {}
+
+
+def kind(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield the kind of a problem."""
+    yield Subject(problem.kind.label, {"kind": problem.kind.label})
+
+
+# Agents.
+
+
+def agent(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield the agent that a problem is about."""
+    yield Subject(problem.name, _agent_labels(problem))
+
+
+def _agent_labels(problem: Problem) -> dict[str, str]:
+    return {"agent": problem.name, "member": problem.about.member, **_region_label(problem)}
+
+
+def silent_agent(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield an agent that does not respond. If a server has never answered, gossip may still tell who it is."""
+    labels = _agent_labels(problem)
+    if problem.kind is Kind.CLIENT_SILENT and not context.can_see_nodes(problem.region):
+        labels["reason"] = NO_NODES
+    if problem.about.member:
+        labels["nomad_fault"] = problem.kind.value.fault
+    elif member := find_in_gossip(problem, context):
+        labels |= {"member": member.name, "nomad_region": member.region, "nomad_fault": Fault.SERVERS}
+    yield Subject(problem.name, labels)
+
+
+def find_in_gossip(problem: Problem, context: Context) -> Member | None:
+    """Return the member that has the name of a silent agent, or else the only member on that agent's host."""
+    cluster = problem.region.cluster
+    snapshot = context.snapshots.get((cluster, problem.name))
+    if snapshot is None or not snapshot.may_be_server:
+        return None
+    servers = [server for each in context.clusters if each.cluster == cluster for server in context.servers_of(each)]
+    answers = [server[MEMBERS].answer for server in servers]
+    members = {member.name: member for answer in answers if answer for member in answer.members}
+    for server in servers:
+        if server.server_answer:
+            members.pop(server.server_answer.name, None)  # That member is another agent.
+
+    host = snapshot.agent.address.host
+    named = [
+        each for each in members.values() if each.name in (problem.name, name_in_region(problem.name, each.region))
+    ]
+    on_host = [each for each in members.values() if each.address.rpartition(":")[0].strip("[]") == host]
+    matches = named or on_host
+    return matches[0] if len(matches) == 1 else None
+
+
+def failed_members(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield each server that gossip reports as failed."""
+    for name in problem.about.missing:
+        yield Subject(name, {"member": name})
+
+
+def lost_regions(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield each other region of which gossip knows no alive server."""
+    for name in problem.about.missing:
+        yield Subject(name, {"nomad_region": name})
+
+
+def failed_polls(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield an agent with the reason of its failed polls, or the regions whose discovery meets a connection limit."""
+    if problem.kind is Kind.POLL_FAILING:
+        reason = str(problem.reason)
+        yield Subject(f"{problem.name} {reason}", {**_agent_labels(problem), "reason": reason})
+        return
+    for name, reason in _discovery_failures(problem, context).items():
+        if reason is FailureReason.CONNECTION_LIMIT:
+            yield Subject(name, {"nomad_region": name, "reason": reason})
+
+
+# Discovery. Its problems are about a whole cluster, but its alerts name the regions.
+
+
+def _discovery_failures(problem: Problem, context: Context) -> Mapping[str, FailureReason]:
+    regions = context.discoveries[problem.region.cluster].regions
+    return {name: each.inventory.failure.reason for name, each in regions.items() if each.inventory.failure}
+
+
+def failing_regions(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield the regions whose discovery fails. A connection limit raises ``NomadPollFailing`` instead."""
+    for name, reason in _discovery_failures(problem, context).items():
+        if reason is not FailureReason.CONNECTION_LIMIT:
+            yield Subject(name, {"nomad_region": name})
+
+
+def empty_regions(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield the regions of a cluster in which no agent is polled."""
+    cluster = problem.region.cluster
+    if not context.situation.has_agents_in(cluster):
+        for name in context.discoveries[cluster].regions:
+            yield Subject(name, {"nomad_region": name})
+
+
+def regions_without_seed(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield the regions that are still discovered, although none of their seeds answers."""
+    failures = _discovery_failures(problem, context)
+    for name in context.discoveries[problem.region.cluster].regions_without_seed:
+        if name not in failures:
+            yield Subject(name, {"nomad_region": name})
+
+
+def refusals(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield each reason for which agents of a region are not contacted."""
+    for name, discovered in context.discoveries[problem.region.cluster].regions.items():
+        reasons = {admission for admission in discovered.admissions.values() if isinstance(admission, Refusal)}
+        for reason in sorted(reasons):
+            yield Subject(f"{name} {reason}", {"nomad_region": name, "reason": reason})
+
+
+# Nodes and jobs.
+
+
+def node(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield the node that a problem is about, and its driver if it is about a driver."""
+    driver = problem.about.driver
+    yield Subject(f"{problem.name} {driver}".rstrip(), {"agent": problem.name, "driver": driver})
+
+
+def missing_node(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield a lost or disconnected node, with the labels by which the rules recognize an ephemeral node."""
+    missing = problem.about.node
+    if missing:
+        labels = {"agent": problem.name, "node_pool": missing.pool, "node_class": missing.node_class}
+        yield Subject(problem.name, labels)
+
+
+def clients(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield the clients of a region as a whole."""
+    yield Subject("", {} if context.can_see_nodes(problem.region) else {"reason": NO_NODES})
+
+
+def dependency(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield Vault or the registry."""
+    fault = problem.kind.value.fault
+    yield Subject(fault, {"nomad_fault": fault})
+
+
+def job(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield the job that a problem is about, with its severity, the part that is at fault, and its meta."""
+    key = problem.about.job_key
+    if key is None:
+        return
+    pending = context.all_clears.get(problem.key)
+    meta = problem.about.job.job.meta if problem.about.job else ()
+    labels = {
+        "severity": Severity.CRITICAL if problem.is_urgent else Severity.WARNING,
+        "nomad_fault": pending.fault if pending else fault_of(problem),
+        "nomad_namespace": key.namespace,
+        "nomad_job": key.id,
+        **{meta_label(name): value for name, value in meta},
+    }
+    yield Subject(problem.name, labels)
