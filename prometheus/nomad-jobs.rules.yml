@@ -13,7 +13,8 @@ groups:
     rules:
       # The alert lasts until a run succeeds.
       - alert: NomadPeriodicJobFailed
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_failed", severity="critical"})
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadPeriodicJobFailed", severity="critical"})
         for: 0s
         labels:
           severity: critical
@@ -42,7 +43,8 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPeriodicJobFailed'
 
       - alert: NomadPeriodicJobFailed
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_failed", severity="warning"})
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadPeriodicJobFailed", severity="warning"})
         for: 0s
         labels:
           severity: warning
@@ -50,7 +52,8 @@ groups:
         annotations: *periodic-job-failed
 
       - alert: NomadPeriodicJobOverdue
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_overdue", severity="critical"})
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadPeriodicJobOverdue", severity="critical"})
         for: 0s
         labels:
           severity: critical
@@ -61,7 +64,8 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPeriodicJobOverdue'
 
       - alert: NomadPeriodicJobOverdue
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_overdue", severity="warning"})
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadPeriodicJobOverdue", severity="warning"})
         for: 0s
         labels:
           severity: warning
@@ -71,7 +75,8 @@ groups:
       # The alert lasts until the job is run again, stopped, or collected as garbage. For a parameterized job, it lasts
       # until a run succeeds.
       - alert: NomadBatchJobFailed
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="batch_job_failed", severity="critical"})
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadBatchJobFailed", severity="critical"})
         for: 0s
         labels:
           severity: critical
@@ -82,7 +87,8 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadBatchJobFailed'
 
       - alert: NomadBatchJobFailed
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="batch_job_failed", severity="warning"})
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadBatchJobFailed", severity="warning"})
         for: 0s
         labels:
           severity: warning
@@ -91,7 +97,8 @@ groups:
 
       # A job that --verdict.critical-jobs names without a wildcard is missing, stopped or scaled to 0.
       - alert: NomadCriticalJobStopped
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="critical_job_stopped", severity="critical"})
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadCriticalJobStopped", severity="critical"})
         for: 0s
         labels:
           severity: critical
@@ -102,7 +109,8 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCriticalJobStopped'
 
       - alert: NomadDeploymentStuck
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="deployment_stuck", severity="critical"})
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentStuck", severity="critical"})
         for: 0s
         labels:
           severity: critical
@@ -113,7 +121,8 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentStuck'
 
       - alert: NomadDeploymentStuck
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="deployment_stuck", severity="warning"})
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentStuck", severity="warning"})
         for: 0s
         labels:
           severity: warning
@@ -122,7 +131,8 @@ groups:
 
       # A reminder after an hour, and so a warning for every job. Set a `for` if you watch canaries for longer.
       - alert: NomadDeploymentAwaitsPromotion
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="deployment_waits", severity="warning"})
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentAwaitsPromotion", severity="warning"})
         for: 0s
         labels:
           severity: warning
@@ -135,20 +145,19 @@ groups:
   # Otherwise the rules above are silent without a word. A token that never had the capabilities raises nothing.
   - name: nomad-jobs-monitoring
     rules:
-      # No exporter reads the jobs, although the cluster works. Later than NomadPollFailing, which names a lasting reason.
-      # If the jobs were read by an exporter that is missing, NomadClientsNotPolled has already said so.
+      # No exporter reads the jobs, although the cluster works. A new exporter cannot know that they were read before.
+      # If they were read by an exporter that is missing, NomadClientsNotPolled has already said so.
       - alert: NomadJobsUnread
         expr: |
           group by (job, nomad_cluster, nomad_region) (
-            max_over_time(nomad_cluster_jobs_monitored[1d]) == 1
-              unless on (job, instance) (nomad:exporter_missed:info and on (job) ALERTS{alertname="NomadClientsNotPolled"})
-            or last_over_time(nomad_agent_info{role=~"server.*"}[3m])
-              and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing{source="jobs"}[3m])
+            nomad_internal:cluster_alerts:due{alert="NomadJobsUnread"}
+            or max_over_time(nomad_cluster_jobs_monitored[1d]) == 1
+              and on (job, nomad_cluster, nomad_region) min_over_time(nomad_cluster_has_leader[15m]) == 1
+              and on (job, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadJobsUnread"}[15m])
+              unless on (job, instance) nomad:exporter_missed:info
           )
-          and on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_has_leader[3m]) == 1
-          unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs_monitored == 1
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadJobsUnread"})
-        for: 15m
+          unless on (job, nomad_cluster, nomad_region) max_over_time(nomad_cluster_jobs_monitored[15m]) == 1
+        for: 0s
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -160,28 +169,21 @@ groups:
             which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobsUnread'
 
-      # A request fails, jobs or their service checks stay unknown, or a limit leaves jobs out. The wait is longer than the
-      # first reads of a large region take. The alert also fires if this file is loaded without nomad.rules.yml.
+      # A request fails, or jobs or their service checks stay unknown. The alert also fires if this file is loaded
+      # without nomad.rules.yml, and the `for` gives that file time for its first evaluation.
       - alert: NomadJobsIncomplete
         expr: |
           group by (job, nomad_cluster, nomad_region) (
-            last_over_time(nomad_cluster_jobs_incomplete[3m])
-            or last_over_time(nomad_problem_start_timestamp_seconds{kind="checks_unknown", cause!=""}[3m])
-            or last_over_time(nomad_cluster_jobs{condition="unknown"}[3m]) > 0
-              unless on (job, instance, nomad_cluster, nomad_region)
-                last_over_time(nomad_cluster_jobs_capability{capability="read-job-scaling"}[3m]) == 0
-            or last_over_time(nomad_agent_info{role=~"server.*"}[3m])
-              and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_omitted_values{source="jobs"}[3m])
-            or nomad_cluster_jobs and on (job) (nomad_exporter_build_info unless on (job) nomad:exporter_settled:bool)
+            nomad_internal:job_and_node_alerts:due{alert="NomadJobsIncomplete"}
+            or nomad_cluster_jobs unless on (job) nomad_internal:exporter_clusters:info
           )
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadJobsIncomplete"})
-        for: 15m
+        for: 2m
         labels:
           severity: warning
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            {{ if printf `nomad_exporter_build_info{job=%q} unless on (job) nomad:exporter_settled:bool` $labels.job | query -}}
+            {{ if printf `nomad_exporter_build_info{job=%q} unless on (job) nomad_internal:exporter_clusters:info` $labels.job | query -}}
             No alert about a job can fire until you load nomad.rules.yml.
             {{- else -}}
             Facts about jobs of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not read
@@ -195,8 +197,9 @@ groups:
             the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobsIncomplete'
 
-  # No alert needs these records. They are for your own rules and queries.
-  - name: nomad-jobs-records
+  # DEPRECATED. No alert and no dashboard reads anything from here to the end of the file. The records stay for your own
+  # rules and queries. If you do not use them, set `deprecatedRecords: false` in --alerts-file or in the chart.
+  - name: nomad-deprecated-jobs
     interval: 15s
     rules:
       # The states that may need attention, as any exporter sees them. While no exporter has jobs, the last states are kept.

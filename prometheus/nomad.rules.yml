@@ -1,46 +1,1447 @@
-# Recording and alerting rules for nomad-exporter. To change an alert, use nomad-exporter init --alerts-file.
+# Alerting rules for nomad-exporter 0.6.0 or later. To change an alert, use nomad-exporter init --alerts-file.
 #
 # A critical alert should wake somebody, a warning can wait for working hours, and info notifies nobody.
 # alertmanager.yml, beside this file, routes them, and lets a cause inhibit its effects.
 #
-# Thresholds, in addition to the `for` of each alert:
-#   [3m]       How long a sample counts, so that one failed scrape changes nothing. Scrape at least once a minute.
-#   [1h] [15m] nomad:agent_info:instance: how long an exporter may be away until a dead server or client loses its region.
-#   45s, 75s   NomadQuorumLost: how long ago an exporter must have last seen a quorum. The rule explains both.
-#   0.5, 0.1   NomadClientsNotReady: the share of the clients above which the alert is critical, or a warning.
-#              At least 2 clients must be affected.
-#   0.5        NomadClientsIneligible: the share of the running clients that take no allocations.
-#   offset 8m  NomadClientsUnreachable: how long a client has the fault before it is counted.
-#   offset 15m The same in a region with more than 10000 clients.
-#   86400      NomadAgentNotLive: after a day, a client that no monitored server knows is assumed to be removed.
-#   4 in 30m   NomadLeaderFlapping: the elections. The exporter also reports no problem for fewer.
-#   3          NomadNoFailureTolerance: a cluster with fewer voters is not meant to tolerate a failure.
-#   1          NomadGossipUnhealthy: the health score of gossip is 0 if healthy, and rises with each missed probe.
-#   604800,    NomadCertificateExpiring, NomadExporterCertificateExpiring: a warning 7 days before the expiry, and a
-#   86400      critical alert one day before. Lower both if your certificates live for only days, as those of Vault may.
-#   0.2        NomadExporterTokenExpiring: the share of a token's validity that is left, but at most 7 days.
-#              Nomad renews a workload identity after half of its validity.
-#   0.9        NomadPollFailing: the share of the scrapes in 5 minutes. A large fleet always has some time-outs.
-#   0.5        The same for a connection limit.
-#   20         NomadAllPollsFailing: seconds without an answer. Verdicts expire after 45 seconds (--poll.max-age).
-#   [135s]     NomadClientsNotPolled: how long an exporter may be away if no other exporter has its filter.
-#   [1d]       NomadExporterDown, NomadClientsNotPolled: how long an exporter that has vanished is missed. Its alerts
-#              are held for as long.
+# The exporter decides when an alert begins and ends. It has already waited, so a `for` adds to that wait.
+#   nomad_alert_due_timestamp_seconds     when it last saw that an alert is due, or 0 if the alert has ended
+#   nomad_alert_judged_timestamp_seconds  when it could last tell which alerts of a name are due
+# The first record compares these two times, and most alerts only select from its result. The rules add what one
+# exporter cannot know: that its partner sees no fault, that it is gone, and what the exporters on other nodes see.
+#
+# Ranges:
+#   [3m]  How long a sample counts, so that one failed scrape changes nothing. Scrape at least once a minute.
+#   [3h]  How long an alert is held if its exporter is gone, and no other exporter can tell.
+#   [1d]  How long an exporter that has vanished is missed.
 #
 # When you change a rule:
-# - `agent` is unique only within one exporter and cluster. Join the series of one exporter on job, instance,
-#   nomad_cluster and agent. Match agents of different scrape jobs by nomad_cluster, nomad_region and member.
-# - Most of the evaluation time goes into selectors that match a series of every client. Select servers with
-#   role!="client", and build on series that exist only during a fault.
-# - The rules of a group are evaluated in order, but the result of another group can be one interval old.
+# - Keep an alert in one group with the alerts that it inhibits. The result of another group can be one interval old.
+# - Match a record with `on (...)`, because a ruler may add a label to each record.
 # - Let `for` be at most 2m or at least 10m. After its restart, Prometheus restores only the longer waits, and
 #   Alertmanager resolves an alert that is not sent again within four minutes.
 # - Mimir accepts at most 20 rules in a group by default.
 #
+# The records nomad_internal:* can change in any release.
 # In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
 groups:
-  # Who is monitored. That changes slowly, and these rules cost the most in a large fleet.
-  - name: nomad-identities
+  - name: nomad-servers
+    interval: 15s
+    rules:
+      # The alerts about servers and agents that are due, for each exporter. `scope` is equal for exporters that see the
+      # same. The 90 seconds allow for scrapes at different moments.
+      - record: nomad_internal:cluster_alerts:due
+        expr: |
+          last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) > 0
+          unless (
+            (
+              # A successor or a partner has judged such alerts since,
+              last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
+                max by (job, nomad_cluster, alert, scope) (last_over_time(nomad_alert_judged_timestamp_seconds[3h]))
+              # or the exporter has restarted with another configuration, and has judged all that it monitors.
+              or last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
+                max by (cluster, job, instance, topic) (last_over_time(nomad_alert_judged_timestamp_seconds{scope="all"}[3h]))
+            )
+            # An exporter that keeps calling the alert due is believed, even if its clock is behind.
+            unless delta(nomad_alert_due_timestamp_seconds[2m]) > 0
+          )
+
+      # An exporter that sees a leader, and does not call the alert due, is right. If each server has its own exporter,
+      # all of them can vanish together.
+      - alert: NomadQuorumLost
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:cluster_alerts:due{alert="NomadQuorumLost"}
+            or nomad_internal:vanished_agent:info{nomad_fault="servers"} unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_has_leader[3m])
+          )
+          unless on (job, nomad_cluster, nomad_region) (
+            (last_over_time(nomad_cluster_has_leader[3m]) == 1 or max_over_time(nomad_cluster_has_leader[30s]) == 1)
+            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadQuorumLost"}
+          )
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            {{ $region := printf `job=%q, nomad_cluster=%q, nomad_region=%q` $labels.job $labels.nomad_cluster $labels.nomad_region -}}
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            {{ if printf `nomad_cluster_has_leader{%[1]s} == 1 unless nomad_cluster_failure_tolerance{%[1]s} < 0` $region | query -}}
+            had lost its quorum.
+            {{- else -}}
+            has no quorum that an exporter can see.
+            {{ with printf `max(nomad_cluster_voters{health="unhealthy", %s}) > 0` $region | query -}}
+            Voters that do not respond or do not keep up: at least {{ . | first | value }} of
+            {{ printf `max(sum without (health) (nomad_cluster_voters{%s})) or vector(0)` $region | query | first | value }}.
+            {{ end -}}
+            Without a quorum, Nomad cannot place or replace allocations.
+            {{- end }}
+          description: >-
+            {{ with printf `topk(5, group by (agent, member) (nomad_problem_start_timestamp_seconds{kind="agent_silent", cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
+            responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Dead servers and a split network look the same, so ask on other servers' machines
+            whether the cluster has a leader. First look: `nomad server members`.
+            If there is a leader, check only the network and the servers' disks. Otherwise start the servers that are down, and restart no server that runs.
+            If too many servers are lost for good, follow https://developer.hashicorp.com/nomad/docs/manage/outage-recovery
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadQuorumLost'
+
+      # An exporter that has seen a leader within the time of an election is right.
+      - alert: NomadNoLeader
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadNoLeader"})
+          unless on (job, nomad_cluster, nomad_region) (
+            (last_over_time(nomad_cluster_has_leader[3m]) == 1 or max_over_time(nomad_cluster_has_leader[2m]) == 1)
+            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadNoLeader"}
+          )
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has no leader. Nomad cannot place or replace
+            allocations.
+          description: >-
+            {{ with printf `topk(5, group by (agent, member) (nomad_problem_start_timestamp_seconds{kind="agent_silent", cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
+            responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs. The servers
+            elect a leader when most of them reach each other. Ask on several machines, because the exporter may see only one side of a split network.
+            First look: `nomad server members`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoLeader'
+
+      # The leader still sends its heartbeats, so the servers start no election by themselves. Another exporter prevents
+      # the alert only if it knows the health of all voters, and has run for long enough to notice the fault.
+      - alert: NomadLeaderHangs
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs"})
+          unless on (job, nomad_cluster, nomad_region) (
+            last_over_time(nomad_cluster_state{state=~"ok|degraded|no_tolerance"}[3m]) == 1
+            and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadLeaderHangs"}[3m])
+            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs"}
+          )
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="leader_hangs", summary!=""}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
+            The leader of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} responds, but applies no changes. Nomad
+            cannot place or replace allocations.
+            {{- end }}
+          description: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="leader_hangs", remedy!=""}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
+            {{ . | first | label "remedy" }}
+            {{- else -}}
+            Restart no server but the leader.
+            {{- end }}
+            First look: `nomad server members`,
+            which names the leader.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderHangs'
+
+      # An exporter that still finds an agent ready is right.
+      - alert: NomadAllPollsFailing
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadAllPollsFailing"})
+          unless on (job, nomad_cluster, nomad_region) (
+            (nomad_cluster_servers{state="ready"} > 0 or nomad_cluster_clients{state="ready"} > 0)
+            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadAllPollsFailing"}
+          )
+        for: 0s
+        # The alert lasts until the alerts that it inhibits have ended.
+        keep_firing_for: 2m
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            The exporter gets no answer from any agent of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}, so the
+            state of Nomad is unknown. Polls fail because of an expired or rejected certificate, credentials, DNS, a proxy
+            or an internal error.
+          description: >-
+            The exporter will soon report all agents as not ready, and a load balancer that asks the exporter will stop using
+            them. If the CA has expired, the agents cannot connect to each other either. Do not restart Nomad.
+            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllPollsFailing'
+
+      - alert: NomadAgentNotLive
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
+            (
+              # A restarted exporter may not know who a dead agent is. The earlier alert then stands for it.
+              nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive", member!=""}
+              or on (job, nomad_cluster, agent) nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive"}
+            )
+            # Another exporter reaches the agent. The exporter on another node only has an agent with the same name.
+            unless on (job, nomad_cluster, agent) (
+              max_over_time(nomad_agent_up[3m]) == 1
+              unless on (job, instance, nomad_cluster, agent) (nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive"} or nomad_internal:only_agent:info)
+            )
+            # Another exporter lists the nodes, so it knows whether a client is lost or was drained.
+            unless (
+              nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive", reason="nodes_unknown"}
+              and on (nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
+              unless on (nomad_cluster, nomad_region, member) max_over_time(nomad_internal:only_agent_node_down:bool[10m]) == 0
+            )
+            # The machine has died together with its exporter, and a reboot would be over.
+            or nomad_internal:vanished_agent:info unless on (job, instance) last_over_time(nomad_exporter_build_info[5m])
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind=~"agent_silent|client_silent"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
+            {{ if and (eq $labels.nomad_fault "servers") (ne (. | first | label "cause") "ended") }}Server {{ end }}{{ . | first | label "summary" }}
+            {{- else -}}
+            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
+            not respond to any exporter{{ if eq $labels.nomad_fault "servers" }}: no other server may stop{{ end }}.
+            {{- end }}
+          description: >-
+            The agent, its machine or the network to it may be down. First look: `systemctl status nomad` on its machine.
+            If the agent works there, check the firewall between the exporter and its HTTP port (4646).
+            Restart a running server only if this command on the exporter's machine allows it:
+            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentNotLive'
+
+      # An exporter that finds the server ready is right. The exporter on a server cannot know that the others have a
+      # leader.
+      - alert: NomadLeaderContactLost
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad_internal:cluster_alerts:due{alert="NomadLeaderContactLost"}
+            unless on (job, nomad_cluster, agent) (
+              last_over_time(nomad_agent_ready[3m]) == 1
+              unless on (job, instance, nomad_cluster, agent) (nomad_internal:cluster_alerts:due{alert="NomadLeaderContactLost"} or nomad_internal:only_agent:info)
+            )
+            or nomad_internal:only_agent:info
+              and on (job, instance) nomad_internal:cluster_alerts:due{alert=~"NomadNoLeader|NomadQuorumLost"}
+              and on (job, instance) max_over_time(nomad_agent_leader_reachable[2m]) == 0
+              and on (job, nomad_cluster, nomad_region) min_over_time(nomad_cluster_has_leader[2m]) == 1
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind="agent_not_ready", remedy!=""}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
+            Server {{ . | first | label "summary" }}
+            {{- else -}}
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
+            not reach the leader or has no vote, although the cluster has a leader.
+            {{- end }}
+          description: >-
+            Stop no other server, because the quorum cannot rely on this one.
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind="agent_not_ready", remedy!=""}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
+            {{ . | first | label "remedy" }}
+            {{- else -}}
+            Check the ports 4647 and 4648 between this server and the leader.
+            {{- end }}
+            First look: `nomad server members`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderContactLost'
+
+      # The causes are a full disk, a state machine that hangs, or a backlog above --verdict.max-apply-lag. An exporter
+      # that finds the server ready is right, if it has run for long enough to notice the fault.
+      - alert: NomadApplyLag
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member) (nomad_internal:cluster_alerts:due{alert="NomadApplyLag"})
+          unless on (job, nomad_cluster, agent) (
+            last_over_time(nomad_agent_ready[3m]) == 1
+            and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadApplyLag", scope=~"region.+"}[3m])
+            unless on (job, instance, nomad_cluster, agent) nomad_internal:cluster_alerts:due{alert="NomadApplyLag"}
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            responds, but does not keep up with the Raft log.
+          description: >-
+            Stop no other server, because the quorum cannot rely on this one. Its disk may be full or slow, or the network
+            from the leader may lose large packets.
+            First look: `df -h` on this server.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadApplyLag'
+
+      # Raft has one leader in a term, and a deposed leader steps down within seconds. So two leaders are two clusters.
+      # Each of them may have its own exporter.
+      - alert: NomadTwoLeaders
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadTwoLeaders"})
+          or count by (job, nomad_cluster, nomad_region) (
+            group by (job, nomad_cluster, nomad_region, agent, member) (
+              nomad_agent_info{role!="client"} and on (job, instance, nomad_cluster, agent)
+                (nomad_agent_leader_reachable == 1 and min_over_time(nomad_agent_leader[2m]) == 1 and nomad_agent_leader offset 2m == 1)
+            )
+          ) > 1
+        for: 0s
+        # The alert lasts through a failed scrape.
+        keep_firing_for: 2m
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Several servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} claim to be the leader. Each
+            of them may place the same Nomad jobs.
+          description: >-
+            Either two clusters have this name, or the cluster was bootstrapped twice. Stop no server before you know which
+            leader has your Nomad jobs.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'` on each leader.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTwoLeaders'
+
+      # Every exporter must see the conflict, because an exporter that sees only some of the servers may be wrong.
+      - alert: NomadConflictingViews
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadConflictingViews"})
+          unless on (job, nomad_cluster, nomad_region) (
+            last_over_time(nomad_cluster_state{state="conflicting"}[3m]) == 0
+            and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadConflictingViews"}[3m])
+            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadConflictingViews"}
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Healthy servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} report different leaders or
+            voters, so the exporter cannot tell whether a server may stop.
+          description: >-
+            Two clusters may have this name, or a server may belong to another cluster. Stop no server before that is clear.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'` on each server.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadConflictingViews'
+
+      - alert: NomadLeaderFlapping
+        expr: group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadLeaderFlapping"})
+        for: 0s
+        # The alert lasts until the next election, because this fault keeps returning.
+        keep_firing_for: 10m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has changed or lost its leader
+            at least four times in half an hour.
+          description: >-
+            A server or its network may be too slow for Raft. Restart no server, because that can cause another election.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`,
+            then the disk and the CPU of the leader.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderFlapping'
+
+      # An exporter that has evidence of a tolerance is right.
+      - alert: NomadNoFailureTolerance
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadNoFailureTolerance"})
+          unless on (job, nomad_cluster, nomad_region) min_over_time(nomad_cluster_failure_tolerance[3m]) > 0
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has just enough healthy voters for its quorum:
+            no further server may stop.
+          description: >-
+            {{ with printf `topk(5, group by (agent, member) (nomad_problem_start_timestamp_seconds{kind="agent_silent", cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
+            responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Bring the missing server back before you
+            restart any other server.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoFailureTolerance'
+
+      # Autopilot removes a dead server within a minute. After that, all remaining voters are healthy.
+      - alert: NomadVotersMissing
+        expr: group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadVotersMissing"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has fewer voters than its
+            bootstrap_expect.
+          description: >-
+            A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadVotersMissing'
+
+      - alert: NomadServerFailed
+        expr: |
+          group by (job, nomad_cluster, nomad_region, member) (nomad_internal:cluster_alerts:due{alert="NomadServerFailed"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            Other servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} report the server
+            {{ $labels.member }} as failed.
+          description: >-
+            Start the server, or open port 4648 to it. First look: `nomad server members`.
+            If the server is gone for good, run
+            `nomad server force-leave -prune -- '{{ reReplaceAll `'` `'\''` $labels.member }}'`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadServerFailed'
+
+      # Gossip converges within a minute, so a lasting difference means a partition or different gossip keys. If each
+      # server has its own exporter, only Prometheus can compare them.
+      - alert: NomadServersNotConverging
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadServersNotConverging"})
+          or max by (job, nomad_cluster, nomad_region) (
+            min_over_time(nomad_agent_members{status="alive"}[15m]) and on (job, instance, nomad_region) nomad_internal:only_agent:info offset 15m
+          ) > min by (job, nomad_cluster, nomad_region) (
+            max_over_time(nomad_agent_members{status="alive"}[15m]) and on (job, instance, nomad_region) nomad_internal:only_agent:info offset 15m
+            and nomad_agent_members
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            One server of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} knows more
+            alive servers than another.
+          description: >-
+            The servers may not reach each other on port 4648, or may have different gossip keys.
+            First look: `nomad server members` on each server.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadServersNotConverging'
+
+      # This is the view from other regions, and only a warning, because the region has critical alerts of its own. A
+      # server of another region that knows an alive server there is right.
+      - alert: NomadRegionLost
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadRegionLost"})
+          unless on (job, nomad_cluster, nomad_region) (
+            nomad_agent_members{status="alive"} > 0 unless on (job, instance, nomad_cluster, agent, nomad_region) nomad_agent_info{role!="client"}
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Other regions of {{ $labels.nomad_cluster }} know no alive server of the region {{ $labels.nomad_region }}.
+          description: >-
+            The servers of that region may be down, or port 4648 may be closed between the regions.
+            First look: `nomad server members`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadRegionLost'
+
+      # The usual causes are a busy machine and a network that loses packets.
+      - alert: NomadGossipUnhealthy
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member) (nomad_internal:cluster_alerts:due{alert="NomadGossipUnhealthy"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} misses
+            gossip probes, and may report healthy servers as failed.
+          description: >-
+            Its gossip health score has stayed above 0. First look: `uptime` and `netstat -su` on this server,
+            for its load and its lost UDP packets.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadGossipUnhealthy'
+
+      # A cluster without any gossip key is a choice, but a single server without the key is a mistake.
+      - alert: NomadGossipEncryptionOff
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad_internal:cluster_alerts:due{alert="NomadGossipEncryptionOff"}
+            or nomad_internal:only_agent:info
+              and on (job, instance) max_over_time(nomad_agent_serf_encrypted[2m]) == 0
+              and on (job, nomad_cluster) nomad_agent_serf_encrypted offset 2m == 1
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
+            not encrypt its gossip, although another server of the cluster does.
+          description: >-
+            First look: `nomad server members`. Add the gossip key as `encrypt` to the block `server`, which needs a restart.
+            Restart a running server only if this command on the exporter's machine allows it:
+            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadGossipEncryptionOff'
+
+  # `init` and the Helm chart replace EPHEMERAL_POOLS and EPHEMERAL_CLASSES by the names under `ephemeralNodes`. Such
+  # nodes are expected to vanish, so their loss raises no alert.
+  - name: nomad-problems
+    interval: 15s
+    rules:
+      # The same comparison as in the first record, but each alert is there once, however many exporters call it due. If
+      # a restarted exporter gives an alert other labels, bottomk keeps the earlier ones. PromQL cannot select the
+      # labels of a job's meta by their prefix, so `without` drops the usual labels of a target instead.
+      - record: nomad_internal:job_and_node_alerts:due
+        expr: |
+          bottomk by (job, nomad_cluster, nomad_region, alert, severity, subject) (1,
+            max without (topic, scope, instance, namespace, pod, container, service, endpoint, node, cluster, region) (
+              clamp_max(last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) > 0, time() - 120)
+              unless (
+                (
+                  last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
+                    max by (job, nomad_cluster, alert, scope) (last_over_time(nomad_alert_judged_timestamp_seconds{topic=~"nodes|jobs"}[3h]))
+                  or last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
+                    max by (cluster, job, instance, topic) (last_over_time(nomad_alert_judged_timestamp_seconds{scope="all"}[3h]))
+                )
+                unless on (job, nomad_cluster, nomad_region, alert, severity, subject) delta(nomad_alert_due_timestamp_seconds[2m]) > 0
+              )
+            )
+          )
+
+      # The exporter counts ephemeral nodes among the lost clients. While such a node is lost, this is the share without
+      # them, and 0 for a single client. At other times it is +Inf, which prevents no alert.
+      - record: nomad_internal:lasting_clients_lost:ratio
+        expr: |
+          (
+            1 / (
+              1 + max by (job, nomad_cluster, nomad_region) (sum without (status, eligible) (nomad_cluster_nodes{status=~"ready|initializing"}))
+              / (
+                count by (job, nomad_cluster, nomad_region) (group by (job, nomad_cluster, nomad_region, agent) (
+                  nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
+                )) > 1
+              )
+            )
+            or 0 * group by (job, nomad_cluster, nomad_region) (nomad_cluster_nodes)
+          )
+          and on (job, nomad_cluster, nomad_region) (
+            nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", node_pool=~"EPHEMERAL_POOLS"}
+            or nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", node_class=~"EPHEMERAL_CLASSES"}
+          )
+          or +Inf * group by (job, nomad_cluster, nomad_region) (nomad_cluster_nodes)
+
+      # If more than half of the clients fail at once, the rest is unlikely to have room for their allocations. An
+      # exporter that lists the nodes, and does not call the alert due, is right.
+      - alert: NomadClientsNotReady
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="critical"}
+              unless on (job, nomad_cluster, nomad_region, reason) last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) <= 0.5
+              unless on (job, nomad_cluster, nomad_region) (
+                last_over_time(nomad_cluster_nodes[3m])
+                and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadClientsNotReady"}[3m])
+                unless on (job, instance, nomad_cluster, nomad_region) last_over_time(nomad_alert_due_timestamp_seconds{alert="NomadClientsNotReady", severity="critical"}[3m]) > 0
+              )
+            or nomad_internal:only_clients_not_ready:ratio > 0.5
+          )
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+          nomad_fault: clients
+        annotations:
+          summary: &clients_not_ready >-
+            {{ $region := printf `job=%q, nomad_cluster=%q, nomad_region=%q` $labels.job $labels.nomad_cluster $labels.nomad_region -}}
+            {{ $missing := printf `count(group by (agent) (nomad_node_condition{condition=~"lost|disconnected", %s}))` $region -}}
+            {{ $running := printf `max(sum without (status, eligible) (nomad_cluster_nodes{status=~"ready|initializing", %s}))` $region -}}
+            {{ with query $missing }}{{ . | first | value }} of {{ printf `%[1]s + %[2]s or %[1]s` $missing $running | query | first | value }}{{ else }}Many{{ end }}
+            clients of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are down or do not reach the servers.
+          description: &what_clients_share >-
+            {{ with printf `topk(5, group by (agent) (nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected|client_silent|agent_not_ready", nomad_fault="clients", job=%q, nomad_cluster=%q, nomad_region=%q}))`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
+            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Before you restart any client, look for what
+            these clients share, such as a network or a rack.
+            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -verbose`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
+
+      # An exporter that calls the node replaced or drained is right, because another one may have lost its memory.
+      - alert: NomadNodeDown
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadNodeDown", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
+          )
+          unless on (job, nomad_cluster, nomad_region, agent) (
+            last_over_time(nomad_node_condition{condition=~"replaced|drained"}[3m])
+            unless on (job, instance, nomad_cluster, nomad_region, agent) last_over_time(nomad_alert_due_timestamp_seconds{alert="NomadNodeDown"}[3m]) > 0
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: clients
+        annotations:
+          summary: &node_summary >-
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent -}}
+            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes` -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
+            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} was missing when the nodes
+            were last read.
+            {{- end }}
+          description: &node_remedy >-
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent -}}
+            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes` -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
+            {{ . | first | label "remedy" }}
+            {{- else -}}
+            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+            {{- end }}
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDown'
+
+      - alert: NomadNodeDisconnected
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadNodeDisconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
+          )
+          unless on (job, nomad_cluster, nomad_region, agent) (
+            last_over_time(nomad_node_condition{condition=~"replaced|drained"}[3m])
+            unless on (job, instance, nomad_cluster, nomad_region, agent) last_over_time(nomad_alert_due_timestamp_seconds{alert="NomadNodeDisconnected"}[3m]) > 0
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: clients
+        annotations:
+          summary: *node_summary
+          description: *node_remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDisconnected'
+
+      # Nomad calls the client ready, but the allocations of several jobs fail or hang there.
+      - alert: NomadNodeFailing
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent) (nomad_internal:job_and_node_alerts:due{alert="NomadNodeFailing"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: clients
+        annotations:
+          summary: >-
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind="node_failing"`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent -}}
+            {{ with printf `{%[1]s, cause!="ended"} or on () {%[1]s}` $about | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
+            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} could not start
+            allocations when the jobs were last read.
+            {{- end }}
+          description: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind="node_failing", cause!="ended"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query }}{{ . | first | label "remedy" }}{{ end }}
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeFailing'
+
+      # One alert for each driver, because a bad update breaks a driver on all clients at once.
+      - alert: NomadDriverUnhealthy
+        expr: |
+          count by (job, nomad_cluster, nomad_region, driver) (nomad_internal:job_and_node_alerts:due{alert="NomadDriverUnhealthy"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: drivers
+        annotations:
+          summary: >-
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver -}}
+            {{ $broken := printf `group by (agent) ({%s, cause!="ended"})` $about | query -}}
+            {{ if and (not $broken) (printf `{%s}` $about | query) }}Ended: the{{ else }}The{{ end }}
+            task driver {{ $labels.driver }} is unhealthy
+            {{- range $i, $each := sortByLabel "agent" $broken }}{{ if lt $i 3 }}{{ if $i }},{{ else }} on{{ end }}
+            {{ .Labels.agent }}{{ end }}{{ end }}{{ if gt (len $broken) 3 }} and {{ len (slice $broken 3) }} more{{ end }}
+            in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
+          # A driver that has gone has a remedy with a command for its client.
+          description: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q, cause!="ended", summary=~".+no longer detects.+"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver | query -}}
+            {{ . | sortByLabel "agent" | first | label "remedy" }}
+            {{- else -}}
+            Nomad places no allocation there that needs this driver. Repair what the driver depends on, such as
+            the Docker daemon. Do not restart Nomad instead, because that can hide the fault.
+            First look: `curl -s localhost:9441/` on the exporter's machine, which shows the driver's own message.
+            {{- end }}
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDriverUnhealthy'
+
+      # Evaluations are due and nobody processes them, as when the scheduler is paused.
+      - alert: NomadSchedulingStalled
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:job_and_node_alerts:due{alert="NomadSchedulingStalled"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: scheduler
+        annotations:
+          summary: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "summary" }}
+            {{- else }}Work waited for the scheduler of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} when it was last seen.{{ end }}
+          description: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "remedy" }}{{ end }}
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadSchedulingStalled'
+
+      # Jobs fail because of Vault or of a registry. The label nomad_fault says which.
+      - alert: NomadDependencyFailing
+        expr: |
+          group by (job, nomad_cluster, nomad_region, nomad_fault) (nomad_internal:job_and_node_alerts:due{alert="NomadDependencyFailing"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"vault_failing|registry_failing", nomad_fault=%q`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_fault -}}
+            {{ with printf `{%[1]s, cause!="ended"} or on () {%[1]s}` $about | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
+            Jobs of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} had failed because of a dependency
+            ({{ $labels.nomad_fault }}) when they were last read.
+            {{- end }}
+          description: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"vault_failing|registry_failing", nomad_fault=%q, cause!="ended"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_fault | query }}{{ . | first | label "remedy" }}{{ end }}
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDependencyFailing'
+
+      # The alerts about a job are warnings, or critical if --verdict.critical-jobs selects the job, so each has two rules.
+      # They have the labels of nomad_job_meta, by which alertmanager.yml can route them to a team.
+      # Their texts are those of an exporter that reads the jobs, if there is such an exporter.
+      - alert: NomadJobDown
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobDown", severity="critical"})
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &job-down
+          summary: &summary >-
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
+            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs` -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
+            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            had this problem when it was last seen, and no repair has been seen since.
+            {{- end }}
+          description: &remedy >-
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
+            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs` -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
+            {{ . | first | label "remedy" }}
+            {{- else -}}
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
+            {{- end }}
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobDown'
+
+      - alert: NomadJobDown
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobDown", severity="warning"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations: *job-down
+
+      # A batch job or a run that does not get going counts, too.
+      - alert: NomadJobNotStarting
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobNotStarting", severity="critical"})
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &job-not-starting
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobNotStarting'
+
+      - alert: NomadJobNotStarting
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobNotStarting", severity="warning"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations: *job-not-starting
+
+      - alert: NomadJobDegraded
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobDegraded", severity="critical"})
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &job-degraded
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobDegraded'
+
+      - alert: NomadJobDegraded
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobDegraded", severity="warning"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations: *job-degraded
+
+      # A batch job, a run or a new version waits for a client. A service that lacks allocations has an alert above.
+      - alert: NomadJobUnplaceable
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobUnplaceable", severity="critical"})
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &job-unplaceable
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobUnplaceable'
+
+      - alert: NomadJobUnplaceable
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobUnplaceable", severity="warning"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations: *job-unplaceable
+
+      - alert: NomadDeploymentFailed
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentFailed", severity="critical"})
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &deployment-failed
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentFailed'
+
+      - alert: NomadDeploymentFailed
+        expr: |
+          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentFailed", severity="warning"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations: *deployment-failed
+
+  - name: nomad-agents
+    interval: 15s
+    rules:
+      # More than a tenth of the clients are missing, but not most. A single client raises NomadNodeDown instead.
+      - alert: NomadClientsNotReady
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="warning"}
+              unless on (job, nomad_cluster, nomad_region, reason) last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) <= 0.1
+            or nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="critical"}
+              and on (job, nomad_cluster, nomad_region, reason) last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) > 0.1 <= 0.5
+            or nomad_internal:only_clients_not_ready:ratio > 0.1 <= 0.5
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: clients
+        annotations:
+          summary: *clients_not_ready
+          description: *what_clients_share
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
+
+      # A draining node is ineligible, too.
+      - alert: NomadClientsIneligible
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:job_and_node_alerts:due{alert="NomadClientsIneligible"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            At least half of the running clients of
+            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are ineligible or draining, so they take no new
+            allocations.
+          description: >-
+            {{ with printf "topk(5, group by (agent) (nomad_node_condition{condition=~\"ineligible|draining\", job=%q, nomad_cluster=%q, nomad_region=%q}))" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
+            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ .Labels.agent }}{{ end }}. {{ end }}Find out why they were taken out of service
+            before you make them eligible again.
+            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsIneligible'
+
+      # One alert for all clients that no exporter reaches.
+      - alert: NomadClientsUnreachable
+        expr: |
+          count by (job, nomad_cluster, nomad_region) (
+            group by (job, nomad_cluster, nomad_region, agent) (nomad_internal:cluster_alerts:due{alert="NomadClientsUnreachable"})
+            unless on (job, nomad_cluster, agent) max_over_time(nomad_agent_up[3m]) == 1
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            {{ $value }} {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of
+            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} cannot be polled, although the servers receive
+            heartbeats.
+          description: >-
+            {{ with printf `topk(5, group by (agent, member) (nomad_internal:cluster_alerts:due{alert="NomadClientsUnreachable", job=%q, nomad_cluster=%q, nomad_region=%q}))`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
+            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Do not restart the clients. Open their HTTP
+            port to the exporter or, if they are behind NAT, leave them out with --nomad.discover-filter.
+            First look: `curl -s 'localhost:9441/?role=client&state=not_live'` on the exporter's machine.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsUnreachable'
+
+      # One alert for each reason, because a rejected token concerns every agent. A restarted exporter may not know the
+      # region of such an agent. The earlier alert then stands for it.
+      - alert: NomadPollFailing
+        expr: |
+          count by (job, nomad_cluster, nomad_region, reason) (
+            group by (job, nomad_cluster, nomad_region, reason, agent) (
+              nomad_internal:cluster_alerts:due{alert="NomadPollFailing", nomad_region!=""}
+              or on (job, nomad_cluster, subject) nomad_internal:cluster_alerts:due{alert="NomadPollFailing"}
+            )
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            {{ if eq $labels.reason "connection_limit" -}}
+            The exporter's address has reached http_max_conns_per_client in
+            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}, so its requests fail.
+            {{- else -}}
+            Polls of {{ $value }} {{ if eq $value 1.0 }}agent{{ else }}agents{{ end }} of
+            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} fail with the reason {{ $labels.reason }}.
+            {{- end }}
+          description: >-
+            The exporter lacks some of the data that it needs, and has no evidence that these agents are dead. Do not restart
+            them for this alert. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPollFailing'
+
+      # A cluster without ACLs is a choice, but a single agent without them is a mistake.
+      - alert: NomadAclOff
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad_internal:cluster_alerts:due{alert="NomadAclOff"}
+            or nomad_internal:only_agent:info
+              and on (job, instance) max_over_time(nomad_agent_acl_enabled[2m]) == 0
+              and on (job, nomad_cluster) nomad_agent_acl_enabled offset 2m == 1
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has
+            ACLs disabled, although another agent of the cluster has them enabled.
+          description: >-
+            The agent may accept requests without a token. Set `enabled = true` in its block `acl`, which needs a restart.
+            Restart a running server only if this command on the exporter's machine allows it:
+            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAclOff'
+
+      # A warning comes seven days before the expiry, and a critical alert one day before.
+      - alert: NomadCertificateExpiring
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member) (nomad_internal:cluster_alerts:due{alert="NomadCertificateExpiring", severity="critical"})
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations:
+          summary: &certificate_expires >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{kind=~"certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
+            The certificate of {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
+            {{- end }}
+          description: &renew_certificate >-
+            Whoever verifies the certificate cannot connect to this agent after the expiry. Renew the certificate, then run
+            `systemctl reload nomad` on the agent's machine. No restart is needed.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCertificateExpiring'
+
+      - alert: NomadCertificateExpiring
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member) (nomad_internal:cluster_alerts:due{alert="NomadCertificateExpiring", severity="warning"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: *certificate_expires
+          description: *renew_certificate
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCertificateExpiring'
+
+      - alert: NomadExporterCertificateExpiring
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadExporterCertificateExpiring", severity="critical"})
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations:
+          summary: &client_certificate_expires >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{kind=~"exporter_certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
+            The exporter's client certificate for {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
+            {{- end }}
+          description: &replace_client_certificate >-
+            Agents that verify the certificate reject all polls after the expiry. Replace the files of the certificate and its
+            key. No restart is needed.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
+
+      - alert: NomadExporterCertificateExpiring
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadExporterCertificateExpiring", severity="warning"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: *client_certificate_expires
+          description: *replace_client_certificate
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
+
+      - alert: NomadExporterTokenExpiring
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadExporterTokenExpiring"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{kind=~"token_expiring|jobs_token_expiring", job=%q, nomad_cluster=%q, nomad_region=%q}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
+            A token of the exporter for {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
+            {{- end }}
+          description: >-
+            Without its tokens, the exporter cannot read the agents or the jobs. Write a new token to the token's file.
+            No restart is needed. First look: `nomad acl token self`, with the expiring token in NOMAD_TOKEN.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterTokenExpiring'
+
+      # No other alert about the cluster can fire, unless another exporter polls its agents.
+      - alert: NomadDiscoveryFailing
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="critical"})
+          unless on (job, nomad_cluster) (last_over_time(nomad_cluster_servers[3m]) or last_over_time(nomad_cluster_clients[3m]))
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            The exporter has discovered no agent of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}, so the
+            cluster is not monitored.
+          description: >-
+            All servers may be down, or only the exporter may be unable to read them.
+            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDiscoveryFailing'
+
+      - alert: NomadDiscoveryFailing
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="warning"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            The discovery of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} fails, so new agents are not monitored.
+          description: >-
+            The exporter still polls the agents that it knows. Do not restart the exporter, because it would forget them.
+            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDiscoveryFailing'
+
+      # No other alert shows this fault before the exporter's next start.
+      - alert: NomadSeedsDown
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadSeedsDown"})
+          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_exporter_discovery_answering_seeds[3m]) > 0
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            No seed of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} answers. After a restart, the exporter
+            would find no agent.
+          description: >-
+            Discovery goes on through the servers that the exporter already knows. Do not restart the exporter before a seed
+            answers. First look: `curl -s localhost:9441/` on the exporter's machine, which names the seed.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadSeedsDown'
+
+      # Either a network is missing from the configuration, or a stranger has joined the cluster.
+      - alert: NomadAgentsRefused
+        expr: |
+          group by (job, nomad_cluster, nomad_region, reason) (nomad_internal:cluster_alerts:due{alert="NomadAgentsRefused"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            The exporter refuses to poll some of the agents of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }},
+            with the reason {{ $labels.reason }}.
+          description: >-
+            The exporter sends these agents no token. Find out whose they are before you allow them.
+            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentsRefused'
+
+      # A confirmed problem for which no other alert stands. The exporter on a node leaves that to the other exporters.
+      - alert: NomadOtherProblem
+        expr: |
+          group by (job, nomad_cluster, nomad_region, kind) (
+            nomad_internal:cluster_alerts:due{alert="NomadOtherProblem", scope=~"region.+"}
+            or nomad_internal:cluster_alerts:due{alert="NomadOtherProblem"}
+              unless on (nomad_cluster) count by (nomad_cluster) (nomad_internal:exporter_clusters:info) > 1
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind=%q}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.kind | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} had a problem of the kind {{ $labels.kind }}.
+            {{- end }}
+          description: >-
+            No other alert stands for this problem.
+            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadOtherProblem'
+
+  # These records are empty unless an exporter monitors only one agent, as the exporter on a node does.
+  - name: nomad-exporters-on-nodes
+    interval: 30s
+    rules:
+      # The agent of each such exporter.
+      - record: nomad_internal:only_agent:info
+        expr: |
+          label_replace(
+            group by (job, instance, nomad_cluster, nomad_region, agent, member, role) (last_over_time(nomad_agent_info[3m])),
+            "nomad_fault", "${1}s", "role", "(server|client).*"
+          )
+          and on (job, instance) count by (job, instance) (last_over_time(nomad_agent_live[3m])) == 1
+
+      # Whether the servers call the node of such an agent down, if any exporter lists the nodes.
+      - record: nomad_internal:only_agent_node_down:bool
+        expr: |
+          max by (nomad_cluster, nomad_region, member) (
+            (nomad_node_status{status=~"down|disconnected"} * ignoring (status, member) group_left (member) nomad_node_name_info)
+            or ignoring (member) label_replace(nomad_node_status{status=~"down|disconnected"}, "member", "$1", "agent", "(.+)")
+          )
+          and on (nomad_cluster, nomad_region, member) nomad_internal:only_agent:info
+
+      # The agents that have vanished together with their exporter, and have no exporter at a new address. A client
+      # whose node was listed is left to NomadNodeDown, and the last exporter of a cluster to NomadExporterDown.
+      - record: nomad_internal:vanished_agent:info
+        expr: |
+          last_over_time(nomad_internal:only_agent:info[1d])
+          unless on (job, instance) last_over_time(nomad_exporter_build_info[3m])
+          unless on (job, nomad_cluster, agent, member) last_over_time(nomad_agent_info[3m])
+          unless on (nomad_cluster, nomad_region, member) last_over_time(nomad_internal:only_agent_node_down:bool[1d])
+          and on (job, nomad_cluster) last_over_time(nomad_agent_live[2m])
+
+      # Whether each such client was ready in the last five minutes, if the scrape job has no list of nodes. A vanished
+      # client counts while Prometheus still tries to scrape its exporter. Otherwise it may have been drained.
+      - record: nomad_internal:only_client_ready:bool
+        expr: |
+          group by (job, instance, nomad_cluster, nomad_region) (last_over_time(nomad_internal:only_agent:info{role="client"}[1d] offset 3m))
+          * on (job, instance) group_left () max by (job, instance) (max_over_time(nomad_agent_ready[5m]) or max_over_time(up[5m]) == 0)
+          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
+
+      # The share of these clients that are not ready, if there are at least two.
+      - record: nomad_internal:only_clients_not_ready:ratio
+        expr: |
+          (count by (job, nomad_cluster, nomad_region) (nomad_internal:only_client_ready:bool == 0) > 1)
+          / count by (job, nomad_cluster, nomad_region) (nomad_internal:only_client_ready:bool)
+
+  # Exporters that divide the clients by their filters. The rules follow the filters, because a restarted exporter may
+  # have a new address, and two exporters may have the same filter. An exporter may be away for 135 seconds.
+  - name: nomad-filters
+    interval: 15s
+    rules:
+      # The clients that each filter selects, for as long as an exporter with this filter is scraped.
+      - record: nomad:filter_clients:count
+        expr: |
+          max by (job, nomad_cluster, nomad_region, filter) (last_over_time(nomad_exporter_discovery_clients{selected="true"}[135s]))
+
+      # The same without new filters. While a rollout changes a filter, the old and the new one select the same clients.
+      - record: nomad:filter_clients:settled
+        expr: |
+          nomad:filter_clients:count
+          and on (job, nomad_cluster, nomad_region, filter) last_over_time(nomad_exporter_discovery_clients{selected="true"}[1d] offset 4m)
+
+      # The clients that discovery knows. Right after a restart of Prometheus, some exporters have not been scraped yet.
+      # So there is no result unless there was also a scrape between one and two minutes ago.
+      - record: nomad:discovered_clients:count
+        expr: |
+          max by (job, nomad_cluster, nomad_region) (sum without (selected) (nomad_exporter_discovery_clients))
+          and on (job, nomad_cluster, nomad_region) last_over_time(nomad_exporter_discovery_clients[1m] offset 1m)
+
+      # The clients that no filter selects, whether on purpose or not. If filters overlap, the number is too low.
+      - record: nomad:unselected_clients:count
+        expr: |
+          clamp_min(nomad:discovered_clients:count - sum without (filter) (nomad:filter_clients:count), 0)
+
+      # For each of several filters, the number of unselected clients above which the filter would be missed: those that
+      # are left out on purpose, plus half of its own. A filter that is only edited or split stays below this limit.
+      - record: nomad:unselected_clients:limit
+        expr: |
+          (nomad:filter_clients:settled > 0) / 2
+          + on (job, nomad_cluster, nomad_region) group_left () (
+            clamp_min(nomad:discovered_clients:count - sum without (filter) (nomad:filter_clients:settled), 0)
+            and count without (filter) (nomad:filter_clients:settled) > 1
+          )
+
+      # The exporters of the last day whose filter is missed. The lowest limit counts, because the last one may include
+      # the clients of another exporter that was lost a moment earlier.
+      - record: nomad:exporter_missed:info
+        expr: |
+          group by (job, instance, nomad_cluster, nomad_region, filter) (last_over_time(nomad_exporter_discovery_clients{selected="true"}[1d]))
+          and on (job, nomad_cluster, nomad_region, filter) (
+            min_over_time(nomad:unselected_clients:limit[1d])
+            < on (job, nomad_cluster, nomad_region) group_left () nomad:unselected_clients:count
+            unless nomad:filter_clients:count
+          )
+
+      # Only a warning, because the other exporters still watch the servers and all nodes.
+      - alert: NomadClientsNotPolled
+        expr: |
+          nomad:unselected_clients:count and on (job, nomad_cluster, nomad_region) nomad:exporter_missed:info
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            An exporter of the scrape job {{ $labels.job }} is missing, and no other exporter polls {{ $value }}
+            {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
+            {{- if not (printf "nomad_cluster_jobs{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query) }}
+            No exporter reads the Nomad jobs.{{ end }}
+          description: >-
+            {{ with printf "topk(5, group by (filter) (nomad:exporter_missed:info{job=%q, nomad_cluster=%q, nomad_region=%q}))" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Missing
+            filters:{{ range $i, $each := sortByLabel "filter" . }}{{ if $i }};{{ end }}
+            {{ or .Labels.filter "none" }}{{ end }}. {{ end }}The servers and all nodes are still monitored. Start the missing
+            exporter. First look: `systemctl status nomad-exporter` on its machine, or its Pod or allocation.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotPolled'
+
+  - name: nomad-exporter
+    rules:
+      # The clusters of each exporter. All labels of the target stay, because exporters at two sites can have one address.
+      - record: nomad_internal:exporter_clusters:info
+        expr: |
+          group without (nomad_region, state) (
+            nomad_cluster_state or nomad_cluster_servers or nomad_cluster_clients or nomad_exporter_discovery_agents
+          )
+
+      # A scrape job of the last day has no exporter, or one of its clusters has none. A cluster is not missed if an
+      # exporter that had it still runs, because the cluster was then removed from the configuration.
+      - alert: NomadExporterDown
+        expr: |
+          group by (job) (last_over_time(nomad_exporter_build_info[1d]))
+          unless on (job) last_over_time(nomad_exporter_build_info[3m])
+          or group by (job, nomad_cluster) (last_over_time(nomad_internal:exporter_clusters:info[1d]))
+            and on (job) last_over_time(nomad_exporter_build_info[3m])
+            unless on (job, nomad_cluster) (
+              last_over_time(nomad_internal:exporter_clusters:info[1d])
+              and ignoring (nomad_cluster) last_over_time(nomad_internal:exporter_clusters:info[3m])
+            )
+        for: 2m
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Prometheus scrapes no exporter of {{ with $labels.nomad_cluster }}the cluster {{ . }} in {{ end }}the scrape job {{ $labels.job }}, so the state of Nomad is unknown.
+          description: >-
+            Until an exporter is back, no other alert about its agents or jobs can begin or end.
+            First look: `systemctl status nomad-exporter` on the exporter's machine.
+          # The exporter serves the runbooks. Without it, the link shows why Prometheus' scrapes fail.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}/runbooks#NomadExporterDown{{ else }}{{ $externalURL }}/targets{{ end }}'
+          exporter_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}'
+
+      # The scrape job can have any name. A target is an exporter if it has had nomad_exporter_build_info.
+      # An exporter that NomadClientsNotPolled has reported is not reported again.
+      - alert: NomadExporterDown
+        expr: |
+          max by (job, instance) (last_over_time(up[3m])) == 0
+          and on (job, instance) last_over_time(nomad_exporter_build_info[1d])
+          unless on (job, instance) nomad:exporter_missed:info
+        for: 10m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Prometheus cannot scrape the exporter {{ $labels.instance }} of the scrape job {{ $labels.job }}.
+          description: >-
+            The exporter may be down, or cut off from Prometheus. First look: `systemctl status nomad-exporter` on its machine.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}/runbooks#NomadExporterDown{{ else }}{{ $externalURL }}/targets{{ end }}'
+          exporter_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}'
+
+      # How many agents of each exporter were reported as stalled in every scrape of the last 3 minutes.
+      - record: nomad:exporter_agents_stalled:count
+        expr: |
+          count by (job, instance) (
+            sum by (job, instance, nomad_cluster, agent) (
+              count_over_time(nomad_agent_verdict_reason{verdict="live", reason="exporter_stalled"}[3m])
+            )
+            >= on (job, instance) group_left () sum by (job, instance) (count_over_time(nomad_exporter_build_info[3m]))
+          )
+
+      # The exporters that call no alert due, because their search for problems has stalled, or because they are too
+      # old.
+      - record: nomad_internal:exporter_without_alerts:info
+        expr: |
+          group by (job, instance) (
+            nomad_problem_start_timestamp_seconds{kind="problems_unknown"} or nomad_exporter_build_info{version=~"0[.][0-5][.].*"}
+          )
+
+      # No exporter of the scrape job can raise another alert.
+      - alert: NomadExporterStalled
+        expr: |
+          sum by (job) (nomad:exporter_agents_stalled:count) >= count by (job) (last_over_time(nomad_agent_live[3m]))
+          or count by (job) (nomad_internal:exporter_without_alerts:info) >= count by (job) (nomad_exporter_build_info)
+        for: 2m
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            The exporters of the scrape job {{ $labels.job }} serve metrics, but poll no agent or judge no alert, so the
+            state of Nomad is unknown.
+          description: >-
+            Restart the exporters, not Nomad. If they are older than 0.6.0, upgrade them.
+            First look: `journalctl -u nomad-exporter -e` on an exporter's machine.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterStalled'
+
+      # The polls of a few agents can stall while those of the other agents go on.
+      - alert: NomadExporterStalled
+        expr: nomad:exporter_agents_stalled:count or on (job, instance) 0 * nomad_internal:exporter_without_alerts:info
+        for: 2m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            The exporter {{ $labels.instance }} of the scrape job {{ $labels.job }} no longer
+            {{ if gt $value 0.0 }}polls {{ $value }} of its agents{{ else }}finds problems{{ end }}.
+          description: >-
+            Some of what the exporter says is out of date. Restart the exporter, not Nomad.
+            If it is older than 0.6.0, upgrade it.
+            First look: `journalctl -u nomad-exporter -e` on its machine.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterStalled'
+
+      # A critical alert needs all exporters to see the fault, so an exporter with a wrong view must not go unnoticed.
+      # Exporters that monitor only one agent are left out, because each of them sees something else.
+      - alert: NomadExportersDisagree
+        expr: |
+          count by (job, nomad_cluster, nomad_region) (
+            group by (job, nomad_cluster, nomad_region, state) (
+              last_over_time(nomad_cluster_state{state!="unknown"}[3m]) == 1
+              and on (job, instance) count by (job, instance) (last_over_time(nomad_agent_live[3m])) > 1
+            )
+          ) > 1
+        for: 10m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            The exporters of the scrape job {{ $labels.job }} see {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            in {{ $value }} different states.
+          description: >-
+            An exporter may be cut off, or may monitor other agents. Its view can prevent a critical alert.
+            First look: `curl -s localhost:9441/health/quorum` on the machine of each exporter.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExportersDisagree'
+
+      # At its next start, the exporter would fail, or would accept an emptied file.
+      - alert: NomadExporterReloadFailed
+        expr: |
+          max by (job, instance) (last_over_time(nomad_exporter_config_last_reload_successful[3m])) == 0
+        for: 2m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            The exporter {{ $labels.instance }} could not load its changed configuration, and still uses the previous one.
+          description: >-
+            Do not restart the exporter before the configuration is correct.
+            First look: `journalctl -u nomad-exporter -e` on its machine, which shows the error.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterReloadFailed'
+
+      # Different versions are normal during an upgrade, which should end within a working day.
+      - alert: NomadVersionSkew
+        expr: |
+          count by (job, nomad_cluster, nomad_region) (
+            group by (job, nomad_cluster, nomad_region, version) (last_over_time(nomad_agent_info[3m]))
+          ) > 1
+        for: 4h
+        labels:
+          severity: info
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} runs {{ $value }} versions of Nomad.
+          description: >-
+            Finish the upgrade, servers before clients. First look: `nomad server members` and
+            `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -verbose`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadVersionSkew'
+
+      # How many agents each exporter monitors in each region. The dashboards read this record.
+      - record: nomad:region_agents:count
+        expr: |
+          count by (job, instance, nomad_cluster, nomad_region) (
+            group by (job, instance, nomad_cluster, nomad_region, agent) (
+              last_over_time(nomad_agent_info[3m]) or on (job, instance, nomad_cluster, agent) last_over_time(nomad_agent_live[3m])
+            )
+          )
+
+  # DEPRECATED. No alert and no dashboard reads anything from here to the end of the file. The records stay for your own
+  # rules and queries. If you do not use them, set `deprecatedRecords: false` in --alerts-file or in the chart.
+  - name: nomad-deprecated-1
     interval: 1m
     rules:
       # Agents that have not told their exporter who they are, such as those that were dead when the exporter started.
@@ -81,11 +1482,6 @@ groups:
             or on (job, instance, nomad_cluster, agent) nomad:agent_without_info:instance
           )
 
-      # How many agents each exporter monitors in each region.
-      - record: nomad:region_agents:count
-        expr: |
-          count by (job, instance, nomad_cluster, nomad_region) (nomad:agent_info:instance)
-
       # How many agents each exporter monitors in each cluster.
       - record: nomad:exporter_agents:count
         expr: |
@@ -107,8 +1503,7 @@ groups:
         expr: |
           nomad:agent_info:instance * on (job, instance) group_left (exporter) nomad:exporter_info:view
 
-  # Who does not respond.
-  - name: nomad
+  - name: nomad-deprecated-2
     rules:
       # If several exporters monitor an agent, the exporter that sees no fault is right.
       - record: nomad:agent_ready:best
@@ -222,12 +1617,145 @@ groups:
             unless on (job, instance, nomad_cluster, agent) nomad_problem_start_timestamp_seconds{cause="recurring"}
           )
 
-  # A lost quorum must not wait for a long evaluation_interval. These rules read no series of a healthy client, so they
-  # are cheap.
-  - name: nomad-quorum
+      # The voters that the cluster was configured for, by bootstrap_expect.
+      - record: nomad:cluster_voters_expected:best
+        expr: |
+          max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_voters_expected[3m]))
+
+      # The elections that each server has seen. The counters also include elections between two scrapes.
+      - record: nomad:agent_elections:increase
+        expr: |
+          max by (job, instance, nomad_cluster, agent) (increase(nomad_agent_leader_changes_total[30m]))
+          + max by (job, instance, nomad_cluster, agent) (increase(nomad_agent_leader_losses_total[30m]))
+
+      # How many alive servers of its own region each server knows.
+      - record: nomad:agent_known_peers:max
+        expr: |
+          max by (job, nomad_cluster, nomad_region, agent, member) (
+            last_over_time(nomad_agent_members{status="alive"}[3m])
+            * on (job, instance, nomad_cluster, agent, nomad_region) group_left (member) nomad:agent_info:view{role!="client"}
+          )
+
+      # Nodes that should work, but whose `condition` is lost or disconnected. If any exporter calls a node replaced or
+      # drained, that exporter is right, because another one may have restarted and lost its memory.
+      # Older exporters report no condition, and then a node counts as lost if it is eligible.
+      # Without a leader, the last result is kept.
+      - record: nomad:node_missing:info
+        expr: |
+          nomad:node_down:info
+          * on (job, nomad_cluster, nomad_region, agent) group_left (condition) (
+            group by (job, nomad_cluster, nomad_region, agent, condition) (last_over_time(nomad_node_condition{condition="lost"}[3m]))
+            or on (job, nomad_cluster, nomad_region, agent)
+              group by (job, nomad_cluster, nomad_region, agent, condition) (last_over_time(nomad_node_condition{condition="disconnected"}[3m]))
+            or on (job, nomad_cluster, nomad_region, agent) label_replace(
+              group by (job, nomad_cluster, nomad_region, agent) (
+                last_over_time(nomad_node_eligible[3m]) == 1 and on (job, nomad_cluster, nomad_region, agent) nomad:node_down:info
+              ),
+              "condition", "lost", "", ""
+            )
+          )
+          unless on (job, nomad_cluster, nomad_region, agent) last_over_time(nomad_node_condition{condition=~"replaced|drained"}[3m])
+          unless on (job, nomad_cluster, nomad_region, agent) nomad:node_ephemeral:info
+          or on (job, nomad_cluster, nomad_region, agent)
+            nomad:node_missing:info and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
+
+      # Whether each client is ready, in the regions whose list of nodes is not known. A client that has vanished with its
+      # exporter is not ready, as long as Prometheus still tries to scrape that exporter. If the target was removed, too,
+      # the client may have been drained.
+      - record: nomad:unlisted_client_ready:best
+        expr: |
+          (
+            nomad:agent_ready:best{role="client"}
+            or on (job, nomad_cluster, nomad_region, agent, member, role, exporter)
+              0 * nomad:agent_gone:timestamp{role="client"}
+              and on (job, exporter) label_replace(last_over_time(up[3m]) == 0, "exporter", "$1", "instance", "(.+)")
+          )
+          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
+
+      # Clients that should work, but cannot: the missing nodes or, without a list of nodes, the clients that are not ready.
+      - record: nomad:client_not_ready:info
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member) (nomad:node_missing:info)
+          or (nomad:unlisted_client_ready:best == 0) + 1 unless on (nomad_cluster, nomad_region, member) nomad:node_down:info
+
+      # Clients that may have allocations: those that are not ready, plus the running nodes, whether eligible or not.
+      # Without a list of nodes, the ready clients take the place of the running nodes.
+      - record: nomad:cluster_clients:count
+        expr: |
+          sum by (job, nomad_cluster, nomad_region) (
+            nomad:client_not_ready:info
+            or max by (job, nomad_cluster, nomad_region) (
+              sum without (status, eligible) (last_over_time(nomad_cluster_nodes{status=~"ready|initializing"}[3m]))
+            )
+            or count by (job, nomad_cluster, nomad_region) (nomad:unlisted_client_ready:best == 1)
+          )
+
+      - record: nomad:cluster_clients_not_ready:count
+        expr: |
+          count by (job, nomad_cluster, nomad_region) (nomad:client_not_ready:info)
+          or on (job, nomad_cluster, nomad_region) 0 * nomad:cluster_clients:count
+
+      # A cluster without ACLs is a choice, but a single agent without them is a mistake.
+      - record: nomad:agent_acl_off:instance
+        expr: |
+          last_over_time(nomad_agent_acl_enabled[3m]) == 0
+          and on (job, nomad_cluster) last_over_time(nomad_agent_acl_enabled[3m]) == 1
+
+      # The seconds that are left of each certificate and token that expires soon, or has expired. A week leaves time for a
+      # renewal by hand. For a token, the limit is also a share of its validity, because a workload identity lives for
+      # only an hour.
+      - record: nomad:credential_expiring:instance
+        expr: |
+          label_replace(
+            last_over_time(nomad_agent_certificate_expiry_timestamp_seconds[3m]) - time() < 604800,
+            "credential", "agent_certificate", "", ""
+          )
+          or label_replace(
+            last_over_time(nomad_exporter_client_certificate_expiry_timestamp_seconds[3m]) - time() < 604800,
+            "credential", "client_certificate", "", ""
+          )
+          or label_replace(
+            last_over_time(nomad_exporter_token_expiry_timestamp_seconds[3m]) - time()
+            < clamp_max(0.2 * last_over_time(nomad_exporter_token_validity_seconds[3m]), 604800),
+            "credential", "token", "", ""
+          )
+
+  - name: nomad-deprecated-3
+    rules:
+      # The agents that any alert of this group can be about. The rules below then need not read the series of all agents.
+      - record: nomad:agent_access_fault:view
+        expr: |
+          nomad:agent_info:view and on (job, instance, nomad_cluster, agent) (
+            nomad:agent_acl_off:instance or nomad:credential_expiring:instance or last_over_time(nomad_exporter_poll_failing[5m])
+          )
+
+      # The agents of each exporter that had a failed poll in the last 5 minutes.
+      - record: nomad:agent_poll_failed:view
+        expr: |
+          nomad:agent_access_fault:view and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing[5m])
+
+      # Each expiring credential once, however many exporters report it.
+      - record: nomad:credential_expiring:seconds
+        expr: |
+          min by (job, nomad_cluster, nomad_region, agent, member, credential) (
+            nomad:credential_expiring:instance
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_access_fault:view
+          )
+          or nomad:credential_expiring:seconds and on (job, nomad_cluster) nomad:alert:held{alertname=~".+Expiring"}
+
+      # The task drivers that a running node has detected, and reports as unhealthy. The series of a driver ends when the
+      # driver recovers. So earlier samples count only if the newest scrape has no list of nodes.
+      - record: nomad:node_driver_unhealthy:info
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, driver) (
+            nomad_node_driver_failing
+            or last_over_time(nomad_node_driver_failing[3m]) unless on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes
+          )
+
+  - name: nomad-deprecated-4
     interval: 15s
     rules:
-      # The firing alerts that must not end yet. Most rules outside the group nomad-problems add them in their last line.
+      # The firing alerts that must not end yet.
       - record: nomad:alert:held
         expr: |
           # No exporter of the cluster can tell.
@@ -311,141 +1839,6 @@ groups:
             < 0 and nomad:cluster_servers:count >= nomad:cluster_voters:count and nomad:cluster_has_leader:best == 0
           )
 
-      # One bad scrape must not raise this alert. `for` counts evaluations, not scrapes, so the rule reads the scraped
-      # samples instead. It waits while an exporter has seen a quorum in the last 45 seconds or in either of its last two
-      # scrapes; `last_over_time - clamp_max(idelta, 0)` is the greater of the last two samples. If no exporter knows the
-      # tolerance, it waits in the same way for the last sight of a leader, and while servers have only just died.
-      # With one scrape a minute, a second scrape would take too long if all servers are dead. So the wait ends when no
-      # server has been live for 75 seconds.
-      - alert: NomadQuorumLost
-        expr: |
-          nomad:cluster_failure_tolerance:best < 0
-          unless on (job, nomad_cluster, nomad_region) (
-            (
-              max_over_time(nomad_cluster_failure_tolerance[45s]) >= 0
-              or last_over_time(nomad_cluster_failure_tolerance[3m]) - clamp_max(idelta(nomad_cluster_failure_tolerance[3m]), 0) >= 0
-              or (
-                max_over_time(nomad_cluster_has_leader[45s]) == 1
-                or last_over_time(nomad_cluster_has_leader[3m]) - clamp_max(idelta(nomad_cluster_has_leader[3m]), 0) == 1
-                or idelta(nomad_cluster_servers{state="not_live"}[3m]) != 0
-              ) unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_failure_tolerance[3m])
-            )
-            unless on (job, nomad_cluster, nomad_region)
-              max by (job, nomad_cluster, nomad_region) (max_over_time(nomad_cluster_servers{state!="not_live"}[75s])) == 0
-          )
-          # An exporter that sees a leader is right, even if it cannot count the voters.
-          unless on (job, nomad_cluster, nomad_region) (
-            nomad_cluster_has_leader == 1 unless on (job, nomad_cluster, nomad_region)
-              (last_over_time(nomad_cluster_failure_tolerance[3m]) < 0 and last_over_time(nomad_cluster_has_leader[3m]) == 1)
-          )
-          # If every exporter is locked out, the samples above are from before the lockout.
-          unless on (job, nomad_cluster, nomad_region) (
-            nomad_cluster_state{state="unknown"} == 1
-            and on (job, instance, nomad_cluster) nomad_exporter_poll_failing{reason=~"connection_limit|tls|certificate_expired"}
-            unless on (job, nomad_cluster, nomad_region) nomad_cluster_has_leader
-          )
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadQuorumLost"})
-        for: 0s
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            {{ if ge $value 0.0 -}}
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} had lost its quorum.
-            {{- else -}}
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has no quorum
-            that an exporter can see.
-            {{ with printf `max(nomad_cluster_voters{health="unhealthy", job=%q, nomad_cluster=%q, nomad_region=%q}) > 0` $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
-            Voters that do not respond or do not keep up: at least {{ . | first | value }} of
-            {{ with printf "nomad:cluster_voters:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}.
-            {{ end -}}
-            Without a quorum, Nomad cannot place or replace allocations.
-            {{- end }}
-          description: >-
-            {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
-            responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Dead servers and a split network look the same, so ask on other servers' machines
-            whether the cluster has a leader. First look: `nomad server members`.
-            If there is a leader, check only the network and the servers' disks. Otherwise start the servers that are down, and restart no server that runs.
-            If too many servers are lost for good, follow https://developer.hashicorp.com/nomad/docs/manage/outage-recovery
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadQuorumLost'
-
-      # A server must report that it has no leader, because an exporter with a wrong certificate sees no leader either.
-      # An election in a wide-area cluster takes up to half a minute.
-      - alert: NomadNoLeader
-        expr: |
-          nomad:cluster_has_leader:best == 0
-          and on (job, nomad_cluster, nomad_region) (
-            max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
-              last_over_time(nomad_agent_leader_reachable[3m])
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
-            ) == 0
-            or nomad:cluster_failure_tolerance:best < 0
-          )
-          # If every exporter is locked out, the samples above are from before the lockout.
-          unless on (job, nomad_cluster, nomad_region) (
-            nomad_cluster_state{state="unknown"} == 1
-            and on (job, instance, nomad_cluster) nomad_exporter_poll_failing{reason=~"connection_limit|tls|certificate_expired"}
-            unless on (job, nomad_cluster, nomad_region) nomad_cluster_has_leader
-          )
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadNoLeader"})
-        for: 2m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has no leader. Nomad cannot place or replace
-            allocations.
-          description: >-
-            {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
-            responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs. The servers
-            elect a leader when most of them reach each other. Ask on several machines, because the exporter may see only one side of a split network.
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -stale=true`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoLeader'
-
-      # The leader still sends its heartbeats, so the servers start no election by themselves. Another exporter prevents
-      # the alert only if it knows the health of all voters, and has run for long enough to notice the fault.
-      - alert: NomadLeaderHangs
-        expr: |
-          group by (job, nomad_cluster, nomad_region) (
-            last_over_time(nomad_cluster_state{state="no_leader"}[3m]) == 1
-            and on (job, instance, nomad_cluster, nomad_region) last_over_time(nomad_cluster_has_leader[3m]) == 1
-          )
-          unless on (job, nomad_cluster, nomad_region) (
-            last_over_time(nomad_cluster_state{state=~"ok|degraded|no_tolerance"}[3m]) == 1
-            and on (job, instance) nomad:exporter_settled:bool == 1
-          )
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadLeaderHangs"})
-        for: 2m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="leader_hangs", summary!=""}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
-            {{ . | first | label "summary" }}
-            {{- else -}}
-            The leader of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} responds, but applies no changes. Nomad
-            cannot place or replace allocations.
-            {{- end }}
-          description: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="leader_hangs", remedy!=""}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
-            {{ . | first | label "remedy" }}
-            {{- else -}}
-            Restart no server but the leader.
-            {{- end }}
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`,
-            which names the leader.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderHangs'
-
       # Each confirmed problem of an agent once, however many exporters report it. A restarted exporter waits again, so
       # a problem stays confirmed for as long as an exporter reports it.
       - record: nomad:agent_problem:confirmed
@@ -456,345 +1849,6 @@ groups:
               and on (job, nomad_cluster, nomad_region, agent, kind, cause) nomad_problem_start_timestamp_seconds
           )
 
-      # One exporter cannot know whether another reaches the agent, or that an exporter has vanished with its agent. So
-      # the records above say who does not respond, and the problem says when the wait for a reboot is over.
-      # Discovery drops a dead server that gossip lists as left. Its alert then lasts while the region lacks a voter.
-      - alert: NomadAgentNotLive
-        expr: |
-          max by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
-            label_replace(
-              label_replace(
-                (nomad:agent_not_live:timestamp{role!="client"} or nomad:agent_not_live:timestamp > time() - 86400)
-                unless nomad:client_unreachable:info,
-                "nomad_fault", "servers", "role", "server.*"
-              ),
-              "nomad_fault", "clients", "role", "client"
-            )
-          )
-          and on (job, nomad_cluster, agent) (
-            nomad:agent_problem:confirmed{kind=~"agent_silent|client_silent"}
-            or nomad:agent_gone:timestamp offset 2m
-            or ALERTS{alertname="NomadAgentNotLive", alertstate="firing"}
-          )
-          or nomad:agent_silent:recurring unless on (job, nomad_cluster, nomad_region, agent) nomad:node_down:info
-          or group by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
-            ALERTS{alertname="NomadAgentNotLive", alertstate="firing", nomad_fault="servers"}
-          )
-            and on (job, nomad_cluster, nomad_region) nomad:cluster_voters:count < nomad:cluster_voters_expected:best
-            unless on (job, nomad_cluster, agent) (nomad_agent_info{role!="client"} and nomad_agent_info{role!="client"} offset 90s)
-          or on (job, nomad_cluster, nomad_region, agent, member, nomad_fault) group by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (nomad:alert:held{alertname="NomadAgentNotLive"})
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind=~"agent_silent|client_silent"}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
-            {{ if and (eq $labels.nomad_fault "servers") (ne (. | first | label "cause") "ended") }}Server {{ end }}{{ . | first | label "summary" }}
-            {{- else -}}
-            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
-            not respond to any exporter{{ if eq $labels.nomad_fault "servers" }}: no other server may stop{{ end }}.
-            {{- end }}
-          description: >-
-            The agent, its machine or the network to it may be down. First look: `systemctl status nomad` on its machine.
-            If the agent works there, check the firewall between the exporter and its HTTP port (4646).
-            Restart a running server only if this command on the exporter's machine allows it:
-            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentNotLive'
-
-      # If no server has a leader, NomadNoLeader fires instead. After an election, a server needs a moment to follow.
-      # If no follower reaches the leader, NomadLeaderHangs fires instead. Nomad Enterprise keeps spare servers as non-voters.
-      - alert: NomadLeaderContactLost
-        expr: |
-          group by (job, nomad_cluster, nomad_region, agent, member) (
-            nomad:agent_problem:confirmed{kind="agent_not_ready", cause=~"leader_contact_lost|leader_unreachable|no_leader"}
-            or nomad:agent_problem:confirmed{kind="agent_not_ready", cause="not_yet_voter"} unless on (job, nomad_cluster, agent) (
-              nomad_agent_info{role!="client", version=~".+[+]ent.*"}
-              and on (job, nomad_cluster, nomad_region) nomad:cluster_voters:count >= nomad:cluster_voters_expected:best
-            )
-          )
-          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_problem_start_timestamp_seconds{kind="leader_hangs"}[1m])
-          and on (job, nomad_cluster, nomad_region, agent, member) nomad:agent_ready:best{role!="client"} == 0
-          and on (job, nomad_cluster, nomad_region) min_over_time(nomad:cluster_has_leader:best[1m]) == 1
-          or on (job, nomad_cluster, nomad_region, agent, member) group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadLeaderContactLost"})
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind="agent_not_ready", remedy!=""}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
-            Server {{ . | first | label "summary" }}
-            {{- else -}}
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
-            not reach the leader or has no vote, although the cluster has a leader.
-            {{- end }}
-          description: >-
-            Stop no other server, because the quorum cannot rely on this one.
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind="agent_not_ready", remedy!=""}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
-            {{ . | first | label "remedy" }}
-            {{- else -}}
-            Check the ports 4647 and 4648 between this server and the leader.
-            {{- end }}
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderContactLost'
-
-      # The causes are a full disk, a state machine that hangs, or a backlog above --verdict.max-apply-lag.
-      # If the leader hangs, NomadLeaderHangs fires instead.
-      - alert: NomadApplyLag
-        expr: |
-          group by (job, nomad_cluster, nomad_region, agent, member) (
-            nomad:agent_problem:confirmed{kind="agent_not_ready", cause="raft_apply_lag"}
-          )
-          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_problem_start_timestamp_seconds{kind="leader_hangs"}[1m])
-          and on (job, nomad_cluster, nomad_region, agent, member) nomad:agent_ready:best{role!="client"} == 0
-          or on (job, nomad_cluster, nomad_region, agent, member) group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadApplyLag"})
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
-            responds, but does not keep up with the Raft log.
-          description: >-
-            Stop no other server, because the quorum cannot rely on this one. Its disk may be full or slow, or the network
-            from the leader may lose large packets.
-            First look: `df -h` on this server.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadApplyLag'
-
-  - name: nomad-clusters
-    rules:
-      # The voters that the cluster was configured for, by bootstrap_expect.
-      - record: nomad:cluster_voters_expected:best
-        expr: |
-          max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_voters_expected[3m]))
-
-      # The elections that each server has seen. The counters also include elections between two scrapes.
-      - record: nomad:agent_elections:increase
-        expr: |
-          max by (job, instance, nomad_cluster, agent) (increase(nomad_agent_leader_changes_total[30m]))
-          + max by (job, instance, nomad_cluster, agent) (increase(nomad_agent_leader_losses_total[30m]))
-
-      # How many alive servers of its own region each server knows.
-      - record: nomad:agent_known_peers:max
-        expr: |
-          max by (job, nomad_cluster, nomad_region, agent, member) (
-            last_over_time(nomad_agent_members{status="alive"}[3m])
-            * on (job, instance, nomad_cluster, agent, nomad_region) group_left (member) nomad:agent_info:view{role!="client"}
-          )
-
-      # Raft has one leader in a term, and a deposed leader steps down within seconds. So two leaders are two clusters.
-      # Only the newest scrape counts, because the last claim of a dead leader proves nothing.
-      - alert: NomadTwoLeaders
-        expr: |
-          count by (job, nomad_cluster, nomad_region) (
-            group by (job, nomad_cluster, nomad_region, agent, member) (
-              (nomad_agent_leader == 1 and on (job, instance, nomad_cluster, agent) nomad_agent_leader_reachable == 1)
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
-            )
-          ) > 1
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTwoLeaders"})
-        for: 2m
-        # The alert lasts through a failed scrape.
-        keep_firing_for: 2m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            {{ $value }} servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} claim to be the leader. Each
-            of them may place the same Nomad jobs.
-          description: >-
-            Either two clusters have this name, or the cluster was bootstrapped twice. Stop no server before you know which
-            leader has your Nomad jobs.
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'` on each leader.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTwoLeaders'
-
-      # All servers see the same election, so the maximum counts it once. The exporter knows which elections are explained
-      # by restarts.
-      - alert: NomadLeaderFlapping
-        expr: |
-          max by (job, nomad_cluster, nomad_region) (
-            nomad:agent_elections:increase
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
-          ) >= 4
-          and on (job, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="leader_flapping"}
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadLeaderFlapping"})
-        for: 2m
-        # The alert lasts until the next election, because this fault keeps returning.
-        keep_firing_for: 10m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has changed or lost its leader
-            {{ $value | printf "%.0f" }} times in half an hour.
-          description: >-
-            A server or its network may be too slow for Raft. Restart no server, because that can cause another election.
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`,
-            then the disk and the CPU of the leader.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderFlapping'
-
-      # Only for clusters of three or more voters. The wait is longer than a restart or a replacement of a server.
-      - alert: NomadNoFailureTolerance
-        expr: |
-          nomad:cluster_failure_tolerance:best == 0
-          and on (job, nomad_cluster, nomad_region) (nomad:cluster_voters_expected:best >= 3 or nomad:cluster_voters:count >= 3)
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadNoFailureTolerance"})
-        for: 20m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has just enough healthy voters for its quorum:
-            no further server may stop.
-          description: >-
-            {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
-            responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Bring the missing server back before you
-            restart any other server.
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoFailureTolerance'
-
-      # Autopilot removes a dead server within a minute. After that, all remaining voters are healthy.
-      - alert: NomadVotersMissing
-        expr: |
-          nomad:cluster_voters:count < nomad:cluster_voters_expected:best
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadVotersMissing"})
-        for: 20m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has fewer voters ({{ $value }}) than its
-            bootstrap_expect.
-          description: >-
-            A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server.
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadVotersMissing'
-
-      # Every exporter must see the conflict, because an exporter that sees only some of the servers may be wrong.
-      - alert: NomadConflictingViews
-        expr: |
-          min by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_state{state="conflicting"}[3m])) == 1
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadConflictingViews"})
-        for: 2m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            Healthy servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} report different leaders or
-            voters, so the exporter cannot tell whether a server may stop.
-          description: >-
-            Two clusters may have this name, or a server may belong to another cluster. Stop no server before that is clear.
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'` on each server.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadConflictingViews'
-
-      # One alert for each failed server, however many servers report it. Only servers of the same region that reach a
-      # leader are believed.
-      - alert: NomadServerFailed
-        expr: |
-          max by (job, nomad_cluster, nomad_region, member) (
-            max by (job, instance, nomad_cluster, agent, member) (
-              last_over_time(nomad_agent_member_status{status="failed"}[3m]) == 1
-              and on (job, instance, nomad_cluster, agent) last_over_time(nomad_agent_leader_reachable[3m]) == 1
-            )
-            * on (job, instance, nomad_cluster, agent, member) group_right ()
-              group by (job, instance, nomad_cluster, agent, member, nomad_region) (last_over_time(nomad_agent_member_info[3m]))
-            and on (job, instance, nomad_cluster, agent, nomad_region) nomad:agent_info:view{role!="client"}
-          )
-          or on (job, nomad_cluster, nomad_region, member) group by (job, nomad_cluster, nomad_region, member) (nomad:alert:held{alertname="NomadServerFailed"})
-        for: 10m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            Other servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} report the server
-            {{ $labels.member }} as failed.
-          description: >-
-            Start the server, or open port 4648 to it. First look: `nomad server members`.
-            If the server is gone for good, run
-            `nomad server force-leave -prune -- '{{ reReplaceAll `'` `'\''` $labels.member }}'`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadServerFailed'
-
-      # Gossip converges within a minute, so a lasting difference means a partition or different gossip keys.
-      - alert: NomadServersNotConverging
-        expr: |
-          max by (job, nomad_cluster, nomad_region) (nomad:agent_known_peers:max)
-          != min by (job, nomad_cluster, nomad_region) (nomad:agent_known_peers:max)
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadServersNotConverging"})
-        for: 15m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            One server of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} knows {{ $value }} alive servers, but
-            another server knows fewer.
-          description: >-
-            The servers may not reach each other on port 4648, or may have different gossip keys.
-            First look: `nomad server members` on each server.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadServersNotConverging'
-
-      # This is the view from other regions, and only a warning, because the region has critical alerts of its own.
-      # Servers that have left are not missed. The offset lets the only server of a region reboot.
-      - alert: NomadRegionLost
-        expr: |
-          max by (job, nomad_cluster, nomad_region) (
-            last_over_time(nomad_agent_members{status="alive"}[3m])
-            unless on (job, instance, nomad_cluster, agent, nomad_region) nomad:agent_info:view{role!="client"}
-          ) == 0
-          and on (job, nomad_cluster, nomad_region) last_over_time(nomad_agent_members{status="failed"}[3m]) > 0
-          and on (job, nomad_cluster, nomad_region) last_over_time(nomad_agent_members{status="failed"}[3m] offset 3m) > 0
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (last_over_time(nomad:alert:held{alertname="NomadRegionLost"}[2m]))
-        for: 2m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            Other regions of {{ $labels.nomad_cluster }} know no alive server of the region {{ $labels.nomad_region }}.
-          description: >-
-            The servers of that region may be down, or port 4648 may be closed between the regions.
-            First look: `nomad server members`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadRegionLost'
-
-      # Different versions are normal during an upgrade, which should end within a working day.
-      - alert: NomadVersionSkew
-        expr: |
-          count by (job, nomad_cluster, nomad_region) (
-            group by (job, nomad_cluster, nomad_region, version) (last_over_time(nomad_agent_info[3m]))
-          ) > 1
-        for: 4h
-        labels:
-          severity: info
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} runs {{ $value }} versions of Nomad.
-          description: >-
-            Finish the upgrade, servers before clients. First look: `nomad server members` and
-            `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -verbose`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadVersionSkew'
-
-  - name: nomad-ephemeral-nodes
-    interval: 15s
-    rules:
       # Nodes that are expected to vanish without a drain or a replacement, so that their loss raises no alert.
       # `init` and the Helm chart replace the placeholders by the names under `ephemeralNodes`.
       - record: nomad:node_ephemeral:info
@@ -804,157 +1858,6 @@ groups:
             or last_over_time(nomad_node_condition{node_class=~"EPHEMERAL_CLASSES"}[3m])
           )
 
-  - name: nomad-nodes
-    rules:
-      # Nodes that should work, but whose `condition` is lost or disconnected. If any exporter calls a node replaced or
-      # drained, that exporter is right, because another one may have restarted and lost its memory.
-      # Older exporters report no condition, and then a node counts as lost if it is eligible.
-      # Without a leader, the last result is kept.
-      - record: nomad:node_missing:info
-        expr: |
-          nomad:node_down:info
-          * on (job, nomad_cluster, nomad_region, agent) group_left (condition) (
-            group by (job, nomad_cluster, nomad_region, agent, condition) (last_over_time(nomad_node_condition{condition="lost"}[3m]))
-            or on (job, nomad_cluster, nomad_region, agent)
-              group by (job, nomad_cluster, nomad_region, agent, condition) (last_over_time(nomad_node_condition{condition="disconnected"}[3m]))
-            or on (job, nomad_cluster, nomad_region, agent) label_replace(
-              group by (job, nomad_cluster, nomad_region, agent) (
-                last_over_time(nomad_node_eligible[3m]) == 1 and on (job, nomad_cluster, nomad_region, agent) nomad:node_down:info
-              ),
-              "condition", "lost", "", ""
-            )
-          )
-          unless on (job, nomad_cluster, nomad_region, agent) last_over_time(nomad_node_condition{condition=~"replaced|drained"}[3m])
-          unless on (job, nomad_cluster, nomad_region, agent) nomad:node_ephemeral:info
-          or on (job, nomad_cluster, nomad_region, agent)
-            nomad:node_missing:info and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
-
-      # Whether each client is ready, in the regions whose list of nodes is not known. A client that has vanished with its
-      # exporter is not ready, as long as Prometheus still tries to scrape that exporter. If the target was removed, too,
-      # the client may have been drained.
-      - record: nomad:unlisted_client_ready:best
-        expr: |
-          (
-            nomad:agent_ready:best{role="client"}
-            or on (job, nomad_cluster, nomad_region, agent, member, role, exporter)
-              0 * nomad:agent_gone:timestamp{role="client"}
-              and on (job, exporter) label_replace(last_over_time(up[3m]) == 0, "exporter", "$1", "instance", "(.+)")
-          )
-          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
-
-      # Clients that should work, but cannot: the missing nodes or, without a list of nodes, the clients that are not ready.
-      - record: nomad:client_not_ready:info
-        expr: |
-          group by (job, nomad_cluster, nomad_region, agent, member) (nomad:node_missing:info)
-          or (nomad:unlisted_client_ready:best == 0) + 1 unless on (nomad_cluster, nomad_region, member) nomad:node_down:info
-
-      # Clients that may have allocations: those that are not ready, plus the running nodes, whether eligible or not.
-      # Without a list of nodes, the ready clients take the place of the running nodes.
-      - record: nomad:cluster_clients:count
-        expr: |
-          sum by (job, nomad_cluster, nomad_region) (
-            nomad:client_not_ready:info
-            or max by (job, nomad_cluster, nomad_region) (
-              sum without (status, eligible) (last_over_time(nomad_cluster_nodes{status=~"ready|initializing"}[3m]))
-            )
-            or count by (job, nomad_cluster, nomad_region) (nomad:unlisted_client_ready:best == 1)
-          )
-
-      - record: nomad:cluster_clients_not_ready:count
-        expr: |
-          count by (job, nomad_cluster, nomad_region) (nomad:client_not_ready:info)
-          or on (job, nomad_cluster, nomad_region) 0 * nomad:cluster_clients:count
-
-      # The wait is longer than a reboot. A single client raises NomadNodeDown instead.
-      - alert: NomadClientsNotReady
-        expr: |
-          nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.1
-          and nomad:cluster_clients_not_ready:count >= 2
-          unless nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.5
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsNotReady", severity="warning"})
-        for: 10m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: clients
-        annotations:
-          summary: &clients_not_ready >-
-            {{ with printf "nomad:cluster_clients_not_ready:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            of
-            {{ with printf "nomad:cluster_clients:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            clients of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are down or do not reach the servers.
-          description: &what_clients_share >-
-            {{ with printf "topk(5, nomad:client_not_ready:info{job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
-            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Before you restart any client, look for what
-            these clients share, such as a network or a rack.
-            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -verbose`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
-
-      # A draining node is ineligible, too. The wait is longer than usual maintenance.
-      - alert: NomadClientsIneligible
-        expr: |
-          max by (job, nomad_cluster, nomad_region) (
-            sum without (eligible) (last_over_time(nomad_cluster_nodes{status="ready", eligible="false"}[3m]))
-            / sum without (eligible) (last_over_time(nomad_cluster_nodes{status="ready"}[3m]))
-          ) >= 0.5
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsIneligible"})
-        for: 2h
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            {{ $value | humanizePercentage }} of the running clients of
-            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are ineligible or draining, so they take no new
-            allocations.
-          description: >-
-            {{ with printf "topk(5, group by (agent) (nomad_node_condition{condition=~\"ineligible|draining\", job=%q, nomad_cluster=%q, nomad_region=%q}))" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
-            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ .Labels.agent }}{{ end }}. {{ end }}Find out why they were taken out of service
-            before you make them eligible again.
-            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsIneligible'
-
-      # One alert for all such clients. A client counts only after eight minutes, because every client that dies looks
-      # like this until it misses its heartbeat, and in a large fleet some client is always dying.
-      # By default, a heartbeat is valid for up to 40 seconds for each 1,000 clients, so the largest fleets wait longer.
-      - alert: NomadClientsUnreachable
-        expr: |
-          count by (job, nomad_cluster, nomad_region) (
-            nomad:client_unreachable:info and nomad:client_unreachable:info offset 8m
-            unless (
-              nomad:client_unreachable:info and on (job, nomad_cluster, nomad_region) nomad:cluster_clients:count > 10000
-              unless nomad:client_unreachable:info offset 15m
-            )
-            # The offsets would find a gap after the exporter was away.
-            or nomad:client_unreachable:info
-              and on (job, nomad_cluster, nomad_region) last_over_time(nomad:alert:held{alertname="NomadClientsUnreachable"}[15m])
-          )
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsUnreachable"})
-        for: 2m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            {{ $value }} {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of
-            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} cannot be polled, although the servers receive
-            heartbeats.
-          description: >-
-            {{ with printf "topk(5, nomad:client_unreachable:info{job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
-            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Do not restart the clients. Open their HTTP
-            port to the exporter or, if they are behind NAT, leave them out with --nomad.discover-filter.
-            First look: `curl -s 'localhost:9441/?role=client&state=not_live'` on the exporter's machine.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsUnreachable'
-
-  # The exporter decides when these alerts begin and end. It has already waited, so a `for` adds to that wait.
-  # Keep causes and their effects in this one group. Prometheus evaluates different groups at different moments, and
-  # Alertmanager would report a repair that it has seen only in part.
-  - name: nomad-problems
-    interval: 15s
-    rules:
       # 1 for an exporter that has run for two minutes, so that it has found the faults again that are older than itself.
       # 0 for an exporter that is newer, or is missed. A counter that has dropped shows a restart between two scrapes.
       - record: nomad:exporter_settled:bool
@@ -1055,899 +1958,7 @@ groups:
           )
           unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
 
-      # If more than half of the clients fail at once, the rest is unlikely to have room for their allocations.
-      # The alert comes and goes with those about the single clients. Without a list of nodes, it waits five minutes.
-      - alert: NomadClientsNotReady
-        expr: |
-          nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.5
-          and nomad:cluster_clients_not_ready:count >= 2
-          and (
-            count by (job, nomad_cluster, nomad_region) (nomad:node_problem:confirmed{kind=~"node_lost|node_disconnected"})
-              / nomad:cluster_clients:count > 0.5
-            or nomad:cluster_clients_not_ready:count offset 5m / nomad:cluster_clients:count offset 5m > 0.5
-            or group by (job, nomad_cluster, nomad_region) (ALERTS{alertname="NomadClientsNotReady", severity="critical"})
-          )
-          or count by (job, nomad_cluster, nomad_region) (nomad:node_problem:confirmed{kind=~"node_lost|node_disconnected"}) > 1
-            and count by (job, nomad_cluster, nomad_region) (nomad:node_problem:confirmed{kind=~"node_lost|node_disconnected"}) > nomad:cluster_clients:count / 2
-            and on (job, nomad_cluster, nomad_region) ALERTS{alertname="NomadClientsNotReady", alertstate="firing", severity="critical"}
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsNotReady", severity="critical"})
-        for: 0s
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-          nomad_fault: clients
-        annotations:
-          summary: *clients_not_ready
-          description: *what_clients_share
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
-
-      - alert: NomadNodeDown
-        expr: group by (job, nomad_cluster, nomad_region, agent) (nomad:node_problem:confirmed{kind="node_lost"})
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: clients
-        annotations:
-          summary: &node_summary >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent -}}
-            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes` -}}
-            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
-            {{ . | first | label "summary" }}
-            {{- else -}}
-            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} was missing when the nodes
-            were last read.
-            {{- end }}
-          description: &node_remedy >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent -}}
-            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes` -}}
-            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
-            {{ . | first | label "remedy" }}
-            {{- else -}}
-            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
-            {{- end }}
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDown'
-
-      - alert: NomadNodeDisconnected
-        expr: group by (job, nomad_cluster, nomad_region, agent) (nomad:node_problem:confirmed{kind="node_disconnected"})
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: clients
-        annotations:
-          summary: *node_summary
-          description: *node_remedy
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDisconnected'
-
-      # Nomad calls the client ready, but the allocations of several jobs fail or hang there.
-      - alert: NomadNodeFailing
-        expr: group by (job, nomad_cluster, nomad_region, agent) (nomad:node_problem:confirmed{kind="node_failing"})
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: clients
-        annotations:
-          summary: >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind="node_failing"`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent -}}
-            {{ with printf `{%[1]s, cause!="ended"} or on () {%[1]s}` $about | query -}}
-            {{ . | first | label "summary" }}
-            {{- else -}}
-            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} could not start
-            allocations when the jobs were last read.
-            {{- end }}
-          description: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind="node_failing", cause!="ended"}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query }}{{ . | first | label "remedy" }}{{ end }}
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeFailing'
-
-      # One alert for each driver, because a bad update breaks a driver on all clients at once.
-      - alert: NomadDriverUnhealthy
-        expr: count by (job, nomad_cluster, nomad_region, driver) (nomad:node_problem:confirmed{kind="driver_unhealthy"})
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: drivers
-        annotations:
-          summary: >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver -}}
-            {{ $broken := printf `group by (agent) ({%s, cause!="ended"})` $about | query -}}
-            {{ if and (not $broken) (printf `{%s}` $about | query) }}Ended: the{{ else }}The{{ end }}
-            task driver {{ $labels.driver }} is unhealthy
-            {{- range $i, $each := sortByLabel "agent" $broken }}{{ if lt $i 3 }}{{ if $i }},{{ else }} on{{ end }}
-            {{ .Labels.agent }}{{ end }}{{ end }}{{ if gt (len $broken) 3 }} and {{ len (slice $broken 3) }} more{{ end }}
-            in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
-          # A driver that has gone has a remedy with a command for its client.
-          description: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q, cause!="ended", summary=~".+no longer detects.+"}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver | query -}}
-            {{ . | sortByLabel "agent" | first | label "remedy" }}
-            {{- else -}}
-            Nomad places no allocation there that needs this driver. Repair what the driver depends on, such as
-            the Docker daemon. Do not restart Nomad instead, because that can hide the fault.
-            First look: `curl -s localhost:9441/` on the exporter's machine, which shows the driver's own message.
-            {{- end }}
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDriverUnhealthy'
-
-      # Evaluations are due and nobody processes them, as when the scheduler is paused.
-      # An exporter that no longer reads the jobs is believed only as long as no other exporter reads them.
-      - alert: NomadSchedulingStalled
-        expr: |
-          group by (job, nomad_cluster, nomad_region) (
-            nomad_problem_start_timestamp_seconds{kind="scheduling_stalled", confirmed="true"}
-            unless on (job, instance, nomad_cluster, nomad_region) (
-              nomad_problem_start_timestamp_seconds{kind="jobs_unread"} and on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
-            )
-          )
-          or group by (job, nomad_cluster, nomad_region) (ALERTS{alertname="NomadSchedulingStalled", alertstate="firing"})
-            and on (job) (nomad:exporter_settled:bool == 0 or nomad_problem_start_timestamp_seconds{kind="jobs_unread"})
-            unless on (job, nomad_cluster, nomad_region) (nomad_cluster_jobs and on (job, instance) nomad:exporter_settled:bool == 1)
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: scheduler
-        annotations:
-          summary: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "summary" }}
-            {{- else }}Work waited for the scheduler of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} when it was last seen.{{ end }}
-          description: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "remedy" }}{{ end }}
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadSchedulingStalled'
-
-      # Jobs fail because of Vault or of a registry. The label nomad_fault says which, and comes from the problem.
-      # A restarted exporter waits again, so the alert stays while the problem is reported at all, or nobody can tell.
-      - alert: NomadDependencyFailing
-        expr: |
-          group by (job, nomad_cluster, nomad_region, nomad_fault) (
-            (
-              nomad_problem_start_timestamp_seconds{kind=~"vault_failing|registry_failing", confirmed="true", cause!="ended"}
-              or nomad_problem_start_timestamp_seconds{kind=~"vault_failing|registry_failing"}
-                and on (job, nomad_cluster, nomad_region, nomad_fault) ALERTS{alertname="NomadDependencyFailing"}
-            )
-            and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs
-            or ALERTS{alertname="NomadDependencyFailing", alertstate="firing"}
-              and on (job) (nomad:exporter_settled:bool == 0 or nomad_problem_start_timestamp_seconds{kind=~"jobs_unread|not_discovered"})
-              unless on (job, nomad_cluster, nomad_region) (nomad_cluster_jobs and on (job, instance) nomad:exporter_settled:bool == 1)
-          )
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"vault_failing|registry_failing", nomad_fault=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_fault -}}
-            {{ with printf `{%[1]s, cause!="ended"} or on () {%[1]s}` $about | query -}}
-            {{ . | first | label "summary" }}
-            {{- else -}}
-            Jobs of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} had failed because of a dependency
-            ({{ $labels.nomad_fault }}) when they were last read.
-            {{- end }}
-          description: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"vault_failing|registry_failing", nomad_fault=%q, cause!="ended"}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_fault | query }}{{ . | first | label "remedy" }}{{ end }}
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDependencyFailing'
-
-      # The alerts about a job are warnings, or critical if --verdict.critical-jobs selects the job, so each has two rules.
-      # They have the labels of nomad_job_meta, by which alertmanager.yml can route them to a team.
-      # Their texts are those of an exporter that reads the jobs, if there is such an exporter.
-      - alert: NomadJobDown
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="job_down", severity="critical"})
-        for: 0s
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations: &job-down
-          summary: &summary >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
-            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs` -}}
-            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
-            {{ . | first | label "summary" }}
-            {{- else -}}
-            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
-            had this problem when it was last seen, and no repair has been seen since.
-            {{- end }}
-          description: &remedy >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
-            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs` -}}
-            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
-            {{ . | first | label "remedy" }}
-            {{- else -}}
-            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
-            {{- end }}
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobDown'
-
-      - alert: NomadJobDown
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="job_down", severity="warning"})
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations: *job-down
-
-      # A batch job or a run that does not get going counts, too.
-      - alert: NomadJobNotStarting
-        expr: group without (kind) (nomad:job_problem:confirmed{kind=~"job_starting|job_faulty", severity="critical"})
-        for: 0s
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations: &job-not-starting
-          summary: *summary
-          description: *remedy
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobNotStarting'
-
-      - alert: NomadJobNotStarting
-        expr: group without (kind) (nomad:job_problem:confirmed{kind=~"job_starting|job_faulty", severity="warning"})
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations: *job-not-starting
-
-      - alert: NomadJobDegraded
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="job_degraded", severity="critical"})
-        for: 0s
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations: &job-degraded
-          summary: *summary
-          description: *remedy
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobDegraded'
-
-      - alert: NomadJobDegraded
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="job_degraded", severity="warning"})
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations: *job-degraded
-
-      # A batch job, a run or a new version waits for a client. A service that lacks allocations has an alert above.
-      - alert: NomadJobUnplaceable
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="job_unplaceable", severity="critical"})
-        for: 0s
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations: &job-unplaceable
-          summary: *summary
-          description: *remedy
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobUnplaceable'
-
-      - alert: NomadJobUnplaceable
-        expr: group without (kind) (nomad:job_problem:confirmed{kind="job_unplaceable", severity="warning"})
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations: *job-unplaceable
-
-      # If the job also lacks allocations, its problem is of another kind, and only the deployment shows the failure.
-      - alert: NomadDeploymentFailed
-        expr: |
-          group without (kind) (
-            nomad:job_problem:confirmed{kind=~"deployment_failing|job_rolled_back", severity="critical"}
-            or nomad:job_problem:confirmed{kind=~"job_down|job_starting|job_degraded", severity="critical"}
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_deployment_status{status=~"failed|rolled_back"}
-              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_problem_start_timestamp_seconds{cause="ended"}
-          )
-        for: 0s
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations: &deployment-failed
-          summary: *summary
-          description: *remedy
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentFailed'
-
-      - alert: NomadDeploymentFailed
-        expr: |
-          group without (kind) (
-            nomad:job_problem:confirmed{kind=~"deployment_failing|job_rolled_back", severity="warning"}
-            or nomad:job_problem:confirmed{kind=~"job_down|job_starting|job_degraded", severity="warning"}
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_deployment_status{status=~"failed|rolled_back"}
-              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_problem_start_timestamp_seconds{cause="ended"}
-          )
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations: *deployment-failed
-
-  - name: nomad-agents
-    rules:
-      # The usual causes are a busy machine and a network that loses packets.
-      - alert: NomadGossipUnhealthy
-        expr: |
-          min by (job, nomad_cluster, nomad_region, agent, member) (
-            last_over_time(nomad_agent_serf_health_score[3m])
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
-          ) >= 1
-          or on (job, nomad_cluster, nomad_region, agent, member) group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadGossipUnhealthy"})
-        for: 15m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} misses
-            gossip probes, and may report healthy servers as failed.
-          description: >-
-            Its gossip health score is {{ $value }}, and 0 is healthy. First look: `uptime` and `netstat -su` on this server,
-            for its load and its lost UDP packets.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadGossipUnhealthy'
-
-      # A cluster without any gossip key is a choice, but a single server without the key is a mistake.
-      - alert: NomadGossipEncryptionOff
-        expr: |
-          min by (job, nomad_cluster, nomad_region, agent, member) (
-            last_over_time(nomad_agent_serf_encrypted[3m])
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
-          ) == 0
-          and on (job, nomad_cluster) last_over_time(nomad_agent_serf_encrypted[3m]) == 1
-          or on (job, nomad_cluster, nomad_region, agent, member) group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadGossipEncryptionOff"})
-        for: 2m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
-            not encrypt its gossip, although another server of the cluster does.
-          description: >-
-            First look: `nomad server members`. Add the gossip key as `encrypt` to the block `server`, which needs a restart.
-            Restart a running server only if this command on the exporter's machine allows it:
-            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadGossipEncryptionOff'
-
-  # Exporters that divide the clients by their filters. The rules follow the filters, because a restarted exporter may have
-  # a new address, and two exporters may have the same filter. These rules read no series of a client, so they are cheap.
-  - name: nomad-filters
-    interval: 15s
-    rules:
-      # The clients that each filter selects, for as long as an exporter with this filter is scraped.
-      - record: nomad:filter_clients:count
-        expr: |
-          max by (job, nomad_cluster, nomad_region, filter) (last_over_time(nomad_exporter_discovery_clients{selected="true"}[135s]))
-
-      # The same without new filters. While a rollout changes a filter, the old and the new one select the same clients.
-      - record: nomad:filter_clients:settled
-        expr: |
-          nomad:filter_clients:count
-          and on (job, nomad_cluster, nomad_region, filter) last_over_time(nomad_exporter_discovery_clients{selected="true"}[1d] offset 4m)
-
-      # The clients that discovery knows. Right after a restart of Prometheus, some exporters have not been scraped yet.
-      # So there is no result unless there was also a scrape between one and two minutes ago.
-      - record: nomad:discovered_clients:count
-        expr: |
-          max by (job, nomad_cluster, nomad_region) (sum without (selected) (nomad_exporter_discovery_clients))
-          and on (job, nomad_cluster, nomad_region) last_over_time(nomad_exporter_discovery_clients[1m] offset 1m)
-
-      # The clients that no filter selects, whether on purpose or not. If filters overlap, the number is too low.
-      - record: nomad:unselected_clients:count
-        expr: |
-          clamp_min(nomad:discovered_clients:count - sum without (filter) (nomad:filter_clients:count), 0)
-
-      # For each of several filters, the number of unselected clients above which the filter would be missed: those that
-      # are left out on purpose, plus half of its own. A filter that is only edited or split stays below this limit.
-      - record: nomad:unselected_clients:limit
-        expr: |
-          (nomad:filter_clients:settled > 0) / 2
-          + on (job, nomad_cluster, nomad_region) group_left () (
-            clamp_min(nomad:discovered_clients:count - sum without (filter) (nomad:filter_clients:settled), 0)
-            and count without (filter) (nomad:filter_clients:settled) > 1
-          )
-
-      # The exporters of the last day whose filter is missed. The lowest limit counts, because the last one may include
-      # the clients of another exporter that was lost a moment earlier.
-      - record: nomad:exporter_missed:info
-        expr: |
-          group by (job, instance, nomad_cluster, nomad_region, filter) (last_over_time(nomad_exporter_discovery_clients{selected="true"}[1d]))
-          and on (job, nomad_cluster, nomad_region, filter) (
-            min_over_time(nomad:unselected_clients:limit[1d])
-            < on (job, nomad_cluster, nomad_region) group_left () nomad:unselected_clients:count
-            unless nomad:filter_clients:count
-          )
-
-      # Only a warning, because the other exporters still watch the servers and all nodes.
-      - alert: NomadClientsNotPolled
-        expr: |
-          nomad:unselected_clients:count and on (job, nomad_cluster, nomad_region) nomad:exporter_missed:info
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            An exporter of the scrape job {{ $labels.job }} is missing, and no other exporter polls {{ $value }}
-            {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
-            {{- if not (printf "nomad_cluster_jobs{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query) }}
-            No exporter reads the Nomad jobs.{{ end }}
-          description: >-
-            {{ with printf "topk(5, group by (filter) (nomad:exporter_missed:info{job=%q, nomad_cluster=%q, nomad_region=%q}))" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Missing
-            filters:{{ range $i, $each := sortByLabel "filter" . }}{{ if $i }};{{ end }}
-            {{ or .Labels.filter "none" }}{{ end }}. {{ end }}The servers and all nodes are still monitored. Start the missing
-            exporter. First look: `systemctl status nomad-exporter` on its machine, or its Pod or allocation.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotPolled'
-
-  - name: nomad-exporter
-    rules:
-      # How many agents of each exporter were reported as stalled in every scrape of the last 3 minutes.
-      - record: nomad:exporter_agents_stalled:count
-        expr: |
-          count by (job, instance) (
-            sum by (job, instance, nomad_cluster, agent) (
-              count_over_time(nomad_agent_verdict_reason{verdict="live", reason="exporter_stalled"}[3m])
-            )
-            >= on (job, instance) group_left () sum by (job, instance) (count_over_time(nomad_exporter_build_info[3m]))
-          )
-
-      # The clusters of each exporter. All labels of the target stay, because exporters at two sites can have one address.
-      - record: nomad_internal:exporter_clusters:info
-        expr: |
-          group without (nomad_region, state) (
-            nomad_cluster_state or nomad_cluster_servers or nomad_cluster_clients or nomad_exporter_discovery_agents
-          )
-
-      # A scrape job of the last day has no exporter, or one of its clusters has none. A cluster is not missed if an
-      # exporter that had it still runs, because the cluster was then removed from the configuration.
-      - alert: NomadExporterDown
-        expr: |
-          group by (job) (last_over_time(nomad_exporter_build_info[1d]))
-          unless on (job) last_over_time(nomad_exporter_build_info[3m])
-          or group by (job, nomad_cluster) (last_over_time(nomad_internal:exporter_clusters:info[1d]))
-            and on (job) last_over_time(nomad_exporter_build_info[3m])
-            unless on (job, nomad_cluster) (
-              last_over_time(nomad_internal:exporter_clusters:info[1d])
-              and ignoring (nomad_cluster) last_over_time(nomad_internal:exporter_clusters:info[3m])
-            )
-        for: 2m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            Prometheus scrapes no exporter of {{ with $labels.nomad_cluster }}the cluster {{ . }} in {{ end }}the scrape job {{ $labels.job }}, so the state of Nomad is unknown.
-          description: >-
-            Until an exporter is back, no other alert about its agents or jobs can begin or end.
-            First look: `systemctl status nomad-exporter` on the exporter's machine.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterDown'
-
-      # The scrape job can have any name. A target is an exporter if it has had nomad_exporter_build_info.
-      # An exporter that NomadClientsNotPolled has reported is not reported again.
-      - alert: NomadExporterDown
-        expr: |
-          max by (job, instance) (last_over_time(up[3m])) == 0
-          and on (job, instance) last_over_time(nomad_exporter_build_info[1d])
-          unless on (job, instance) (nomad:exporter_missed:info and on (job) ALERTS{alertname="NomadClientsNotPolled"})
-        for: 10m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            Prometheus cannot scrape the exporter {{ $labels.instance }} of the scrape job {{ $labels.job }}.
-          description: >-
-            The exporter may be down, or cut off from Prometheus. First look: `systemctl status nomad-exporter` on its machine.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterDown'
-
-      # All verdicts are then unknown, and an unknown verdict raises no other alert.
-      - alert: NomadExporterStalled
-        expr: |
-          sum by (job) (nomad:exporter_agents_stalled:count) >= sum by (job) (nomad:exporter_agents:count)
-        for: 2m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            The exporters of the scrape job {{ $labels.job }} serve metrics, but poll no agent, so the state of Nomad is
-            unknown.
-          description: >-
-            Restart the exporters, not Nomad. First look: `journalctl -u nomad-exporter -e` on an exporter's machine.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterStalled'
-
-      # The polls of a few agents can stall while those of the other agents go on. So can the search for problems, without
-      # which no alert about a job, a node or a single agent fires.
-      - alert: NomadExporterStalled
-        expr: |
-          nomad:exporter_agents_stalled:count
-          or 0 * group by (job, instance) (nomad_problem_start_timestamp_seconds{kind="problems_unknown"})
-        for: 2m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            The exporter {{ $labels.instance }} of the scrape job {{ $labels.job }} no longer
-            {{ if gt $value 0.0 }}polls {{ $value }} of its agents{{ else }}finds problems{{ end }}.
-          description: >-
-            Some of what the exporter says is out of date. Restart the exporter, not Nomad.
-            First look: `journalctl -u nomad-exporter -e` on its machine.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterStalled'
-
-      # A critical alert needs all exporters to see the fault, so an exporter with a wrong view must not go unnoticed.
-      # Exporters that monitor only one agent are left out, because each of them sees something else.
-      - alert: NomadExportersDisagree
-        expr: |
-          count by (job, nomad_cluster, nomad_region) (
-            group by (job, nomad_cluster, nomad_region, state) (
-              last_over_time(nomad_cluster_state{state!="unknown"}[3m]) == 1
-              and on (job, instance) nomad:exporter_info:view{exporter=""}
-            )
-          ) > 1
-        for: 10m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            The exporters of the scrape job {{ $labels.job }} see {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
-            in {{ $value }} different states.
-          description: >-
-            An exporter may be cut off, or may monitor other agents. Its view can prevent a critical alert.
-            First look: `curl -s localhost:9441/health/quorum` on the machine of each exporter.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExportersDisagree'
-
-      # At its next start, the exporter would fail, or would accept an emptied file.
-      - alert: NomadExporterReloadFailed
-        expr: |
-          max by (job, instance) (last_over_time(nomad_exporter_config_last_reload_successful[3m])) == 0
-        for: 2m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            The exporter {{ $labels.instance }} could not load its changed configuration, and still uses the previous one.
-          description: >-
-            Do not restart the exporter before the configuration is correct.
-            First look: `journalctl -u nomad-exporter -e` on its machine, which shows the error.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterReloadFailed'
-
-      # After a restart, an exporter knows no agent until a seed answers, so no other alert about the cluster can fire.
-      - alert: NomadDiscoveryFailing
-        expr: |
-          group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_agents{state="polled"}[3m]) == 0)
-          unless on (job, nomad_cluster) nomad:exporter_agents:count
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadDiscoveryFailing", severity="critical"})
-        for: 2m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            The exporter has discovered no agent of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}, so the
-            cluster is not monitored.
-          description: >-
-            All servers may be down, or only the exporter may be unable to read them.
-            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDiscoveryFailing'
-
-      # The wait is longer than an election or a reboot. A connection limit raises NomadPollFailing instead.
-      - alert: NomadDiscoveryFailing
-        expr: |
-          group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_failing{reason!="connection_limit"}[3m]))
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadDiscoveryFailing", severity="warning"})
-        for: 10m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            The discovery of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} fails, so new agents are not monitored.
-          description: >-
-            The exporter still polls the agents that it knows. Do not restart the exporter, because it would forget them.
-            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDiscoveryFailing'
-
-      # The wait is longer than the reboot of a seed. No other alert shows this fault before the exporter's next start.
-      - alert: NomadSeedsDown
-        expr: |
-          max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_answering_seeds[3m])) == 0
-          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_exporter_discovery_failing[3m])
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadSeedsDown"})
-        for: 20m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            No seed of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} answers. After a restart, the exporter
-            would find no agent.
-          description: >-
-            Discovery goes on through the servers that the exporter already knows. Do not restart the exporter before a seed
-            answers. First look: `curl -s localhost:9441/` on the exporter's machine, which names the seed.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadSeedsDown'
-
-      # Either a network is missing from the configuration, or a stranger has joined the cluster.
-      - alert: NomadAgentsRefused
-        expr: |
-          max by (job, nomad_cluster, nomad_region, reason) (last_over_time(nomad_exporter_discovery_refused_agents[3m])) > 0
-          or on (job, nomad_cluster, nomad_region, reason) group by (job, nomad_cluster, nomad_region, reason) (nomad:alert:held{alertname="NomadAgentsRefused"})
-        for: 10m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            The exporter refuses to poll {{ $value }} of the agents of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }},
-            with the reason {{ $labels.reason }}.
-          description: >-
-            The exporter sends these agents no token. Find out whose they are before you allow them.
-            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentsRefused'
-
-  # Failed polls, and the certificates, tokens and ACLs that control the access to agents.
-  - name: nomad-access
-    rules:
-      # A cluster without ACLs is a choice, but a single agent without them is a mistake.
-      - record: nomad:agent_acl_off:instance
-        expr: |
-          last_over_time(nomad_agent_acl_enabled[3m]) == 0
-          and on (job, nomad_cluster) last_over_time(nomad_agent_acl_enabled[3m]) == 1
-
-      # The seconds that are left of each certificate and token that expires soon, or has expired. A week leaves time for a
-      # renewal by hand. For a token, the limit is also a share of its validity, because a workload identity lives for
-      # only an hour.
-      - record: nomad:credential_expiring:instance
-        expr: |
-          label_replace(
-            last_over_time(nomad_agent_certificate_expiry_timestamp_seconds[3m]) - time() < 604800,
-            "credential", "agent_certificate", "", ""
-          )
-          or label_replace(
-            last_over_time(nomad_exporter_client_certificate_expiry_timestamp_seconds[3m]) - time() < 604800,
-            "credential", "client_certificate", "", ""
-          )
-          or label_replace(
-            last_over_time(nomad_exporter_token_expiry_timestamp_seconds[3m]) - time()
-            < clamp_max(0.2 * last_over_time(nomad_exporter_token_validity_seconds[3m]), 604800),
-            "credential", "token", "", ""
-          )
-
-      # The agents that any alert of this group can be about. The rules below then need not read the series of all agents.
-      - record: nomad:agent_access_fault:view
-        expr: |
-          nomad:agent_info:view and on (job, instance, nomad_cluster, agent) (
-            nomad:agent_acl_off:instance or nomad:credential_expiring:instance or last_over_time(nomad_exporter_poll_failing[5m])
-          )
-
-      # The agents of each exporter that had a failed poll in the last 5 minutes.
-      - record: nomad:agent_poll_failed:view
-        expr: |
-          nomad:agent_access_fault:view and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing[5m])
-
-      # Each expiring credential once, however many exporters report it.
-      - record: nomad:credential_expiring:seconds
-        expr: |
-          min by (job, nomad_cluster, nomad_region, agent, member, credential) (
-            nomad:credential_expiring:instance
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_access_fault:view
-          )
-          or nomad:credential_expiring:seconds and on (job, nomad_cluster) nomad:alert:held{alertname=~".+Expiring"}
-
-      # One alert for each reason, because a rejected token concerns every agent. Dead agents have their own alerts.
-      # At a connection limit, polls succeed whenever they get a connection. So a lower share counts, and discovery does, too.
-      - alert: NomadPollFailing
-        expr: |
-          count by (job, nomad_cluster, nomad_region, reason) (
-            max by (job, nomad_cluster, nomad_region, agent, member, role, exporter, reason) (
-              (
-                sum by (job, instance, nomad_cluster, agent, source, reason) (
-                  count_over_time(nomad_exporter_poll_failing[5m])
-                )
-                > on (job, instance) group_left ()
-                0.9 * sum by (job, instance) (count_over_time(nomad_exporter_build_info[5m]))
-              )
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_poll_failed:view
-            )
-            unless on (job, nomad_cluster, nomad_region, agent, member, role, exporter) nomad:agent_silent:info
-            # A client that reaches no server cannot validate the token. The alert about its node says why.
-            unless on (job, nomad_cluster, agent)
-              nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", cause="servers_unreachable"}
-            # A machine that was rebuilt and has not joined also has its own alert.
-            unless on (job, nomad_cluster, agent, reason) label_replace(
-              last_over_time(nomad_problem_start_timestamp_seconds{cause=~"not_yet_voter|not_registered"}[3m]), "reason", "other_agent", "", ""
-            )
-          )
-          or group by (job, nomad_cluster, nomad_region, reason) (
-            (
-              count_over_time(nomad_exporter_discovery_failing{reason="connection_limit"}[5m])
-              or count_over_time(nomad_exporter_poll_failing{reason="connection_limit"}[5m])
-                * on (job, instance, nomad_cluster, agent) group_left (nomad_region) nomad:agent_poll_failed:view
-            )
-            > on (job, instance) group_left () 0.5 * sum by (job, instance) (count_over_time(nomad_exporter_build_info[5m]))
-          )
-          or on (job, nomad_cluster, nomad_region, reason) group by (job, nomad_cluster, nomad_region, reason) (nomad:alert:held{alertname="NomadPollFailing"})
-        for: 2m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            {{ if eq $labels.reason "connection_limit" -}}
-            The exporter's address has reached http_max_conns_per_client in
-            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}, so its requests fail.
-            {{- else -}}
-            Polls of {{ $value }} {{ if eq $value 1.0 }}agent{{ else }}agents{{ end }} of
-            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} fail with the reason {{ $labels.reason }}.
-            {{- end }}
-          description: >-
-            The exporter lacks some of the data that it needs, and has no evidence that these agents are dead. Do not restart
-            them for this alert. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPollFailing'
-
-      # The newest answer of the agents with failed polls is more than 20 seconds older than the scrape that reports it.
-      # The `unless` stops the alert if an exporter that is being scraped has further agents in the region.
-      # This alert does not wait, because the verdicts expire --poll.max-age after the last answer.
-      - alert: NomadAllPollsFailing
-        expr: |
-          min by (job, nomad_cluster, nomad_region) (
-            max by (job, instance) (timestamp(nomad_exporter_build_info))
-            - on (job, instance) group_right () max by (job, instance, nomad_cluster, nomad_region) (
-              nomad_exporter_poll_last_success_timestamp_seconds{source="health"}
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region) nomad:agent_poll_failed:view
-            )
-          ) > 20
-          and on (job, nomad_cluster, nomad_region) (
-            nomad:agent_poll_failed:view
-            and on (job, instance, nomad_cluster, agent)
-              nomad_exporter_poll_failing{source="health", reason=~"certificate_expired|credentials|dns|internal|proxy|tls|unauthorized"}
-          )
-          unless on (job, nomad_cluster, nomad_region) (
-            nomad:region_agents:count and on (job, instance) nomad_exporter_build_info
-            unless nomad:region_agents:count <= count by (job, instance, nomad_cluster, nomad_region) (nomad:agent_poll_failed:view)
-          )
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadAllPollsFailing"})
-        for: 0s
-        # The alert lasts until the alerts that it inhibits have ended.
-        keep_firing_for: 2m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            The exporter gets no answer from any agent of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}, so the
-            state of Nomad is unknown. Polls fail because of an expired or rejected certificate, credentials, DNS, a proxy
-            or an internal error.
-          description: >-
-            The exporter will soon report all agents as not ready, and a load balancer that asks the exporter will stop using
-            them. If the CA has expired, the agents cannot connect to each other either. Do not restart Nomad.
-            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllPollsFailing'
-
-      - alert: NomadAclOff
-        expr: |
-          min by (job, nomad_cluster, nomad_region, agent, member) (
-            nomad:agent_acl_off:instance
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_access_fault:view
-          )
-          or on (job, nomad_cluster, nomad_region, agent, member) group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadAclOff"})
-        for: 2m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has
-            ACLs disabled, although another agent of the cluster has them enabled.
-          description: >-
-            The agent may accept requests without a token. Set `enabled = true` in its block `acl`, which needs a restart.
-            Restart a running server only if this command on the exporter's machine allows it:
-            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAclOff'
-
-      - alert: NomadCertificateExpiring
-        expr: |
-          min without (credential) (nomad:credential_expiring:seconds{credential="agent_certificate"}) < 86400
-        for: 2m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations:
-          summary: &certificate_expires >-
-            The certificate of {{ or $labels.member $labels.agent }} of
-            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
-            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
-          description: &renew_certificate >-
-            Whoever verifies the certificate cannot connect to this agent after the expiry. Renew the certificate, then run
-            `systemctl reload nomad` on the agent's machine. No restart is needed.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCertificateExpiring'
-
-      - alert: NomadCertificateExpiring
-        expr: |
-          min without (credential) (nomad:credential_expiring:seconds{credential="agent_certificate"})
-        for: 2m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: *certificate_expires
-          description: *renew_certificate
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCertificateExpiring'
-
-      # No metric has the expiry of the jobs token, so its problem stands in for that.
-      - alert: NomadExporterTokenExpiring
-        expr: |
-          min by (job, nomad_cluster, nomad_region) (nomad:credential_expiring:seconds{credential="token"})
-          or group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_problem_start_timestamp_seconds{kind="jobs_token_expiring"}[90s]))
-          or on (job, nomad_cluster, nomad_region) group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadExporterTokenExpiring"})
-        for: 1m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            {{ with printf `sort(nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"token_expiring|jobs_token_expiring"})`
-            $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
-            {{ . | first | label "summary" }}
-            {{- else -}}
-            The exporter's token for {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
-            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
-            {{- end }}
-          description: >-
-            Without its tokens, the exporter cannot read the agents or the jobs. Write a new token to the token's file.
-            No restart is needed. First look: `nomad acl token self`, with the expiring token in NOMAD_TOKEN.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterTokenExpiring'
-
-      - alert: NomadExporterCertificateExpiring
-        expr: |
-          min by (job, nomad_cluster, nomad_region) (nomad:credential_expiring:seconds{credential="client_certificate"}) < 86400
-        for: 2m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations:
-          summary: &client_certificate_expires >-
-            The exporter's client certificate for {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
-            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
-          description: &replace_client_certificate >-
-            Agents that verify the certificate reject all polls after the expiry. Replace the files of the certificate and its
-            key. No restart is needed.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
-
-      - alert: NomadExporterCertificateExpiring
-        expr: |
-          min by (job, nomad_cluster, nomad_region) (nomad:credential_expiring:seconds{credential="client_certificate"})
-        for: 2m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: *client_certificate_expires
-          description: *replace_client_certificate
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
-
-  # No alert needs these records. They are for your own rules and queries.
-  - name: nomad-records
-    rules:
-      # The task drivers that a running node has detected, and reports as unhealthy. The series of a driver ends when the
-      # driver recovers. So earlier samples count only if the newest scrape has no list of nodes.
-      - record: nomad:node_driver_unhealthy:info
-        expr: |
-          group by (job, nomad_cluster, nomad_region, agent, driver) (
-            nomad_node_driver_failing
-            or last_over_time(nomad_node_driver_failing[3m]) unless on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes
-          )
-
-  # No alert needs these records either. They have a series for every client, so they are evaluated less often.
-  - name: nomad-records-of-clients
+  - name: nomad-deprecated-5
     interval: 2m
     rules:
       # Each name of an agent once, with its region if it has ever reported one.
