@@ -11,6 +11,9 @@ SPEED = 20.0
 MAX_SPEED = 100.0
 """At a higher speed, the shortest range would have too few samples."""
 
+SPEED_VARIABLE = "NOMAD_SIM_ALERT_SPEED"
+"""The variable that tells the exporter the speed. Most alerts wait there, and not in their rule."""
+
 SCRAPE_SECONDS = 30.0
 """A usual scrape interval in production."""
 
@@ -27,13 +30,6 @@ _DURATION = re.compile(
     re.MULTILINE,
 )
 
-_CONFIRMED_AGENT_PROBLEM = re.compile(r'confirmed="true", (?P<matchers>kind=.*?\})')
-
-_PROBLEM = re.compile(r"(?<=[ (])nomad_problem_start_timestamp_seconds(?:\{(?P<matchers>.*?)\})?")
-
-_REBOOT_SECONDS = 180.0
-"""About how long the exporter waits before it confirms the problem of an agent or a node."""
-
 
 def speed(pace: float) -> float:
     """Return how much faster alerts are than in production, for a cluster with this pace."""
@@ -46,17 +42,10 @@ def production_rules(name: str = RULE_FILES[0]) -> str:
 
 
 def speed_up(rules: str, factor: float) -> str:
-    """Return the rules with each duration divided by ``factor``, in milliseconds.
-
-    The exporter confirms problems in real time, which cannot be sped up. So the returned rules about agents and nodes
-    do not wait for that confirmation, but for a shortened time since the problem began. No rule waits for the
-    series of an ended problem to go.
-    """
+    """Return the rules with each duration divided by ``factor``, in milliseconds."""
 
     def divide(found: re.Match[str]) -> str:
         seconds = int(found["number"]) * _UNITS[found["unit"]]
         return f"{found['before']}{round(1000 * seconds / factor)}ms"
 
-    rules = _PROBLEM.sub(r'nomad_problem_start_timestamp_seconds{cause!="ended", \g<matchers>}', rules)
-    rules = _CONFIRMED_AGENT_PROBLEM.sub(rf"\g<matchers> < time() - {_REBOOT_SECONDS / factor:g}", rules)
     return _DURATION.sub(divide, rules)

@@ -9,8 +9,8 @@ import os
 import shutil
 import signal
 import sys
-from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from nomad_sim import alerts
@@ -70,6 +70,7 @@ class Program:
     command: tuple[str, ...]
     host: str
     port: int
+    variables: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def url(self) -> str:
@@ -82,7 +83,10 @@ def exporter_program(options: Options, setups: Sequence[Setup], credentials: Cre
     listen_address = join_host_port(options.host, options.exporter_port)
     # -P: no module in the current folder is imported.
     command = (sys.executable, "-P", "-m", "nomad_exporter", "--config.file", str(file), "--log.level", "error")
-    return Program(EXPORTER, (*command, "--web.listen-address", listen_address), options.host, options.exporter_port)
+    variables = {alerts.SPEED_VARIABLE: str(alerts.speed(options.pace))} if options.prometheus else {}
+    return Program(
+        EXPORTER, (*command, "--web.listen-address", listen_address), options.host, options.exporter_port, variables
+    )
 
 
 def write_exporter_config(options: Options, setups: Sequence[Setup], credentials: Credentials, folder: Path) -> Path:
@@ -227,6 +231,7 @@ async def start_process(program: Program) -> Process:
     """Start a program, without the user's ``NOMAD_*`` variables, which would configure the exporter."""
     # In its own session, the program does not receive Ctrl-C, so that the demo stops everything in order.
     environment = {name: value for name, value in os.environ.items() if not name.startswith("NOMAD_")}
+    environment.update(program.variables)
     process = await asyncio.create_subprocess_exec(
         *program.command, stdin=asyncio.subprocess.DEVNULL, env=environment, start_new_session=True
     )

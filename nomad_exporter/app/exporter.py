@@ -91,6 +91,7 @@ class Exporter:
         notify: Notify = lambda _: True,
         on_fleet: Callable[[bool], None] = lambda _: None,
         runtime: Runtime = SYSTEM_RUNTIME,
+        alert_speed: float = 1.0,
     ) -> None:
         self._runtime = runtime
         self._clock = runtime.clock
@@ -114,7 +115,7 @@ class Exporter:
         self._regions = RegionStore(render_listing)
         self._event_log = EventLog(self._clock)
         self._watch = Watch(self._event_log, lambda: self.site, self._clock, self._hasten_verdicts)
-        self._recorder = Recorder(lambda: self.site, self._clock, self._watch.log_changes)
+        self._recorder = Recorder(lambda: self.site, self._clock, self._watch.log_changes, alert_speed)
         self._problems_text = ProblemsText()
 
         self._tokens = Tokens(self._clock)

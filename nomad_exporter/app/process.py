@@ -22,6 +22,7 @@ from nomad_exporter.config.web_current import WEB_WATCH_SECONDS, CurrentWebConfi
 from nomad_exporter.http_server.guard import WebConfig
 from nomad_exporter.http_server.server import CallSoon, Listener, serve
 from nomad_exporter.http_server.systemd import alive_interval, notifier
+from nomad_exporter.problems.record.alert_speed import SPEED_VARIABLE
 
 _log = logs.get_logger(__name__)
 
@@ -44,6 +45,7 @@ def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None)
         file_limit=files.limit,
         notify=notifier(os.environ),
         on_fleet=set_switch_interval,
+        alert_speed=float(os.environ.get(SPEED_VARIABLE, "1")),
     )
     listeners = open_listeners(config.server, web, lambda: exporter.site, files.connections)
     _log_start(config, web.value, listeners, files.limit)

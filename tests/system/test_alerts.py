@@ -26,7 +26,7 @@ WITH_TLS = [name for name, incident in INCIDENTS.items() if incident.alerts and 
 WITH_TELEMETRY = "job-does-not-fit"
 """An incident with an alert about Nomad's own telemetry, for which Prometheus must find and scrape the agents."""
 
-HEALTHY = "min(nomad:cluster_failure_tolerance:best) == 1"
+HEALTHY = "min(nomad_cluster_failure_tolerance) == 1"
 """The exporter knows the voters of all clusters, and any one of them can be lost."""
 
 

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 from trustme import CA
 
-from nomad_sim.alerts import production_rules, speed_up
+from nomad_sim.alerts import SPEED_VARIABLE, production_rules, speed_up
 from tests.support.agents import RecordedAgent
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
@@ -170,7 +170,8 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
         files = [folder / name for name in FILES]
         for file in (*files, folder / "original.yml"):
             file.write_text(json.dumps(config))
-        first, second = (stack.enter_context(running("--config.file", str(file))) for file in files)
+        env = {SPEED_VARIABLE: str(SPEED)}
+        first, second = (stack.enter_context(running("--config.file", str(file), env=env)) for file in files)
         yield Pair((first, second), folder, demo)
 
 
@@ -178,7 +179,7 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
 def prometheus(pair: Pair, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]:
     rules = speed_up(production_rules(), SPEED)
     with scraping([exporter.url for exporter in pair.exporters], tmp_path_factory.mktemp("rules"), rules) as started:
-        eventually(lambda: started.query("nomad:cluster_has_leader:best == 1"), PATIENCE, LONG_INTERVAL)
+        eventually(lambda: started.query("nomad_cluster_has_leader == 1"), PATIENCE, LONG_INTERVAL)
         yield started
 
 

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_sim.alerts import production_rules, speed_up
+from nomad_sim.alerts import SPEED_VARIABLE, production_rules, speed_up
 from tests.support import prometheus
 from tests.support.alertmanager import running_alertmanager
 from tests.support.browser import NARROW, WIDE, browser, opened
 from tests.support.demo import PATIENT_POLLS, running_demo
+from tests.support.exporter import running
 from tests.support.waiting import LONG_INTERVAL, eventually, eventually_equal
 
 pytestmark = pytest.mark.slow
@@ -43,8 +44,11 @@ def lost_quorum(demo, alertmanager, tmp_path_factory):
     """Kill two servers while Prometheus watches, and yield when its two alerts about that are firing."""
     folder = tmp_path_factory.mktemp("prometheus")
     rules = speed_up(production_rules(), SPEED)
-    with prometheus.scraping([demo.exporter], folder, rules, SCRAPE_INTERVAL, alertmanager.url) as watching:
-        eventually(lambda: watching.query("nomad:cluster_failure_tolerance:best == 1"), LONGEST, LONG_INTERVAL)
+    with (
+        running("--config.file", str(demo.config_file), env={SPEED_VARIABLE: str(SPEED)}) as exporter,
+        prometheus.scraping([exporter.url], folder, rules, SCRAPE_INTERVAL, alertmanager.url) as watching,
+    ):
+        eventually(lambda: watching.query("nomad_cluster_failure_tolerance == 1"), LONGEST, LONG_INTERVAL)
         assert watching.firing_names() == set()
         assert demo.run_incident("quorum-lost/1").ok
         eventually(lambda: watching.firing_names() >= {"NomadQuorumLost", "NomadNoLeader"}, LONGEST, LONG_INTERVAL)

@@ -30,6 +30,8 @@ class Context:
     situation: Situation
     problems: Sequence[Problem]
     all_clears: Mapping[ProblemKey, PendingAllClear]
+    speed: float = 1.0
+    """How much faster than real time the waits of alerts pass. Only the demo changes it."""
 
     def present(self, region: RegionKey, *kinds: Kind) -> list[Problem]:
         """Return the present problems of a region that have one of these kinds."""

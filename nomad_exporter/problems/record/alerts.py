@@ -194,7 +194,7 @@ def _with_problem(key: AlertKey, candidate: _Candidate, before: Alerts, context:
         is_old = not before.seen.issuperset(_places_of(key.row, key.region, context))
         alert = Alert(problem, now, is_old)
     labels = alert.labels
-    if not labels and key.row.begins(problem, context, now.since(alert.first_seen)):
+    if not labels and key.row.begins(problem, context, now.since(alert.first_seen) * context.speed):
         labels = _labels_of(key, candidate.subject, context)
     due_at = (alert.due_at or now.wall) if _is_blind(key, context) else now.wall
     return Alert(problem, alert.first_seen, alert.is_old, labels, due_at)

@@ -13,6 +13,7 @@ from nomad_exporter.problems.finders.all_problems import find_problems, worst_fi
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, as_last_seen, since_instant, with_causes_from
 from nomad_exporter.problems.record.alert_context import Context
+from nomad_exporter.problems.record.alert_speed import speed_up
 from nomad_exporter.problems.record.alerts import Alerts, next_alerts
 from nomad_exporter.problems.record.events import step_events
 from nomad_exporter.problems.record.record import Record, Step, exported, first_record, next_step
@@ -55,11 +56,16 @@ class Recorder:
     """
 
     def __init__(
-        self, knowledge: Callable[[], Knowledge], clock: Clock, log: Callable[[Sequence[Event]], None]
+        self,
+        knowledge: Callable[[], Knowledge],
+        clock: Clock,
+        log: Callable[[Sequence[Event]], None],
+        alert_speed: float = 1.0,
     ) -> None:
         self._knowledge = knowledge
         self._clock = clock
         self._log = log
+        self._alert_speed = alert_speed
         self._record = first_record(clock())
         self._steady_state = SteadyState((), self._record.at, 0.0)
         self._trouble = _NOT_YET
@@ -96,7 +102,8 @@ class Recorder:
 
     def _next_alerts(self, situation: Situation, record: Record) -> Alerts:
         before = self._record.alerts or Alerts(started=record.at, at=record.at)
-        return next_alerts(before, Context(situation, [*record.problems, *record.implied], record.all_clears))
+        context = Context(situation, [*record.problems, *record.implied], record.all_clears)
+        return next_alerts(before, speed_up(context, self._alert_speed))
 
     @property
     def is_calm(self) -> bool:

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.problems.record.alert_speed import SPEED_VARIABLE
 from nomad_sim import processes
 from nomad_sim.certificates import CertificateFiles
 from nomad_sim.layout import setups
@@ -45,6 +46,15 @@ def test_exporter_configuration_has_all_agents(tmp_path: Path) -> None:
     assert checked.returncode == 0
     assert "s1 at http://127.0.0.1:20000" in checked.stdout
     assert "serving on 127.0.0.1:9441" in checked.stdout
+
+
+@pytest.mark.parametrize(("has_prometheus", "expected"), [(False, {}), (True, {SPEED_VARIABLE: "40.0"})])
+def test_alerts_are_faster_only_with_prometheus(has_prometheus: bool, expected: dict[str, str], tmp_path: Path) -> None:
+    options = replace(OPTIONS, prometheus=has_prometheus, pace=2)
+
+    program = processes.exporter_program(options, setups(options, None), Credentials(), tmp_path)
+
+    assert program.variables == expected
 
 
 def test_credentials_are_passed_as_files(tmp_path: Path) -> None:
