@@ -407,11 +407,10 @@ def test_runbooks_are_at_another_address() -> None:
     project, changed = alerts(rules()), alerts(rules(runbooks=WIKI))
 
     for (name, severity), rule in changed.items():
-        exporter = rule["annotations"].pop("exporter_url")
-        assert f"{exporter}/runbooks#{name}" == project[name, severity]["annotations"]["runbook_url"]
-    assert {rule["annotations"].pop("runbook_url") for rule in changed.values()} == {
-        f"{WIKI}#{rule['annotations'].pop('runbook_url').rpartition('#')[2].lower()}" for rule in project.values()
-    }
+        shipped = project[name, severity]["annotations"]
+        exporter = shipped.pop("runbook_url").removesuffix(f"/runbooks#{name}")
+        assert rule["annotations"].pop("exporter_url") == shipped.pop("exporter_url", exporter)
+        assert rule["annotations"].pop("runbook_url") == f"{WIKI}#{name.lower()}"
     assert changed == project, "something else has changed"
 
 
@@ -421,7 +420,11 @@ def test_alerts_and_dashboards_link_to_the_ingress() -> None:
     found = render({**EVERYTHING, **INGRESS_OF_README})
 
     for (name, _), rule in alerts(found["PrometheusRule"]["spec"]).items():
-        assert rule["annotations"]["runbook_url"] == f"{runbooks}#{name}"
+        link = rule["annotations"]["runbook_url"]
+        if name == "NomadExporterDown":
+            assert link.endswith(runbooks + "#NomadExporterDown{{ else }}{{ $externalURL }}/targets{{ end }}")
+        else:
+            assert link == f"{runbooks}#{name}"
     assert found["ConfigMapList"] == render({**EVERYTHING, "prometheusRule": {"runbooks": runbooks}})["ConfigMapList"]
 
 

@@ -28,8 +28,14 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
     {{- $isEnabled := true }}
     {{- if $rule.alert }}
       {{- /* Notifications also derive their link to the status page from this annotation. */}}
-      {{- with $ingressUrl }}
-        {{- $_ := set $rule.annotations "runbook_url" (printf "%s/runbooks#%s" . $rule.alert) }}
+      {{- if and $ingressUrl $rule.annotations.exporter_url }}
+        {{- /* The alert about a missing exporter keeps its other link for the time when the Ingress has no backend. */}}
+        {{- $link := replace `http://{{ . | first | label "instance" }}` $ingressUrl $rule.annotations.runbook_url }}
+        {{- $_ := set $rule.annotations "runbook_url" $link }}
+        {{- $exporter := replace `http://{{ . | first | label "instance" }}` $ingressUrl $rule.annotations.exporter_url }}
+        {{- $_ := set $rule.annotations "exporter_url" $exporter }}
+      {{- else if $ingressUrl }}
+        {{- $_ := set $rule.annotations "runbook_url" (printf "%s/runbooks#%s" $ingressUrl $rule.alert) }}
       {{- end }}
       {{- /* From the general to the special: the last change counts. */}}
       {{- $ofAlert := get $values.alerts $rule.alert | default dict }}
