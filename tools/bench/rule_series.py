@@ -11,6 +11,7 @@ from tempfile import TemporaryDirectory
 
 from prometheus_client.samples import Sample
 
+from nomad_exporter.problems.metrics import DUE, JUDGED
 from tests.support import telemetry
 from tests.support.exporter import POLL_ONCE, Exporter, running
 from tools.bench import fleet
@@ -45,18 +46,19 @@ def scrape_exporter(server: str, client: str, size: int) -> Sequence[Series]:
             page = _scrape_when_ready(exporter, size)
     # The parser would add _total to the name of each counter.
     samples = telemetry.parse(re.sub(r"(?m)^#.*\n", "", page))
-    return _as_scraped(samples, _EXPORTER_TARGET)
+    scraped = _as_scraped(samples, _EXPORTER_TARGET)
+    return [Series(each.labels, None) if each.labels["__name__"] == JUDGED.name else each for each in scraped]
 
 
 def _scrape_when_ready(exporter: Exporter, size: int) -> str:
-    """Return the first ``/metrics`` response in which all clients are ready and have reported their version."""
+    """Return the first ``/metrics`` response with judged alerts, and with all clients ready and described."""
     deadline = time.monotonic() + MAX_READY_SECONDS
     while time.monotonic() < deadline:
         time.sleep(_RETRY_SECONDS)
         page = exporter.get("/metrics").text
         ready = re.findall(r'\nnomad_agent_ready\{agent="worker-.*\} 1', page)
         described = re.findall(r'\nnomad_agent_info\{agent="worker-.*version="\d', page)
-        if len(ready) == len(described) == size:
+        if len(ready) == len(described) == size and f"\n{JUDGED.name}" in page:
             return page
     raise RuntimeError(f"the exporter has not found {size} ready clients: {exporter.log[-5:]}")
 
@@ -85,6 +87,7 @@ def _as_lost(series: Series) -> Series:
 
 def _problems_of_client(client: Mapping[str, str]) -> Iterator[Series]:
     yield _problem(client, "node_lost")
+    yield _due({**client, "alert": "NomadNodeDown", "topic": "nodes", "subject": client["agent"]})
     yield _problem({**client, "member": client["agent"]}, "client_silent")
     for source in ("health", "self"):
         yield Series({**client, "__name__": "nomad_exporter_poll_failing", "source": source, "reason": "refused"}, 1)
@@ -92,6 +95,7 @@ def _problems_of_client(client: Mapping[str, str]) -> Iterator[Series]:
 
 def _stranded_job(job: Mapping[str, str]) -> Iterator[Series]:
     yield _problem(job, "job_down")
+    yield _due({**job, "alert": "NomadJobDown", "topic": "jobs", "subject": job["nomad_job"], "nomad_fault": "clients"})
     yield Series({**job, "__name__": "nomad_job_state", "state": "unplaceable", "condition": "down"}, 1)
     for count, value in {"wanted": 1, "running": 0, "queued": 1}.items():
         yield Series({**job, "__name__": f"nomad_job_allocations_{count}", "task_group": "app"}, value)
@@ -100,6 +104,11 @@ def _stranded_job(job: Mapping[str, str]) -> Iterator[Series]:
 def _problem(subject: Mapping[str, str], kind: str) -> Series:
     labels = {"kind": kind, "severity": "warning", "confirmed": "true", "nomad_fault": "clients", "summary": kind}
     return Series({**subject, **labels, "__name__": "nomad_problem_start_timestamp_seconds"}, time.time())
+
+
+def _due(alert: Mapping[str, str]) -> Series:
+    scope = f"region {alert['nomad_region']}"
+    return Series({**alert, "__name__": DUE.name, "severity": "warning", "scope": scope}, None)
 
 
 def make_telemetry(exported: Sequence[Series], prefixes: tuple[str, ...]) -> Sequence[Series]:
