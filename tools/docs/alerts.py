@@ -1,30 +1,38 @@
-"""The table of the alerts, from the rules for Prometheus."""
+"""The table of the alerts, from the rules for Prometheus and the exporter's table of alerts."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
 from nomad_exporter.base import durations
+from nomad_exporter.problems.finders.exporter import NO_AGENT_SECONDS
+from nomad_exporter.problems.finders.failed_polls import UNREADABLE_SECONDS
+from nomad_exporter.problems.finders.nodes import MAINTENANCE_SECONDS
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.record import alert_conditions
+from nomad_exporter.problems.record.alert_table import ALERTS, OTHER_PROBLEM, AlertRow
 from nomad_exporter.problems.record.all_clear import SETTLE
 from tools.docs.markdown import format_table
 from tools.rules import Rule, load_alerts
 
 OFFSETS = {
-    "NomadRegionLost": "3m",
-    "NomadClientsUnreachable": "8m",
     "NomadAllocationsQueued": "13m",
     "NomadAllocationsPending": "13m",
     "NomadTaskRestarting": "3m",
 }
 """The alerts whose expression requires that the fault was already there this long ago, which adds to their ``for``."""
 
-WINDOWS = {"NomadQuorumLost": "45s to 90s", "NomadAllPollsFailing": "20s", "NomadClientsNotPolled": "135s"}
-"""The delays of the alerts that wait only inside their expression."""
-
-_OUTAGES = ("NomadQuorumLost", "NomadNoLeader", "NomadLeaderHangs")
-"""The alerts that need no confirmation, but last as long as the series of their problem."""
-
-_CONFIRMATION = "confirmation"
+_WAITS = {
+    ("NomadQuorumLost", "critical"): Kind.QUORUM_LOST.value.wait,
+    ("NomadNoLeader", "critical"): Kind.NO_LEADER.value.wait,
+    ("NomadLeaderHangs", "critical"): Kind.LEADER_HANGS.value.wait,
+    ("NomadAllPollsFailing", "critical"): UNREADABLE_SECONDS,
+    ("NomadDiscoveryFailing", "critical"): NO_AGENT_SECONDS,
+    ("NomadClientsIneligible", "warning"): MAINTENANCE_SECONDS,
+    ("NomadClientsNotReady", "warning"): 600,
+    ("NomadClientsNotPolled", "warning"): 135,
+}
+"""The seconds before the ``for`` of a rule begins, where the first kind of the alert's row does not tell them."""
 
 _ALERTS_BY_NEED = {
     "servers": (
@@ -78,6 +86,7 @@ _ALERTS_BY_NEED = {
     "exporters in one scrape job": ("NomadExportersDisagree",),
     "a scrape within the last day": ("NomadExporterDown",),
     "nothing else": (
+        "NomadOtherProblem",
         "NomadExporterStalled",
         "NomadExporterReloadFailed",
         "NomadExporterTokenExpiring",
@@ -128,24 +137,51 @@ def _times(rules: Sequence[Rule], time_of: Callable[[Rule], str]) -> str:
     return ", ".join(sorted({f"{rule['labels']['severity']}: {time_of(rule)}" for rule in rules}))
 
 
-def _resolves_after(alert: Rule) -> str:
-    if alert["alert"] in _OUTAGES or _fires_after(alert) == _CONFIRMATION:
+def _find_row(rule: Rule) -> AlertRow | None:
+    """Return the exporter's row for a rule, or None if Prometheus judges the alert. A job's row has all severities."""
+    rows = [row for row in (*ALERTS, OTHER_PROBLEM) if row.name == rule["alert"]]
+    of_severity = [row for row in rows if row.severity == rule["labels"]["severity"]]
+    return next(iter(of_severity or rows), None)
+
+
+def _awaits_all_clear(rule: Rule) -> bool:
+    row = _find_row(rule)
+    return row is not None and row.lasts is not alert_conditions.never
+
+
+def _resolves_after(rule: Rule) -> str:
+    if _awaits_all_clear(rule):
         return durations.text(SETTLE)
-    if alert["alert"] == "NomadAllocationsFailing":
+    if rule["alert"] == "NomadAllocationsFailing":
         return "up to 4m"
-    return _wait(alert.get("keep_firing_for", "0s"))
+    return _format_wait(durations.seconds(rule.get("keep_firing_for", "0s")))
 
 
-def _fires_after(alert: Rule) -> str:
-    name = alert["alert"]
-    if name in WINDOWS:
-        return WINDOWS[name]
-    if "confirmed" in alert["expr"] and alert["for"] == "0s":
-        return _CONFIRMATION
-    if name in OFFSETS:
-        return durations.text(durations.seconds(alert["for"]) + durations.seconds(OFFSETS[name]))
-    return _wait(alert["for"])
+def seconds_until_firing(rule: Rule) -> float | None:
+    """Return how long the exporter and the rule wait together, or None if that depends on the evidence."""
+    wait = _wait_before_for(rule)
+    if wait is None:
+        return None
+    return wait + durations.seconds(rule["for"])
 
 
-def _wait(duration: str) -> str:
-    return "at once" if duration == "0s" else duration
+def _wait_before_for(rule: Rule) -> float | None:
+    key = (rule["alert"], rule["labels"]["severity"])
+    if key in _WAITS:
+        return _WAITS[key]
+    row = _find_row(rule)
+    if row is None:
+        return durations.seconds(OFFSETS.get(rule["alert"], "0s"))
+    # A cause and its effects share their all-clear, and are also confirmed together.
+    if _awaits_all_clear(rule):
+        return None
+    return row.kinds[0].value.wait
+
+
+def _fires_after(rule: Rule) -> str:
+    seconds = seconds_until_firing(rule)
+    return "confirmation" if seconds is None else _format_wait(seconds)
+
+
+def _format_wait(seconds: float) -> str:
+    return durations.text(seconds) if seconds else "at once"

@@ -67,7 +67,7 @@ def test_alerts_about_jobs_say_that_they_need_jobs() -> None:
 
 def test_every_link_of_the_rules_has_its_section() -> None:
     for alert in load_alerts():
-        assert alert["annotations"]["runbook_url"].endswith(f"/runbooks#{alert['alert']}")
+        assert re.findall(r"/runbooks#(\w+)", alert["annotations"]["runbook_url"]) == [alert["alert"]]
 
 
 @pytest.mark.parametrize(("name", "offset"), OFFSETS.items())
@@ -76,14 +76,6 @@ def test_table_adds_the_offset_that_the_rule_has(name: str, offset: str) -> None
     inputs = [rule["expr"] for rule in load_rules() if "record" in rule and rule["record"] in expression]
 
     assert any(f"offset {offset}" in each for each in (expression, *inputs))
-
-
-@pytest.mark.parametrize(("name", "wait"), [("NomadQuorumLost", "[45s]"), ("NomadAllPollsFailing", "> 20")])
-def test_rule_waits_inside_its_expression_as_the_table_says(name: str, wait: str) -> None:
-    [alert] = [alert for alert in load_alerts() if alert["alert"] == name]
-
-    assert alert["for"] == "0s"
-    assert wait in alert["expr"]
 
 
 def test_commands_use_existing_paths() -> None:

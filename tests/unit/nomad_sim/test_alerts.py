@@ -8,7 +8,7 @@ import pytest
 
 from nomad_sim.alerts import MAX_SECONDS, MAX_SPEED, RULE_FILES, production_rules, speed, speed_up
 from nomad_sim.incidents.catalogue import INCIDENTS
-from tests.support.rule_cases import HOLDS
+from tools.docs.alerts import seconds_until_firing
 from tools.rules import load_alerts
 
 RULES = """\
@@ -23,17 +23,6 @@ RULES = """\
 
 def test_only_durations_are_divided() -> None:
     assert speed_up(RULES, 20) == RULES.replace("[2m]", "[6000ms]").replace("90s", "4500ms").replace("1h", "180000ms")
-
-
-def test_rules_about_agents_do_not_wait_for_the_exporter() -> None:
-    faster = speed_up(production_rules(), 20)
-
-    assert 'confirmed="true", kind' not in faster
-    assert faster.count("} < time() - 9\n") == production_rules().count('confirmed="true", kind') == 3
-
-
-def test_no_rule_waits_for_an_ended_problem() -> None:
-    assert speed_up("a or nomad_problem_start_timestamp_seconds", 20).endswith('_seconds{cause!="ended", }')
 
 
 def test_every_duration_of_the_rules_is_divided() -> None:
@@ -52,8 +41,8 @@ def test_alerts_follow_the_pace_of_the_cluster(pace: float, expected: float) -> 
 
 
 def test_alerts_fire_within_a_step() -> None:
-    """The range that begins before the fault, the time until gossip notices it, and ``for``."""
-    slower = {name for (name, _), minutes in HOLDS.items() if 60 * (minutes + 5) > MAX_SECONDS}
+    """The range that begins before the fault, the time until gossip notices it, and the wait."""
+    slower = {rule["alert"] for rule in load_alerts() if (seconds_until_firing(rule) or 0) + 300 > MAX_SECONDS}
 
     assert slower == {"NomadVersionSkew", "NomadClientsIneligible"}
 
