@@ -1158,8 +1158,11 @@ groups:
       - record: nomad_internal:only_agent:info
         expr: |
           label_replace(
-            group by (job, instance, nomad_cluster, nomad_region, agent, member, role) (last_over_time(nomad_agent_info[3m])),
-            "nomad_fault", "${1}s", "role", "(server|client).*"
+            label_replace(
+              group by (job, instance, nomad_cluster, nomad_region, agent, member, role) (last_over_time(nomad_agent_info[3m])),
+              "nomad_fault", "servers", "role", "server.*"
+            ),
+            "nomad_fault", "clients", "role", "client"
           )
           and on (job, instance) count by (job, instance) (last_over_time(nomad_agent_live[3m])) == 1
 
