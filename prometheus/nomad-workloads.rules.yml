@@ -19,9 +19,18 @@
 #   0.05        NomadNodeMemoryLow: the share of the memory that is available.
 #   90          NomadNodeDiskLow: the percentage of the space or of the inodes that is used.
 #   [7d]        NomadTelemetryMissing: how long the telemetry of a region is missed after its last successful scrape.
+#   [3h]        NomadTelemetryMissing, NomadTelemetryIncomplete: how long they last while no exporter is there.
+#
+# Records named nomad_internal:* can change in any release. A record named *:switch is above 0 when something begins,
+# 0 when it ends, and absent otherwise. So last_over_time() tells which of the two happened last.
+#
+# The order in a group matters: a rule reads what the rules above it have just recorded, and with `offset 1s` what they
+# recorded at the evaluation before. That needs Prometheus' own rule engine: on vmalert, NomadAllocationsFailing,
+# NomadAllocationsLost and NomadTaskRestarting may never fire, and NomadAllocationsPending can fire wrongly.
 #
 # In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
 groups:
+  # What the exporter knows about jobs.
   # Servers label their series with a job's ID, but clients label those of tasks with its name. The name of a periodic or
   # dispatched run is its ID.
   - name: nomad-workloads-names
@@ -44,9 +53,137 @@ groups:
           and on (nomad_cluster, nomad_region, nomad_namespace, exported_job)
             count without (nomad_job) (last_over_time(nomad:job_name:info[70m])) == 1
 
-  # The order matters: a rule reads what the rules above it have just recorded, and with `offset 1s` what they recorded
-  # at the evaluation before. That needs Prometheus' own rule engine: on vmalert, NomadAllocationsFailing,
-  # NomadAllocationsLost and NomadTaskRestarting may never fire, and NomadAllocationsPending can fire wrongly.
+      # Jobs whose problem has ended in the last hour. Their alerts from telemetry end at once. These alerts would otherwise
+      # outlast the alert about the problem, which inhibits them, and be sent after the repair.
+      - record: nomad:job_repaired:info
+        expr: |
+          group by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            last_over_time(nomad_internal:job_and_node_alerts:due{nomad_job!="", alert!="NomadDeploymentAwaitsPromotion"}[1h])
+              unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_internal:job_and_node_alerts:due
+            or nomad_problem_start_timestamp_seconds{cause="ended", nomad_job!="", kind!="deployment_waits"}
+          )
+
+  - name: nomad-workloads-tasks
+    rules:
+      # Nomad's counter of restarts. It is 0 after Nomad has dropped it, and absent while a scrape fails.
+      - record: nomad_internal:task_restarts:count
+        expr: |
+          max by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task, agent, alloc_id) (
+            label_replace(label_replace(
+              nomad_client_allocs_restart{agent!=""}
+              or 0 * last_over_time(nomad_client_allocs_restart{agent!=""}[1h])
+                unless on (nomad_cluster, nomad_region, agent) up{agent!=""} == 0,
+              "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
+              "nomad_namespace", "$1", "namespace", "(.+)")
+          )
+
+      # Restarts since the evaluation before. increase() misses them: the counter begins at 1, and Nomad drops it a minute
+      # after the last restart.
+      - record: nomad:task_restarts:increase
+        expr: |
+          (
+            nomad_internal:task_restarts:count - last_over_time(nomad_internal:task_restarts:count[1h] offset 1s) >= 0
+            or nomad_internal:task_restarts:count
+          ) > 0
+
+      # The recent restarts of tasks that restart again and again, until they end. By allocation, because a restart of a
+      # whole job is no fault. The job's ID replaces its name only here, so that no count is split when a name becomes known.
+      - record: nomad:task_restarting:count
+        expr: |
+          max without (exported_job) (
+            label_replace(sum_over_time(nomad:task_restarts:increase[1h]), "exported_job", "$1", "nomad_job", "(.+)")
+              * on (nomad_cluster, nomad_region, nomad_namespace, exported_job) group_left (nomad_job) nomad:job_alias:info
+            or ignoring (nomad_job, exported_job) sum_over_time(nomad:task_restarts:increase[1h])
+          ) >= 4
+          unless on (nomad_cluster, alloc_id, task) last_over_time(nomad_client_allocs_complete[1h])
+          unless on (nomad_cluster, alloc_id, task) last_over_time(nomad_client_allocs_failed[1h])
+
+      - alert: NomadTaskRestarting
+        expr: |
+          sum without (agent, alloc_id) (nomad:task_restarting:count and nomad:task_restarting:count offset 3m)
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
+          # The job was muted, and then purged.
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            last_over_time(nomad_job_muted[70m])
+            unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_info[3m])
+          )
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_repaired:info
+        for: 2m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
+            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} restarted {{ $value }} times in an hour.
+          description: >-
+            Nomad restarts a task on the same client until its allocation fails, and may show the job as running meanwhile.
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
+            {{- with printf `topk(1, nomad:task_restarting:count{nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q, task_group=%q, task=%q})`
+            $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job $labels.task_group $labels.task | query }},
+            then `nomad alloc status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} {{ . | first | label "alloc_id" }}`{{ end }}.
+          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTaskRestarting'
+
+      # 1 when a task of a job is killed for lack of memory, and 0 when the exporter sees the repair of that job.
+      - record: nomad_internal:job_killed:switch
+        expr: |
+          0 * group by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            nomad_problem_start_timestamp_seconds{cause="ended", nomad_job!="", kind!="deployment_waits"}
+          )
+          or group by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            nomad:job_alias:info and on (nomad_cluster, nomad_region, namespace, exported_job) nomad_client_allocs_oom_killed{agent!=""}
+            or label_replace(label_replace(
+              nomad_client_allocs_oom_killed{agent!=""},
+              "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
+              "nomad_namespace", "$1", "namespace", "(.+)")
+          )
+
+      # increase() misses a kill: the counter begins at 1, and Nomad drops it a minute after the last kill. So any sample
+      # proves a recent kill, and the highest value of each allocation is a lower bound of their number.
+      - alert: NomadTaskOutOfMemory
+        expr: |
+          sum without (alloc_id) (
+            max by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task, alloc_id) (
+              max_over_time(nomad_client_allocs_oom_killed{agent!=""}[1h])
+                * on (nomad_cluster, nomad_region, namespace, exported_job) group_left (nomad_namespace, nomad_job) nomad:job_alias:info
+              or ignoring (nomad_job) label_replace(label_replace(
+                max_over_time(nomad_client_allocs_oom_killed{agent!=""}[1h]),
+                "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
+                "nomad_namespace", "$1", "namespace", "(.+)")
+            )
+          )
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
+          # The job was muted, and then purged.
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            last_over_time(nomad_job_muted[70m])
+            unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_info[3m])
+          )
+          # The kills before a repair no longer count, but a later kill does.
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_internal:job_killed:switch[1h]) == 0
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
+            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} was killed for lack of memory in the last hour.
+            Kills so far: at least {{ $value }}.
+          description: >-
+            The task has reached its memory limit, or its client has run out of memory.
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
+            {{- $kills := printf `__name__="nomad_client_allocs_oom_killed", nomad_cluster=%q, nomad_region=%q, namespace=%q, task_group=%q, task=%q`
+            $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.task_group $labels.task }}
+            {{- $has_name := printf `and on (nomad_cluster, nomad_region, namespace, exported_job) nomad:job_alias:info{nomad_job=%q}` $labels.nomad_job }}
+            {{- with printf `topk(1, max_over_time({%[1]s}[1h]) %[2]s or max_over_time({%[1]s, exported_job=~%[3]q}[1h]))` $kills $has_name
+            (printf `%s(/(dispatch|periodic)-.*)?` (reReplaceAll `[\\.+*?()|{}^$\x5b\x5d]` `\$0` $labels.nomad_job)) | query }},
+            then `nomad alloc status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} {{ . | first | label "alloc_id" }}`{{ end }}.
+          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTaskOutOfMemory'
+
   - name: nomad-workloads
     rules:
       # The server whose job summary is current. A former leader serves its last one for a minute, but expects no
@@ -57,9 +194,8 @@ groups:
             topk by (nomad_cluster, nomad_region) (1, nomad_nomad_heartbeat_active and nomad_nomad_job_status_running{agent!=""})
           )
 
-      # Allocations by status, if there are any. Each run of a periodic or parameterized job is an exported_job of its own,
-      # with its parent as nomad_job. Without a leader there is no summary, so the last one is kept for an hour.
-      - record: nomad:job_allocations:count
+      # The leader's job summary, without its zeros.
+      - record: nomad_internal:job_summary:count
         expr: |
           max by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, exported_job, status) (
             label_replace(label_replace(label_replace(
@@ -69,8 +205,20 @@ groups:
               "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
               "nomad_namespace", "$1", "namespace", "(.+)")
           )
-          or nomad:job_allocations:count
-            and on (nomad_cluster, nomad_region) last_over_time(nomad:telemetry_leader:info[1h])
+
+      # The last summary, recorded once when the leader is lost. The zeros overwrite what an earlier loss has recorded.
+      - record: nomad_internal:job_summary:last
+        expr: |
+          (nomad_internal:job_summary:count offset 1s or 0 * last_over_time(nomad_internal:job_summary:count[1h]))
+          and on (nomad_cluster, nomad_region) nomad:telemetry_leader:info offset 1s
+          unless on (nomad_cluster, nomad_region) nomad:telemetry_leader:info
+
+      # Allocations by status, if there are any. Each run of a periodic or parameterized job is an exported_job of its own,
+      # with its parent as nomad_job. Without a leader there is no summary, so the last one is kept for an hour.
+      - record: nomad:job_allocations:count
+        expr: |
+          nomad_internal:job_summary:count
+          or last_over_time(nomad_internal:job_summary:last[1h]) > 0
             unless on (nomad_cluster, nomad_region) nomad:telemetry_leader:info
 
       # Allocations that ended since the evaluation before. The summary counts over the whole life of a job, so what it
@@ -93,13 +241,22 @@ groups:
           0 * group without (status) (nomad:job_allocations:increase{status="complete"})
           or group without (status) (nomad:job_allocations:increase{status="failed"})
 
-      # Nomad does not export how many allocations should run. What ran before the first failure comes closest; 0 if
-      # some have just completed, because fewer may be wanted now.
-      - record: nomad:job_running:before_failure
+      # What ran just before a failure; 0 if some allocations have just completed, because fewer may be wanted now.
+      - record: nomad_internal:job_running:at_failure
         expr: |
           max_over_time(nomad:job_allocations:count{status="running"}[5m])
           * ignoring (exported_job, status) group_left () (min_over_time(nomad:job_failed:bool[5m]) and nomad:job_failed:bool == 1)
-          unless ignoring (exported_job, status) nomad:job_failing:count offset 1s
+
+      # Nomad does not export how many allocations should run. What ran before the first failure comes closest.
+      # So a further failure does not lower the number, unless an allocation has completed in between.
+      - record: nomad:job_running:before_failure
+        expr: |
+          nomad_internal:job_running:at_failure
+          unless (
+            nomad_internal:job_running:at_failure < max_over_time(nomad_internal:job_running:at_failure[1d])
+            and ignoring (status) nomad:job_allocations:count{status="failed"} offset 1s
+            and ignoring (exported_job, status) last_over_time(nomad:job_failed:bool[1d] offset 1s) == 1
+          )
 
       # What ran 15 minutes before a failure. An update that fails has stopped some allocations, and more have failed. If
       # at least as many have completed as failed, the value is 0, because fewer may be wanted now.
@@ -112,6 +269,16 @@ groups:
             or nomad:job_failed:bool
           )
           and ignoring (exported_job, status) nomad:job_failed:bool == 1
+
+      # 1 for five minutes after a failure, and then 0 as soon as no replacement waits for its reschedule delay.
+      - record: nomad_internal:job_retrying:switch
+        expr: |
+          last_over_time(nomad:job_failed:bool[5m]) == 1
+          or 0 * (last_over_time(nomad:job_failed:bool[1d]) == 1)
+            unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) label_replace(label_replace(
+              last_over_time(nomad_nomad_broker_eval_waiting[3m]),
+              "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
+              "nomad_namespace", "$1", "namespace", "(.+)")
 
       # The recent failures of task groups that have not recovered.
       - record: nomad:job_failing:count
@@ -134,17 +301,21 @@ groups:
             unless nomad:job_allocations:count{status="running"} < last_over_time(nomad:job_running:before_failure[1d]) / 2
             # Exactly half is too little, unless the other half were canaries, which did not run before the update.
             unless nomad:job_allocations:count{status="running"} <= last_over_time(nomad:job_running:before_update[1d]) / 2
-            # None has just failed.
-            unless ignoring (exported_job, status) last_over_time(nomad:job_failed:bool[5m])
-            # No replacement has waited since.
-            unless ignoring (exported_job, status) (
-              (nomad:job_failing:count offset 1s)
-              and on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) label_replace(label_replace(
-                last_over_time(nomad_nomad_broker_eval_waiting[3m]),
-                "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
-                "nomad_namespace", "$1", "namespace", "(.+)")
-            )
+            # None has just failed, and no replacement has waited since.
+            unless ignoring (exported_job, status) last_over_time(nomad_internal:job_retrying:switch[1d]) == 1
           )
+
+      # 1 when a job has been failing at every evaluation for ten minutes, and 0 when it has not been failing for four.
+      - record: nomad_internal:job_failing:switch
+        expr: |
+          group without (task_group) (
+            nomad:job_failing:count and nomad:job_failing:count offset 10m
+            unless count_over_time(nomad:job_failing:count[10m])
+              < ignoring (nomad_namespace, nomad_job, task_group) group_left ()
+                sum without (agent) (count_over_time(nomad:telemetry_leader:info[10m]))
+          )
+          or 0 * group without (task_group) (last_over_time(nomad:job_failing:count[1h]))
+            unless ignoring (task_group) last_over_time(nomad:job_failing:count[4m])
 
       # Allocations that have a client and do not start. In a rolling update or a drain, others end meanwhile.
       - record: nomad:job_pending:count
@@ -153,45 +324,6 @@ groups:
             nomad:job_allocations:count{status="starting"} and nomad:job_allocations:count{status="starting"} offset 10m
           )
           unless ignoring (status) last_over_time(nomad:job_allocations:increase[10m])
-
-      # Nomad's counter of restarts, also while a scrape fails.
-      - record: nomad:task_restarts:count
-        expr: |
-          max by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task, agent, alloc_id) (
-            label_replace(label_replace(
-              nomad_client_allocs_restart{agent!=""},
-              "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
-              "nomad_namespace", "$1", "namespace", "(.+)")
-          )
-          or nomad:task_restarts:count and on (nomad_cluster, nomad_region, agent) up{agent!=""} == 0
-
-      # Restarts since the evaluation before. increase() misses them: the counter begins at 1, and Nomad drops it a minute
-      # after the last restart.
-      - record: nomad:task_restarts:increase
-        expr: |
-          (nomad:task_restarts:count - (nomad:task_restarts:count offset 1s) >= 0 or nomad:task_restarts:count) > 0
-
-      # The recent restarts of tasks that restart again and again, until they end. By allocation, because a restart of a
-      # whole job is no fault. The job's ID replaces its name only here, so that no count is split when a name becomes known.
-      - record: nomad:task_restarting:count
-        expr: |
-          max without (exported_job) (
-            label_replace(sum_over_time(nomad:task_restarts:increase[1h]), "exported_job", "$1", "nomad_job", "(.+)")
-              * on (nomad_cluster, nomad_region, nomad_namespace, exported_job) group_left (nomad_job) nomad:job_alias:info
-            or ignoring (nomad_job, exported_job) sum_over_time(nomad:task_restarts:increase[1h])
-          ) >= 4
-          unless on (nomad_cluster, alloc_id, task) last_over_time(nomad_client_allocs_complete[1h])
-          unless on (nomad_cluster, alloc_id, task) last_over_time(nomad_client_allocs_failed[1h])
-
-      # Jobs whose problem has ended in the last hour. Their alerts from telemetry end at once. These alerts would otherwise
-      # outlast the alert about the problem, which inhibits them, and be sent after the repair.
-      - record: nomad:job_repaired:info
-        expr: |
-          group by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            last_over_time(nomad:job_problem:confirmed{kind!~"deployment_waits|job_unread"}[1h])
-              unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:confirmed
-            or nomad_problem_start_timestamp_seconds{cause="ended", nomad_job!="", kind!="deployment_waits"}
-          )
 
       # The same run must have waited 13 minutes ago: a queue of dispatched jobs that moves is no fault.
       # Nomad keeps the count of a task group that was removed while it was queued, even after a stop of the job.
@@ -257,7 +389,7 @@ groups:
           sum without (task_group) (
             nomad:job_failing:count
             or last_over_time(nomad:job_failing:count[4m])
-              and on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) ALERTS{alertname="NomadAllocationsFailing", alertstate="firing"}
+              and ignoring (task_group) last_over_time(nomad_internal:job_failing:switch[1d]) == 1
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
@@ -329,88 +461,6 @@ groups:
             -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             which names their nodes.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsUnknown'
-
-      - alert: NomadTaskRestarting
-        expr: |
-          sum without (agent, alloc_id) (nomad:task_restarting:count and nomad:task_restarting:count offset 3m)
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
-          # The job was muted, and then purged.
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            last_over_time(nomad_job_muted[70m])
-            unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_info[3m])
-          )
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_repaired:info
-        for: 2m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
-            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} restarted {{ $value }} times in an hour.
-          description: >-
-            Nomad restarts a task on the same client until its allocation fails, and may show the job as running meanwhile.
-            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
-            {{- with printf `topk(1, nomad:task_restarting:count{nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q, task_group=%q, task=%q})`
-            $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job $labels.task_group $labels.task | query }},
-            then `nomad alloc status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} {{ . | first | label "alloc_id" }}`{{ end }}.
-          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTaskRestarting'
-
-      # increase() misses a kill: the counter begins at 1, and Nomad drops it a minute after the last kill. So any sample
-      # proves a recent kill, and the highest value of each allocation is a lower bound of their number.
-      - alert: NomadTaskOutOfMemory
-        expr: |
-          sum without (alloc_id) (
-            max by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task, alloc_id) (
-              max_over_time(nomad_client_allocs_oom_killed{agent!=""}[1h])
-                * on (nomad_cluster, nomad_region, namespace, exported_job) group_left (nomad_namespace, nomad_job) nomad:job_alias:info
-              or ignoring (nomad_job) label_replace(label_replace(
-                max_over_time(nomad_client_allocs_oom_killed{agent!=""}[1h]),
-                "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
-                "nomad_namespace", "$1", "namespace", "(.+)")
-            )
-          )
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
-          # The job was muted, and then purged.
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            last_over_time(nomad_job_muted[70m])
-            unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_info[3m])
-          )
-          # The kills before a repair no longer count, but a later kill does.
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            nomad_problem_start_timestamp_seconds{cause="ended", nomad_job!="", kind!="deployment_waits"}
-            or nomad:job_repaired:info unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-              ALERTS{alertname="NomadTaskOutOfMemory"}
-              or nomad:job_alias:info and on (nomad_cluster, nomad_region, namespace, exported_job) nomad_client_allocs_oom_killed{agent!=""}
-              or label_replace(label_replace(
-                nomad_client_allocs_oom_killed{agent!=""},
-                "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
-                "nomad_namespace", "$1", "namespace", "(.+)")
-            )
-          )
-        for: 0s
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
-            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} was killed for lack of memory in the last hour.
-            Kills so far: at least {{ $value }}.
-          description: >-
-            The task has reached its memory limit, or its client has run out of memory.
-            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
-            {{- $kills := printf `__name__="nomad_client_allocs_oom_killed", nomad_cluster=%q, nomad_region=%q, namespace=%q, task_group=%q, task=%q`
-            $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.task_group $labels.task }}
-            {{- $has_name := printf `and on (nomad_cluster, nomad_region, namespace, exported_job) nomad:job_alias:info{nomad_job=%q}` $labels.nomad_job }}
-            {{- with printf `topk(1, max_over_time({%[1]s}[1h]) %[2]s or max_over_time({%[1]s, exported_job=~%[3]q}[1h]))` $kills $has_name
-            (printf `%s(/(dispatch|periodic)-.*)?` (reReplaceAll `[\\.+*?()|{}^$\x5b\x5d]` `\$0` $labels.nomad_job)) | query }},
-            then `nomad alloc status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} {{ . | first | label "alloc_id" }}`{{ end }}.
-          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTaskOutOfMemory'
 
       # Nomad calls them ready. Those that it calls waiting are delayed on purpose, and blocked ones wait for a client.
       - alert: NomadEvaluationsWaiting
@@ -496,7 +546,7 @@ groups:
 
       # Nomad's telemetry is off by default, so failed scrapes are a fault only in a region where a scrape has worked.
       # An agent that is down has its own alert. Failed polls have no region, so nomad_agent_info provides it.
-      - alert: NomadTelemetryMissing
+      - record: nomad_internal:telemetry_gap:count
         expr: |
           count by (nomad_cluster, nomad_region) (
             max by (nomad_cluster, nomad_region, agent) (up{agent!=""}) == 0
@@ -506,22 +556,12 @@ groups:
             )
           )
           and on (nomad_cluster, nomad_region) last_over_time(nomad:telemetry_scraped_region:info[7d])
-          or group by (nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTelemetryMissing"})
-        for: 10m
         labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations:
-          summary: >-
-            Prometheus cannot scrape {{ $value }} of the running agents of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
-          description: >-
-            Alerts that need their telemetry cannot fire. The alerts from the exporter's metrics do not need these scrapes.
-            First look: the error of each target in Prometheus, under Status.
-          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryMissing'
+          cause: not_scraped
 
       # The rules need two gauges to find the leader, and six statuses of its summary. A region without jobs has no summary.
       # The status `unknown` is not required, because Nomad has it only since 1.3.
-      - alert: NomadTelemetryIncomplete
+      - record: nomad_internal:telemetry_gap:count
         expr: |
           group by (nomad_cluster, nomad_region) (
             nomad:telemetry_scraped_leader:info
@@ -534,7 +574,92 @@ groups:
                 )
               ) == 6
           )
-          or group by (nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTelemetryIncomplete", cause="no_job_summary"})
+        labels:
+          cause: no_job_summary
+
+      # Every server has this gauge, even if it has no evaluations.
+      - record: nomad_internal:telemetry_gap:count
+        expr: |
+          group by (nomad_cluster, nomad_region) (
+            nomad:telemetry_scraped_leader:info
+            unless on (nomad_cluster, nomad_region, agent) last_over_time(nomad_nomad_broker_total_ready[3m])
+          )
+        labels:
+          cause: no_broker_series
+
+      # The counters of tasks exist only after an event, so no rule can tell whether a filter hides them.
+      - record: nomad_internal:telemetry_gap:count
+        expr: |
+          count by (nomad_cluster, nomad_region) (
+            max by (nomad_cluster, nomad_region, agent) (max_over_time(up{agent!=""}[3m])) == 1
+            unless on (nomad_cluster, nomad_region, agent) (
+              last_over_time(nomad_client_uptime[3m])
+              and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_client_host_memory_available[3m])
+              and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_client_host_disk_used_percent[3m])
+            )
+            and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role=~".*client"}[3m])
+          )
+        labels:
+          cause: no_host_series
+
+      # Series without the labels name no region, so this finds each region whose servers or clients are no targets with
+      # the labels. Nomad's own label `host` tells whether a second scrape job only duplicates agents that have the labels.
+      # With `disable_hostname`, there is no such label, and its absence on both sides must not pass for the same host.
+      - record: nomad_internal:telemetry_gap:count
+        expr: |
+          group by (nomad_cluster, nomad_region) (
+            # The servers.
+            last_over_time(nomad_agent_info{role=~"server.*"}[3m])
+              unless on (nomad_cluster, nomad_region)
+                (up{agent!=""} and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role=~"server.*"}[3m]))
+              and on ()
+                (last_over_time(nomad_nomad_heartbeat_active{agent=""}[3m]) unless on (host) nomad_nomad_heartbeat_active{agent!="",host!=""})
+            # The clients.
+            or last_over_time(nomad_cluster_clients{state="ready"}[3m]) > 0
+              unless on (nomad_cluster, nomad_region)
+                (up{agent!=""} unless on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role="server"}[3m]))
+              and on ()
+                (last_over_time(nomad_client_uptime{agent=""}[3m]) unless on (host) nomad_client_uptime{agent!="",host!=""})
+          )
+        labels:
+          cause: no_labels
+
+      # The gaps above need the exporter's list of agents, so they vanish with the exporter. This record keeps their alerts.
+      # It has the value of a gap that has lasted for ten minutes, and is 0 when an exporter is there and the gap is not.
+      - record: nomad_internal:lasting_telemetry_gap:switch
+        expr: |
+          nomad_internal:telemetry_gap:count
+            and nomad_internal:telemetry_gap:count offset 10m
+            and count_over_time(nomad_internal:telemetry_gap:count[10m]) >= 10
+            and on (nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadPollFailing"}[5m])
+          or 0 * last_over_time(nomad_internal:telemetry_gap:count[3h])
+            unless nomad_internal:telemetry_gap:count
+            and on (nomad_cluster) nomad_alert_judged_timestamp_seconds{alert="NomadPollFailing"}
+
+      - alert: NomadTelemetryMissing
+        expr: |
+          max by (nomad_cluster, nomad_region) (
+            nomad_internal:telemetry_gap:count{cause="not_scraped"}
+            or last_over_time(nomad_internal:lasting_telemetry_gap:switch{cause="not_scraped"}[3h]) > 0
+          )
+        for: 10m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Prometheus cannot scrape {{ $value }} of the running agents of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
+          description: >-
+            Alerts that need their telemetry cannot fire. The alerts from the exporter's metrics do not need these scrapes.
+            First look: the error of each target in Prometheus, under Status.
+          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryMissing'
+
+      - alert: NomadTelemetryIncomplete
+        expr: |
+          max by (nomad_cluster, nomad_region) (
+            nomad_internal:telemetry_gap:count{cause="no_job_summary"}
+            or last_over_time(nomad_internal:lasting_telemetry_gap:switch{cause="no_job_summary"}[3h]) > 0
+          )
         for: 15m
         labels:
           severity: warning
@@ -550,14 +675,12 @@ groups:
             `use_node_name` must not be combined with `disable_hostname`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'
 
-      # Every server has this gauge, even if it has no evaluations.
       - alert: NomadTelemetryIncomplete
         expr: |
-          group by (nomad_cluster, nomad_region) (
-            nomad:telemetry_scraped_leader:info
-            unless on (nomad_cluster, nomad_region, agent) last_over_time(nomad_nomad_broker_total_ready[3m])
+          max by (nomad_cluster, nomad_region) (
+            nomad_internal:telemetry_gap:count{cause="no_broker_series"}
+            or last_over_time(nomad_internal:lasting_telemetry_gap:switch{cause="no_broker_series"}[3h]) > 0
           )
-          or group by (nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTelemetryIncomplete", cause="no_broker_series"})
         for: 15m
         labels:
           severity: warning
@@ -571,19 +694,12 @@ groups:
             `filter_default` must let nomad.nomad.broker pass, and `use_node_name` must not be combined with `disable_hostname`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'
 
-      # The counters of tasks exist only after an event, so no rule can tell whether a filter hides them.
       - alert: NomadTelemetryIncomplete
         expr: |
-          count by (nomad_cluster, nomad_region) (
-            max by (nomad_cluster, nomad_region, agent) (max_over_time(up{agent!=""}[3m])) == 1
-            unless on (nomad_cluster, nomad_region, agent) (
-              last_over_time(nomad_client_uptime[3m])
-              and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_client_host_memory_available[3m])
-              and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_client_host_disk_used_percent[3m])
-            )
-            and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role=~".*client"}[3m])
+          max by (nomad_cluster, nomad_region) (
+            nomad_internal:telemetry_gap:count{cause="no_host_series"}
+            or last_over_time(nomad_internal:lasting_telemetry_gap:switch{cause="no_host_series"}[3h]) > 0
           )
-          or group by (nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTelemetryIncomplete", cause="no_host_series"})
         for: 15m
         labels:
           severity: warning
@@ -600,26 +716,12 @@ groups:
             `use_node_name` must not be combined with `disable_hostname`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'
 
-      # Series without the labels name no region, so this fires for each region whose servers or clients are no targets with
-      # the labels. Nomad's own label `host` tells whether a second scrape job only duplicates agents that have the labels.
-      # With `disable_hostname`, there is no such label, and its absence on both sides must not pass for the same host.
       - alert: NomadTelemetryIncomplete
         expr: |
-          group by (nomad_cluster, nomad_region) (
-            # The servers.
-            last_over_time(nomad_agent_info{role=~"server.*"}[3m])
-              unless on (nomad_cluster, nomad_region)
-                (up{agent!=""} and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role=~"server.*"}[3m]))
-              and on ()
-                (last_over_time(nomad_nomad_heartbeat_active{agent=""}[3m]) unless on (host) nomad_nomad_heartbeat_active{agent!="",host!=""})
-            # The clients.
-            or last_over_time(nomad_cluster_clients{state="ready"}[3m]) > 0
-              unless on (nomad_cluster, nomad_region)
-                (up{agent!=""} unless on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role="server"}[3m]))
-              and on ()
-                (last_over_time(nomad_client_uptime{agent=""}[3m]) unless on (host) nomad_client_uptime{agent!="",host!=""})
+          max by (nomad_cluster, nomad_region) (
+            nomad_internal:telemetry_gap:count{cause="no_labels"}
+            or last_over_time(nomad_internal:lasting_telemetry_gap:switch{cause="no_labels"}[3h]) > 0
           )
-          or group by (nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTelemetryIncomplete", cause="no_labels"})
         for: 15m
         labels:
           severity: warning
@@ -634,3 +736,19 @@ groups:
             and disks need the telemetry of the clients. First look: the scrape job of Nomad's telemetry, which must set the
             labels agent, nomad_cluster and nomad_region from the exporter's /sd.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'
+
+  # DEPRECATED. No alert and no dashboard reads anything from here to the end of the file. The record stays for your own
+  # rules and queries. If you do not use it, set `deprecatedRecords: false` in --alerts-file or in the chart.
+  - name: nomad-deprecated-workloads
+    rules:
+      # Nomad's counter of restarts, also while a scrape fails.
+      - record: nomad:task_restarts:count
+        expr: |
+          max by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task, agent, alloc_id) (
+            label_replace(label_replace(
+              nomad_client_allocs_restart{agent!=""},
+              "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
+              "nomad_namespace", "$1", "namespace", "(.+)")
+          )
+          or on (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task, agent, alloc_id)
+            nomad:task_restarts:count and on (nomad_cluster, nomad_region, agent) up{agent!=""} == 0

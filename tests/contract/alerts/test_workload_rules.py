@@ -72,6 +72,8 @@ READY_CLIENTS = (
 )
 EXPORTER = polled("s1", "server", is_leader=True) | polled("s2", "server") | polled("c1", "client")
 EXPORTER[READY_CLIENTS] = [(1, LONG)]
+JUDGED = 'nomad_alert_judged_timestamp_seconds{job="nomad",instance="e1",nomad_cluster="prod",alert="NomadPollFailing"}'
+EXPORTER[JUDGED] = [(1, LONG)]
 
 TELEMETRY = lasting("workloads/leader", "s1") | lasting("workloads/follower", "s2") | lasting("workloads/client", "c1")
 RECORDED = EXPORTER | TELEMETRY
@@ -117,6 +119,12 @@ def with_new_leader(series, at, after=0):
     return former | begun(renamed(only(series, '"s1"'), '"s1', '"s3'), at + after)
 
 
+def with_outage(series, at, until):
+    """Return the series if the exporter is away between two minutes. Its successor judges after two more minutes."""
+    successor = begun(only(series, '"e1"'), until) | begun({JUDGED: series[JUDGED]}, until + 2)
+    return ended(series, at, '"e1"') | renamed(successor, '"e1"', '"e2"')
+
+
 def in_west(series):
     """Return the series of another region of the cluster, whose agents have the same names, and another exporter."""
     return renamed(renamed(renamed(series, '"global"', '"west"'), 'instance="', 'instance="west-'), '"vm"', '"west"')
@@ -148,7 +156,7 @@ def confirmed_problem(job, until):
     labels = f'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="{job}"'
     over = problem(labels, "job_down", cause="ended")
     return {
-        f"nomad:job_problem:confirmed{{{labels}}}": [(1, until + 2), *GONE],
+        f'nomad_internal:job_and_node_alerts:due{{{labels},alert="NomadJobDown"}}': [(1, until + 2), *GONE],
         over: [(None, until), (1, 2), *GONE],
     }
 
@@ -308,7 +316,43 @@ TASK_FAULTS = counter([(4, 1), *GONE]) | counter([(1, 2), *GONE], "oom_killed")
 PAST_FAULTS = web(lost=steps(3)) | TASK_FAULTS
 """Events of the job web that count for a while. The client exports the kill for a minute longer than the others."""
 
+FILTERED = "job_summary|_host_|total_ready"
+
 TIMELINES = [
+    case("outage of the exporter keeps missing telemetry", with_outage(NOT_SCRAPED, 14, 30), always(MISSING, 15, 45)),
+    case(
+        "outage of the exporter keeps filtered telemetry",
+        with_outage(without(CALM, FILTERED), 16, 30),
+        always(dict.fromkeys(INCOMPLETE, 3), 15, 45),
+    ),
+    case("agent that dies with the exporter raises nothing", with_outage(NOT_SCRAPED, START, 60), always({})),
+    case("repaired telemetry ends", changed(CALM, ("^up.*c1", steps(0, 1, every=15))), {19: MISSING, 20: {}}),
+    case(
+        "telemetry that is repaired during an outage ends after it",
+        with_outage(changed(CALM, ("^up.*c1", steps(0, 1, every=20))), 18, 30),
+        {**always(MISSING, 15, 31), **always({}, 32)},
+    ),
+    case(
+        "repaired telemetry ends without any exporter",
+        without(CALM | begun(only(CALM, "job_summary"), 20), '"e1"'),
+        {19: INCOMPLETE, 20: {}},
+    ),
+    case(
+        "second loss of the leader does not revive a purged job",
+        with_new_leader(with_failed_scrape(ended(TOO_BIG, 10, "too-big"), 9), 15, after=25),
+        always({}),
+    ),
+    case(
+        "replacements that run for a short time do not end a failure",
+        web(failed=[(1, 4), (2, 4), *steps(3, 4, 5, every=8)]),
+        {14: {}, **always(FAILING, 15, 36), 40: {}},
+    ),
+    case("failures with recoveries in between raise nothing", web(failed=steps(*range(1, 6), every=8)), always({})),
+    case(
+        "failure after scaling down is compared with the new size",
+        web(failed=steps(1, 2, every=20), running=steps(3, 1, every=3), complete=steps(1, 3, every=3)),
+        always({}, last=45),
+    ),
     case("recorded cluster", RECORDED, {14: {}, 15: QUEUED}),
     case("client is lost", web(lost=steps(3)), {4: {}, 5: LOST, 19: LOST, 21: {}}),
     case("second failure is no recovery", web(running=steps(1), failed=steps(2, 4, every=15)), {40: FAILING}),
@@ -383,7 +427,7 @@ TIMELINES = [
     ),
     case(
         "filtered telemetry is told on time, whatever happens",
-        with_new_leader(with_failed_scrape(without(CALM, "job_summary|_host_|total_ready"), 10), 5),
+        with_new_leader(with_failed_scrape(without(CALM, FILTERED), 10), 5),
         {14: {}, **always(dict.fromkeys(INCOMPLETE, 3), 15)},
     ),
     case("stopped task ends", LOOP | counter([(None, 15), (1, 1), *GONE], "complete"), {19: RESTARTING, 20: {}}),
