@@ -5,4 +5,5 @@
 when the alert about an ended problem may end. ``findings.py`` and ``events.py`` word the record for alerts and the log.
 
 ``alert_table.py`` says which alert each problem raises, and ``alerts.py`` follows these alerts over time.
+``alert_judgements.py`` decides when the exporter may end the alerts of its predecessor or partner.
 """

@@ -130,7 +130,7 @@ def can_count_voters(context: Context, region: RegionKey) -> bool:
 
 def has_outlasted_replacement(problem: Problem, context: Context, seconds: float) -> bool:
     """Return whether a problem is confirmed. If a broken server explains it, wait for that server's replacement."""
-    regions = [region for region in context.clusters if region.cluster == problem.region.cluster]
+    regions = context.regions_of(problem.region.cluster)
     is_explained = problem.cause or any(context.present(region, Kind.AGENT_SILENT) for region in regions)
     return bool(problem.is_confirmed) and (not is_explained or seconds >= REPLACEMENT_SECONDS)
 

@@ -10,6 +10,7 @@ from functools import cached_property
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cluster.discovery.cluster import Discovery
+from nomad_exporter.cluster.jobs.judge.region import JobsGap
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey
@@ -44,6 +45,10 @@ class Context:
     def symptom_of(self, problem: Problem) -> Problem | None:
         """Return the worst present problem in the symptom group of an earlier problem."""
         return self._symptoms.get(problem.symptom_group_key)
+
+    def regions_of(self, cluster: str) -> Sequence[RegionKey]:
+        """Return the ``regions`` of a cluster."""
+        return self._regions_by_cluster.get(cluster, ())
 
     def servers_of(self, region: RegionKey) -> list[Snapshot]:
         """Return the monitored servers of a region."""
@@ -82,12 +87,22 @@ class Context:
 
     def can_see_jobs(self, region: RegionKey) -> bool:
         """Return whether the verdicts about a region's jobs are up to date."""
-        return any(entry.region == region and isinstance(entry.known, JudgedJobs) for entry in self.situation.jobs)
+        return isinstance(self.jobs.get(region), JudgedJobs)
 
     @cached_property
     def snapshots(self) -> Mapping[AgentKey, Snapshot]:
         """The servers, and the clients that are worth a look."""
         return {evaluation.snapshot.agent.key: evaluation.snapshot for evaluation in self.situation.agents}
+
+    @cached_property
+    def has_unpolled_agents(self) -> bool:
+        """Whether any agent awaits its first polls."""
+        return not all(snapshot.is_polled for snapshot in self.snapshots.values())
+
+    @cached_property
+    def jobs(self) -> Mapping[RegionKey, JudgedJobs | JobsGap]:
+        """The verdicts about the jobs of each region, or why there are none."""
+        return {entry.region: entry.known for entry in self.situation.jobs}
 
     @cached_property
     def clusters(self) -> Mapping[RegionKey, ClusterState]:
@@ -113,6 +128,13 @@ class Context:
     @cached_property
     def _regions_with_answers(self) -> frozenset[RegionKey]:
         return frozenset(self.situation.region_of(snapshot) for snapshot in self.snapshots.values() if snapshot.roles)
+
+    @cached_property
+    def _regions_by_cluster(self) -> Mapping[str, Sequence[RegionKey]]:
+        by_cluster = defaultdict(list)
+        for region in self.regions:
+            by_cluster[region.cluster].append(region)
+        return by_cluster
 
     @cached_property
     def _present(self) -> _ByKind:

@@ -83,7 +83,7 @@ def find_in_gossip(problem: Problem, context: Context) -> Member | None:
     snapshot = context.snapshots.get((cluster, problem.name))
     if snapshot is None or not snapshot.may_be_server:
         return None
-    servers = [server for each in context.clusters if each.cluster == cluster for server in context.servers_of(each)]
+    servers = [server for each in context.regions_of(cluster) for server in context.servers_of(each)]
     answers = [server[MEMBERS].answer for server in servers]
     members = {member.name: member for answer in answers if answer for member in answer.members}
     for server in servers:

@@ -45,7 +45,7 @@ class AlertRow:
     _: KW_ONLY
     severity: Severity = Severity.WARNING
     only_if: when.Condition = when.always
-    """Which problems of these kinds the alert is about."""
+    """Which problems of these kinds the alert is about. The answer must be equal for all problems of one subject."""
 
     begins: when.Beginning = when.is_confirmed
     lasts: when.Condition = when.never
@@ -210,6 +210,9 @@ ALERTS = (
     AlertRow("NomadJobsIncomplete", Topic.JOBS, [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN]),
 )
 # fmt: on
+
+JOB_ALERTS = frozenset(row for row in ALERTS if row.subjects is about.job)
+"""The alerts about a single job."""
 
 VAGUE_KINDS = (Kind.CLUSTER_DEGRADED, Kind.CLUSTER_UNKNOWN, Kind.AGENT_UNKNOWN, Kind.NODES_UNREAD, *_UNDISCOVERED)
 """The kinds that say less than any alert about the servers or the polls of the same cluster."""

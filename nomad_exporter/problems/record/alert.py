@@ -1,0 +1,40 @@
+"""An alert as a value."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.record.alert_table import (
+    AlertRow,
+)
+
+Labels = tuple[tuple[str, str], ...]
+
+
+class AlertKey(NamedTuple):
+    """What tells an alert from all others."""
+
+    row: AlertRow
+    region: RegionKey
+    subject: str
+    severity: str
+
+
+class Alert(NamedTuple):
+    """An alert that is due, or that waits to begin."""
+
+    problem: Problem
+    """The last problem that the alert was about."""
+
+    first_seen: Instant
+    is_old: bool
+    """Whether the exporter's first look has found the problem, so that a predecessor may have called the alert due."""
+
+    labels: Labels = ()
+    """The labels of its series. They are those of the moment when the alert began, and empty until then."""
+
+    due_at: float = 0.0
+    """The Unix time at which the exporter last saw that the alert is due."""

@@ -1,0 +1,73 @@
+"""Candidates: the alerts that the present problems call for, whether or not their waits are over."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.record import alert_subjects
+from nomad_exporter.problems.record.alert import Alert, AlertKey
+from nomad_exporter.problems.record.alert_context import Context
+from nomad_exporter.problems.record.alert_table import (
+    ALERTS,
+    OTHER_PROBLEM,
+    VAGUE_KINDS,
+    AlertRow,
+)
+from nomad_exporter.problems.traits import NEVER, Area
+
+_ROWS_BY_KIND = {kind: [row for row in ALERTS if kind in row.kinds] for kind in Kind}
+
+
+class Candidate(NamedTuple):
+    """A problem that calls for an alert about a subject."""
+
+    problem: Problem
+    subject: alert_subjects.Subject
+
+
+def find_candidates(context: Context, before: Mapping[AlertKey, Alert]) -> Mapping[AlertKey, Candidate]:
+    """Return one candidate for each alert. Of several problems, a confirmed one stands for all."""
+    problems = [each for each in context.problems if not each.about.is_muted and each.wait != NEVER]
+    found = list(_of_table(problems, context))
+    for problem in _left_over(problems, [candidate.problem for _, candidate in found], before):
+        found += _of_row(OTHER_PROBLEM, problem, context)
+    return dict(sorted(found, key=lambda item: bool(item[1].problem.is_confirmed)))
+
+
+def _of_table(problems: Iterable[Problem], context: Context) -> Iterator[tuple[AlertKey, Candidate]]:
+    # Thousands of clients can share one alert, whose condition counts them all. So each alert is asked once.
+    applies: dict[AlertKey, bool] = {}
+    for problem in problems:
+        for row in _ROWS_BY_KIND[problem.kind]:
+            for key, candidate in _of_row(row, problem, context):
+                if key not in applies:
+                    applies[key] = row.only_if(problem, context)
+                if applies[key]:
+                    yield key, candidate
+
+
+def _of_row(row: AlertRow, problem: Problem, context: Context) -> Iterator[tuple[AlertKey, Candidate]]:
+    for subject in row.subjects(problem, context):
+        severity = subject.labels.get("severity", row.severity)
+        yield AlertKey(row, problem.region, subject.name, severity), Candidate(problem, subject)
+
+
+def _left_over(
+    problems: Iterable[Problem], with_alert: Sequence[Problem], before: Mapping[AlertKey, Alert]
+) -> Iterator[Problem]:
+    """Yield the problems for which no alert stands, neither for them nor for a cause."""
+    reported = [alert.problem for key, alert in before.items() if alert.labels and key.row is not OTHER_PROBLEM]
+    implying = [problem.cause for problem in with_alert if problem.is_implied and problem.cause]
+    covered = {problem.symptom_group_key for problem in (*with_alert, *implying, *reported)}
+    explained_clusters = {problem.region.cluster for problem in reported if Area.SERVERS in problem.areas}
+    for problem in problems:
+        # The rules raise NomadExporterStalled themselves, because a stalled exporter may judge nothing.
+        if problem.kind not in OTHER_PROBLEM.kinds or problem.reason is VerdictReason.EXPORTER_STALLED:
+            continue
+        is_explained = problem.kind in VAGUE_KINDS and problem.region.cluster in explained_clusters
+        if not is_explained and covered.isdisjoint(each.symptom_group_key for each in problem.with_causes()):
+            yield problem

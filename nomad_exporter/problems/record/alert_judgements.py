@@ -1,0 +1,166 @@
+"""Judgements: of which alerts the exporter can say that they are not due.
+
+Prometheus remembers an alert that an exporter has called due. The alert ends when that exporter says so. If the
+exporter is gone or blind, it ends when a successor or a partner has judged such alerts, and has not called it due. So
+an exporter must not judge an alert while its predecessor may have known better.
+
+The exporter judges the alerts of a row in a region if all of this holds:
+
+- Its first look there is over, so it has found the faults that are older than itself.
+- It is not blind there, as it is to the nodes while there is no leader.
+- None of those old faults leaves a doubt, as one does whose wait is not over.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+from nomad_exporter.cluster.discovery.metrics import filter_label
+from nomad_exporter.cluster.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_OFF
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.record.alert import Alert, AlertKey
+from nomad_exporter.problems.record.alert_context import Context
+from nomad_exporter.problems.record.alert_table import (
+    AGENT_NOT_LIVE,
+    ALERTS,
+    JOB_ALERTS,
+    OTHER_PROBLEM,
+    AlertRow,
+    Topic,
+)
+from nomad_exporter.problems.traits import NEVER, Severity
+
+EVERYTHING = "all"
+"""The scope of an exporter that can judge a whole topic. It ends the alerts about what has left the configuration."""
+
+_ROWS = (*ALERTS, OTHER_PROBLEM)
+_AGENT_ROWS = [row for row in ALERTS if row.topic is Topic.AGENTS]
+
+Place = tuple[AlertRow, RegionKey]
+"""The alerts of one row in one region. They are judged together."""
+
+
+class Judgement(NamedTuple):
+    """Says that no such alert is due but those that the exporter names. The fields are the labels of a series."""
+
+    alert: str
+    topic: Topic
+    nomad_cluster: str
+    scope: str
+
+
+def find_seen(before: frozenset[Place], context: Context) -> frozenset[Place]:
+    """Return the places in which the exporter's first look is over, given those in which it was over ``before``."""
+    places = [(row, region) for region in context.regions for row in _ROWS]
+    return frozenset(place for place in places if place in before or not _awaits_first_answers(*place, context))
+
+
+def find_judgements(seen: Iterable[Place], alerts: Mapping[AlertKey, Alert], context: Context) -> list[Judgement]:
+    """Return the judgements for the ``seen`` places, except where the exporter is blind or in doubt."""
+    visible = {(row, region) for row, region in seen if row.can_be_seen(context, region)}
+    judged = visible.difference(_find_doubts(alerts, context))
+    return sorted(_to_judgements(judged, context)) if judged else []
+
+
+def is_blind(key: AlertKey, context: Context) -> bool:
+    """Return whether the exporter should see what an alert is about, but cannot."""
+    if key.region not in context.clusters or key.row.can_be_seen(context, key.region):
+        return False
+    return _is_wanted(key.row, key.region, context)
+
+
+def _is_switched_off(row: AlertRow, region: RegionKey, context: Context) -> bool:
+    return row.topic is Topic.JOBS and context.jobs.get(region) in (SWITCHED_OFF, NOT_SWITCHED_ON)
+
+
+def scope_of(row: AlertRow, region: RegionKey, context: Context) -> str:
+    """Return what exporters have in common that see the same, so that each may end the alerts of the others."""
+    scope = f"region {region.name}"
+    if row.topic is not Topic.AGENTS:
+        return scope
+    situation = context.situation
+    if len(situation.agents) == 1 and not situation.discoveries and not any(situation.left_out.values()):
+        return f"agent {situation.agents[0].snapshot.agent.name}"
+    discovery = context.discoveries.get(region.cluster)
+    discovered = discovery.regions.get(region.name) if discovery else None
+    if discovered and discovered.inventory.clients.filter:
+        return f"{scope}, filter {filter_label(discovered.inventory.clients.filter)}"
+    return scope
+
+
+def places_of(row: AlertRow, region: RegionKey, context: Context) -> list[Place]:
+    """Return the place of a row in a region. The unknown region may be any region of its cluster."""
+    if region.name != UNKNOWN_REGION:
+        return [(row, region)]
+    return [(row, each) for each in context.regions_of(region.cluster)]
+
+
+def _awaits_first_answers(row: AlertRow, region: RegionKey, context: Context) -> bool:
+    """Return whether a new exporter has yet to poll agents or to read jobs, which takes minutes in a large region."""
+    if not row.can_be_seen(context, region):
+        return True
+    if row.topic is Topic.JOBS:
+        unread = context.present(region, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN)
+        return any(not problem.is_confirmed and problem.wait != NEVER for problem in unread)
+    if row.topic is Topic.AGENTS:
+        undiscovered = context.present(RegionKey(region.cluster, UNKNOWN_REGION), Kind.NOT_DISCOVERED)
+        return bool(undiscovered) or context.has_unpolled_agents
+    return False
+
+
+def _find_doubts(alerts: Mapping[AlertKey, Alert], context: Context) -> Iterator[Place]:
+    """Yield the places in which a predecessor may have had an alert that this exporter cannot confirm or name."""
+    for key, alert in alerts.items():
+        if alert.is_old:
+            for row in _rows_in_doubt(key, alert, context):
+                yield from places_of(row, key.region, context)
+
+
+def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[AlertRow]:
+    problem = alert.problem
+    if not alert.labels and key.row not in JOB_ALERTS:
+        yield key.row
+    elif not alert.labels and problem.severity is not Severity.NOTICE:
+        yield from JOB_ALERTS  # The fault of a job can take on another kind until it is confirmed.
+
+    if problem.kind is Kind.POLL_FAILING and not context.has_answers_from(key.region):
+        yield from _AGENT_ROWS  # The predecessor may have been locked out while it ran.
+
+    # An agent that has never answered may be anybody, and discovery does not find a server that has left.
+    is_nameless = key.row is AGENT_NOT_LIVE and "member" not in dict(alert.labels)
+    if is_nameless or (problem.kind is Kind.VOTERS_MISSING and key.region.cluster in context.discoveries):
+        yield AGENT_NOT_LIVE
+
+
+def _to_judgements(judged: Collection[Place], context: Context) -> Iterator[Judgement]:
+    unknown_regions = {RegionKey(region.cluster, UNKNOWN_REGION) for region in context.regions}
+    places: dict[Judgement, list[Place]] = defaultdict(list)
+    for row in _ROWS:
+        # A predecessor with a wrong address or certificate has had its alerts in the unknown region.
+        may_lack_region = row.topic in (Topic.SERVERS, Topic.AGENTS)
+        for region in {*context.regions, *(unknown_regions if may_lack_region else ())}:
+            judgement = Judgement(row.name, row.topic, region.cluster, scope_of(row, region, context))
+            places[judgement] += places_of(row, region, context)
+    if not any(map(_may_hide_a_region, context.problems)):
+        for row in _ROWS:
+            wanted = [region for region in context.regions if _is_wanted(row, region, context)]
+            places[Judgement("", row.topic, "", EVERYTHING)] += [(row, region) for region in wanted]
+    yield from (judgement for judgement, needed in places.items() if all(place in judged for place in needed))
+
+
+def _is_wanted(row: AlertRow, region: RegionKey, context: Context) -> bool:
+    """Return whether the configuration lets the exporter judge the alerts of a row in a region."""
+    cluster = context.clusters.get(region)
+    has_only_clients = cluster is not None and cluster.status is None
+    lacks_nodes = row.topic is not Topic.JOBS and bool(context.present(region, Kind.NODES_NOT_MONITORED))
+    if has_only_clients or (lacks_nodes and context.has_leader(region)):
+        return row.can_be_seen(context, region)
+    return not _is_switched_off(row, region, context)
+
+
+def _may_hide_a_region(problem: Problem) -> bool:
+    return problem.kind in (Kind.NOT_DISCOVERED, Kind.DISCOVERY_FAILING, Kind.AGENTS_REFUSED)
