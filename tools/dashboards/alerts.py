@@ -62,7 +62,7 @@ MISSING = missing(
     {"an alert has begun or a problem is confirmed": f"(ALERTS_FOR_STATE{{{SELECTED}}} or {_CONFIRMED})"},
 )
 
-# The alerts about jobs and nodes read the problems.
+# The alerts about jobs and nodes take their texts from the problems.
 GAPS: Parts = {**MISSING, **problems.UNREPORTED_JOBS, **problems.UNREPORTED_NODES}
 
 

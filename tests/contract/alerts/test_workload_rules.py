@@ -7,6 +7,7 @@ import pytest
 
 from tests.support.profiles import share
 from tests.support.rule_tests import (
+    RULER_LABELS,
     START,
     RuleTest,
     alert_texts,
@@ -234,9 +235,10 @@ C1_IS_DOWN = changed(NOT_SCRAPED, ("nomad_agent_up", steps(0))) | {
     ]
 }
 
+FROM_RULER = "".join(f',{name}="{value}"' for name, value in RULER_LABELS.items())
 LAST_RECORD = {
     'nomad:job_allocations:count{nomad_cluster="prod",nomad_region="global",nomad_namespace="default",'
-    'nomad_job="web",exported_job="web",task_group="main",status="lost"}': [(1, 1)]
+    f'nomad_job="web",exported_job="web",task_group="main",status="lost"{FROM_RULER}}}': [(1, 1)]
 }
 """What a Prometheus recorded before it was stopped."""
 

@@ -11,17 +11,18 @@ from pathlib import Path
 
 import pytest
 
+from nomad_exporter.problems.record.alert_table import ALERTS, OTHER_PROBLEM
 from nomad_sim.incidents.catalogue import INCIDENTS
-from tests.contract.alerts.test_alerts_have_problems import PROBLEMS
 from tests.simulation.incidents.alerts import HEALTHY_MINUTES, record_incident
 from tests.support import telemetry
-from tests.support.dashboards import TIMES, assert_results, expand_to_all, good_news, queries, readings
+from tests.support.dashboards import FILES, TIMES, assert_results, expand_to_all, good_news, queries, readings
+from tests.support.rule_tests import shipped_rules
 from tools.dashboards.alerts import WITHOUT_PROBLEM
 from tools.dashboards.node import MACHINE_STATES
 from tools.dashboards.queries import LACKS
-from tools.rules import FILES, load_alerts
+from tools.rules import load_alerts, parse_groups
 
-RULES = [file.read_text() for file in FILES]
+RULES = shipped_rules()
 
 METRIC = re.compile(r"\b(nomad[_:][\w:]+|ALERTS\w*|up)(?=\{)")
 
@@ -77,5 +78,15 @@ def test_disk_is_not_well_by_one_of_its_shares(
 
 def test_alerts_that_prove_a_problem_are_those_that_have_one() -> None:
     names = {alert["alert"] for alert in load_alerts()}
+    judged = {row.name for row in (*ALERTS, OTHER_PROBLEM)}
+    about_exporter = {"NomadExporterStalled", "NomadExporterReloadFailed"}
 
-    assert {name for name in names if not re.fullmatch(WITHOUT_PROBLEM, name)} == PROBLEMS.keys()
+    assert {name for name in names if not re.fullmatch(WITHOUT_PROBLEM, name)} == judged | about_exporter
+
+
+def test_dashboards_read_only_public_records_that_are_not_deprecated() -> None:
+    recorded = {rule.get("record") for text in RULES for group in parse_groups(text) for rule in group["rules"]}
+    boards = "".join(file.read_text() for file in FILES)
+
+    assert set(re.findall(r"\bnomad:\w+:\w+", boards)) <= recorded
+    assert "nomad_internal:" not in boards
