@@ -175,7 +175,7 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:job_and_node_alerts:due{alert="NomadJobsIncomplete"}
-            or nomad_cluster_jobs unless on (job) nomad_internal:exporter_clusters:info
+            or nomad_cluster_jobs unless on (job) nomad_internal:exporter_clusters:timestamp
           )
         for: 2m
         labels:
@@ -183,7 +183,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            {{ if printf `nomad_exporter_build_info{job=%q} unless on (job) nomad_internal:exporter_clusters:info` $labels.job | query -}}
+            {{ if printf `nomad_exporter_build_info{job=%q} unless on (job) nomad_internal:exporter_clusters:timestamp` $labels.job | query -}}
             No alert about a job can fire until you load nomad.rules.yml.
             {{- else -}}
             Facts about jobs of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not read

@@ -28,35 +28,49 @@ groups:
     interval: 15s
     rules:
       # The alerts about servers and agents that are due, for each exporter. `scope` is equal for exporters that see the
-      # same. The 90 seconds allow for scrapes at different moments.
+      # same. The 90 seconds allow for scrapes at different moments. The label `cluster` matters only in a
+      # central ruler, where exporters of several sites can have one address.
       - record: nomad_internal:cluster_alerts:due
         expr: |
           last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) > 0
-          unless (
-            (
-              # A successor or a partner has judged such alerts since,
-              last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
-                max by (job, nomad_cluster, alert, scope) (last_over_time(nomad_alert_judged_timestamp_seconds[3h]))
-              # or the exporter has restarted with another configuration, and has judged all that it monitors.
-              or last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
-                max by (cluster, job, instance, topic) (last_over_time(nomad_alert_judged_timestamp_seconds{scope="all"}[3h]))
-            )
-            # An exporter that keeps calling the alert due is believed, even if its clock is behind.
-            unless delta(nomad_alert_due_timestamp_seconds[2m]) > 0
-          )
+          # A successor or a partner has judged such alerts since.
+          unless last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
+            max by (job, nomad_cluster, alert, scope) (last_over_time(nomad_alert_judged_timestamp_seconds[3h]))
+          # The exporter has restarted with another configuration, and has judged all that it monitors now.
+          unless last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
+            max by (cluster, job, instance, topic) (last_over_time(nomad_alert_judged_timestamp_seconds{scope="all"}[3h]))
+          # An exporter that keeps calling an alert due is believed, even if its clock is behind.
+          or delta(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3m]) > 0
 
-      # An exporter that sees a leader, and does not call the alert due, is right. If each server has its own exporter,
+      # The alerts that one exporter called due and its partner did not, until both vanished. The samples by which the
+      # rules below let a partner prevent an alert have then expired.
+      - record: nomad_internal:disputed_alerts:info
+        expr: |
+          max by (job, nomad_cluster, nomad_region, alert, scope) (last_over_time(nomad_alert_due_timestamp_seconds[3h]) > 0)
+          < on (job, nomad_cluster, alert, scope) group_left () 90 + max by (job, nomad_cluster, alert, scope) (
+            last_over_time(nomad_alert_judged_timestamp_seconds{scope=~"region.+"}[3h])
+            unless on (job, instance, nomad_cluster, alert, scope) last_over_time(nomad_alert_due_timestamp_seconds[3h]) > 0
+          )
+          unless on (job, nomad_cluster, nomad_region, alert) last_over_time(nomad_alert_due_timestamp_seconds[2m]) > 0
+          unless on (job, nomad_cluster, alert) last_over_time(nomad_alert_judged_timestamp_seconds{scope=~"region.+"}[2m])
+
+      # An exporter that sees a leader, and reports no outage itself, is right. If each server has its own exporter,
       # all of them can vanish together.
       - alert: NomadQuorumLost
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:cluster_alerts:due{alert="NomadQuorumLost"}
-            or nomad_internal:vanished_agent:info{nomad_fault="servers"} unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_has_leader[3m])
+            or nomad_internal:vanished_agent:info{nomad_fault="servers"} unless on (job, nomad_cluster, nomad_region) (
+              last_over_time(nomad_cluster_has_leader[3m])
+              or last_over_time(nomad_internal:only_agent:timestamp{nomad_fault="servers"}[1d])
+                unless on (job, nomad_cluster, member) nomad_internal:vanished_agent:info
+            )
           )
           unless on (job, nomad_cluster, nomad_region) (
             (last_over_time(nomad_cluster_has_leader[3m]) == 1 or max_over_time(nomad_cluster_has_leader[30s]) == 1)
-            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadQuorumLost"}
+            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert=~"NomadQuorumLost|NomadNoLeader"}
           )
+          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadQuorumLost"}
         for: 0s
         labels:
           severity: critical
@@ -92,8 +106,9 @@ groups:
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadNoLeader"})
           unless on (job, nomad_cluster, nomad_region) (
             (last_over_time(nomad_cluster_has_leader[3m]) == 1 or max_over_time(nomad_cluster_has_leader[2m]) == 1)
-            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadNoLeader"}
+            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert=~"NomadQuorumLost|NomadNoLeader"}
           )
+          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadNoLeader"}
         for: 0s
         labels:
           severity: critical
@@ -122,6 +137,7 @@ groups:
             and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadLeaderHangs"}[3m])
             unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs"}
           )
+          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadLeaderHangs"}
         for: 0s
         labels:
           severity: critical
@@ -152,9 +168,10 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadAllPollsFailing"})
           unless on (job, nomad_cluster, nomad_region) (
-            (nomad_cluster_servers{state="ready"} > 0 or nomad_cluster_clients{state="ready"} > 0)
+            (last_over_time(nomad_cluster_servers{state="ready"}[3m]) > 0 or last_over_time(nomad_cluster_clients{state="ready"}[3m]) > 0)
             unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadAllPollsFailing"}
           )
+          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadAllPollsFailing"}
         for: 0s
         # The alert lasts until the alerts that it inhibits have ended.
         keep_firing_for: 2m
@@ -183,7 +200,7 @@ groups:
             # Another exporter reaches the agent. The exporter on another node only has an agent with the same name.
             unless on (job, nomad_cluster, agent) (
               max_over_time(nomad_agent_up[3m]) == 1
-              unless on (job, instance, nomad_cluster, agent) (nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive"} or nomad_internal:only_agent:info)
+              unless on (job, instance, nomad_cluster, agent) (nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive"} or nomad_internal:only_agent:timestamp)
             )
             # Another exporter lists the nodes, so it knows whether a client is lost or was drained.
             unless (
@@ -194,6 +211,7 @@ groups:
             # The machine has died together with its exporter, and a reboot would be over.
             or nomad_internal:vanished_agent:info unless on (job, instance) last_over_time(nomad_exporter_build_info[5m])
           )
+          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadAgentNotLive"}
         for: 0s
         labels:
           severity: warning
@@ -222,9 +240,9 @@ groups:
             nomad_internal:cluster_alerts:due{alert="NomadLeaderContactLost"}
             unless on (job, nomad_cluster, agent) (
               last_over_time(nomad_agent_ready[3m]) == 1
-              unless on (job, instance, nomad_cluster, agent) (nomad_internal:cluster_alerts:due{alert="NomadLeaderContactLost"} or nomad_internal:only_agent:info)
+              unless on (job, instance, nomad_cluster, agent) (nomad_internal:cluster_alerts:due{alert="NomadLeaderContactLost"} or nomad_internal:only_agent:timestamp)
             )
-            or nomad_internal:only_agent:info
+            or nomad_internal:only_agent:timestamp
               and on (job, instance) nomad_internal:cluster_alerts:due{alert=~"NomadNoLeader|NomadQuorumLost"}
               and on (job, instance) max_over_time(nomad_agent_leader_reachable[2m]) == 0
               and on (job, nomad_cluster, nomad_region) min_over_time(nomad_cluster_has_leader[2m]) == 1
@@ -410,10 +428,10 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadServersNotConverging"})
           or max by (job, nomad_cluster, nomad_region) (
-            min_over_time(nomad_agent_members{status="alive"}[15m]) and on (job, instance, nomad_region) nomad_internal:only_agent:info offset 15m
+            min_over_time(nomad_agent_members{status="alive"}[15m]) and on (job, instance, nomad_region) nomad_internal:only_agent:timestamp offset 15m
           ) > min by (job, nomad_cluster, nomad_region) (
-            max_over_time(nomad_agent_members{status="alive"}[15m]) and on (job, instance, nomad_region) nomad_internal:only_agent:info offset 15m
-            and nomad_agent_members
+            max_over_time(nomad_agent_members{status="alive"}[15m]) and on (job, instance, nomad_region) nomad_internal:only_agent:timestamp offset 15m
+            and last_over_time(nomad_agent_members[3m])
           )
         for: 0s
         labels:
@@ -435,7 +453,8 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadRegionLost"})
           unless on (job, nomad_cluster, nomad_region) (
-            nomad_agent_members{status="alive"} > 0 unless on (job, instance, nomad_cluster, agent, nomad_region) nomad_agent_info{role!="client"}
+            last_over_time(nomad_agent_members{status="alive"}[3m]) > 0
+            unless on (job, instance, nomad_cluster, agent, nomad_region) last_over_time(nomad_agent_info{role!="client"}[3m])
           )
         for: 0s
         labels:
@@ -471,9 +490,9 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (
             nomad_internal:cluster_alerts:due{alert="NomadGossipEncryptionOff"}
-            or nomad_internal:only_agent:info
+            or nomad_internal:only_agent:timestamp
               and on (job, instance) max_over_time(nomad_agent_serf_encrypted[2m]) == 0
-              and on (job, nomad_cluster) nomad_agent_serf_encrypted offset 2m == 1
+              and on (job, nomad_cluster) last_over_time(nomad_agent_serf_encrypted[3m]) == 1
           )
         for: 0s
         labels:
@@ -495,31 +514,32 @@ groups:
   - name: nomad-problems
     interval: 15s
     rules:
-      # The same comparison as in the first record, but each alert is there once, however many exporters call it due. If
-      # a restarted exporter gives an alert other labels, bottomk keeps the earlier ones. PromQL cannot select the
-      # labels of a job's meta by their prefix, so `without` drops the usual labels of a target instead.
+      # The alerts about jobs and nodes that are due, each once. PromQL cannot select the labels of a job's meta by
+      # their prefix, so `without` drops the usual labels of a target instead.
       - record: nomad_internal:job_and_node_alerts:due
         expr: |
+          # If a restarted exporter gives an alert other labels, the earlier ones stay. clamp_max makes running exporters equal.
           bottomk by (job, nomad_cluster, nomad_region, alert, severity, subject) (1,
             max without (topic, scope, instance, namespace, pod, container, service, endpoint, node, cluster, region) (
               clamp_max(last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) > 0, time() - 120)
-              unless (
-                (
-                  last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
-                    max by (job, nomad_cluster, alert, scope) (last_over_time(nomad_alert_judged_timestamp_seconds{topic=~"nodes|jobs"}[3h]))
-                  or last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
-                    max by (cluster, job, instance, topic) (last_over_time(nomad_alert_judged_timestamp_seconds{scope="all"}[3h]))
-                )
-                unless on (job, nomad_cluster, nomad_region, alert, severity, subject) delta(nomad_alert_due_timestamp_seconds[2m]) > 0
-              )
             )
+          )
+          # This is the comparison of the first record.
+          and on (job, nomad_cluster, nomad_region, alert, severity, subject) (
+            last_over_time(nomad_alert_due_timestamp_seconds[3h]) > 0
+            unless last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
+              max by (job, nomad_cluster, alert, scope) (last_over_time(nomad_alert_judged_timestamp_seconds{topic=~"nodes|jobs"}[3h]))
+            unless last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
+              max by (cluster, job, instance, topic) (last_over_time(nomad_alert_judged_timestamp_seconds{scope="all"}[3h]))
+            or delta(nomad_alert_due_timestamp_seconds[2m]) > 0
           )
 
       # The exporter counts ephemeral nodes among the lost clients. While such a node is lost, this is the share without
-      # them, and 0 for a single client. At other times it is +Inf, which prevents no alert.
+      # them, and 0 for a single client. At other times it is 1, which prevents no alert.
       - record: nomad_internal:lasting_clients_lost:ratio
         expr: |
           (
+            # This equals lost / (lost + running).
             1 / (
               1 + max by (job, nomad_cluster, nomad_region) (sum without (status, eligible) (nomad_cluster_nodes{status=~"ready|initializing"}))
               / (
@@ -534,7 +554,7 @@ groups:
             nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", node_pool=~"EPHEMERAL_POOLS"}
             or nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", node_class=~"EPHEMERAL_CLASSES"}
           )
-          or +Inf * group by (job, nomad_cluster, nomad_region) (nomad_cluster_nodes)
+          or group by (job, nomad_cluster, nomad_region) (nomad_cluster_nodes)
 
       # If more than half of the clients fail at once, the rest is unlikely to have room for their allocations. An
       # exporter that lists the nodes, and does not call the alert due, is right.
@@ -542,6 +562,7 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="critical"}
+              # An alert that began without a list of nodes has a `reason`, and so does not match.
               unless on (job, nomad_cluster, nomad_region, reason) last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) <= 0.5
               unless on (job, nomad_cluster, nomad_region) (
                 last_over_time(nomad_cluster_nodes[3m])
@@ -550,6 +571,7 @@ groups:
               )
             or nomad_internal:only_clients_not_ready:ratio > 0.5
           )
+          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadClientsNotReady"}
         for: 0s
         labels:
           severity: critical
@@ -954,9 +976,9 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (
             nomad_internal:cluster_alerts:due{alert="NomadAclOff"}
-            or nomad_internal:only_agent:info
+            or nomad_internal:only_agent:timestamp
               and on (job, instance) max_over_time(nomad_agent_acl_enabled[2m]) == 0
-              and on (job, nomad_cluster) nomad_agent_acl_enabled offset 2m == 1
+              and on (job, nomad_cluster) last_over_time(nomad_agent_acl_enabled[3m]) == 1
           )
         for: 0s
         labels:
@@ -1131,7 +1153,7 @@ groups:
           group by (job, nomad_cluster, nomad_region, kind) (
             nomad_internal:cluster_alerts:due{alert="NomadOtherProblem", scope=~"region.+"}
             or nomad_internal:cluster_alerts:due{alert="NomadOtherProblem"}
-              unless on (nomad_cluster) count by (nomad_cluster) (nomad_internal:exporter_clusters:info) > 1
+              unless on (nomad_cluster) count by (nomad_cluster) (nomad_internal:exporter_clusters:timestamp) > 1
           )
         for: 0s
         labels:
@@ -1155,9 +1177,9 @@ groups:
     interval: 30s
     rules:
       # The agent of each such exporter.
-      - record: nomad_internal:only_agent:info
+      - record: nomad_internal:only_agent:timestamp
         expr: |
-          label_replace(
+          time() * label_replace(
             label_replace(
               group by (job, instance, nomad_cluster, nomad_region, agent, member, role) (last_over_time(nomad_agent_info[3m])),
               "nomad_fault", "servers", "role", "server.*"
@@ -1173,23 +1195,25 @@ groups:
             (nomad_node_status{status=~"down|disconnected"} * ignoring (status, member) group_left (member) nomad_node_name_info)
             or ignoring (member) label_replace(nomad_node_status{status=~"down|disconnected"}, "member", "$1", "agent", "(.+)")
           )
-          and on (nomad_cluster, nomad_region, member) nomad_internal:only_agent:info
+          and on (nomad_cluster, nomad_region, member) nomad_internal:only_agent:timestamp
 
       # The agents that have vanished together with their exporter, and have no exporter at a new address. A client
       # whose node was listed is left to NomadNodeDown, and the last exporter of a cluster to NomadExporterDown.
       - record: nomad_internal:vanished_agent:info
         expr: |
-          last_over_time(nomad_internal:only_agent:info[1d])
+          # Another exporter of the cluster has outlived this one. After a gap, the offset lets all be scraped again.
+          topk by (job, nomad_cluster, agent, member) (1, last_over_time(nomad_internal:only_agent:timestamp[1d])) - 90
+          < on (job, nomad_cluster) group_left ()
+            max by (job, nomad_cluster) (last_over_time(nomad_internal:exporter_clusters:timestamp[1d] offset 1m))
           unless on (job, instance) last_over_time(nomad_exporter_build_info[3m])
           unless on (job, nomad_cluster, agent, member) last_over_time(nomad_agent_info[3m])
           unless on (nomad_cluster, nomad_region, member) last_over_time(nomad_internal:only_agent_node_down:bool[1d])
-          and on (job, nomad_cluster) last_over_time(nomad_agent_live[2m])
 
       # Whether each such client was ready in the last five minutes, if the scrape job has no list of nodes. A vanished
       # client counts while Prometheus still tries to scrape its exporter. Otherwise it may have been drained.
       - record: nomad_internal:only_client_ready:bool
         expr: |
-          group by (job, instance, nomad_cluster, nomad_region) (last_over_time(nomad_internal:only_agent:info{role="client"}[1d] offset 3m))
+          group by (job, instance, nomad_cluster, nomad_region) (last_over_time(nomad_internal:only_agent:timestamp{role="client"}[1d] offset 3m))
           * on (job, instance) group_left () max by (job, instance) (max_over_time(nomad_agent_ready[5m]) or max_over_time(up[5m]) == 0)
           unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
 
@@ -1272,9 +1296,9 @@ groups:
   - name: nomad-exporter
     rules:
       # The clusters of each exporter. All labels of the target stay, because exporters at two sites can have one address.
-      - record: nomad_internal:exporter_clusters:info
+      - record: nomad_internal:exporter_clusters:timestamp
         expr: |
-          group without (nomad_region, state) (
+          time() * group without (nomad_region, state) (
             nomad_cluster_state or nomad_cluster_servers or nomad_cluster_clients or nomad_exporter_discovery_agents
           )
 
@@ -1284,11 +1308,11 @@ groups:
         expr: |
           group by (job) (last_over_time(nomad_exporter_build_info[1d]))
           unless on (job) last_over_time(nomad_exporter_build_info[3m])
-          or group by (job, nomad_cluster) (last_over_time(nomad_internal:exporter_clusters:info[1d]))
+          or group by (job, nomad_cluster) (last_over_time(nomad_internal:exporter_clusters:timestamp[1d]))
             and on (job) last_over_time(nomad_exporter_build_info[3m])
             unless on (job, nomad_cluster) (
-              last_over_time(nomad_internal:exporter_clusters:info[1d])
-              and ignoring (nomad_cluster) last_over_time(nomad_internal:exporter_clusters:info[3m])
+              last_over_time(nomad_internal:exporter_clusters:timestamp[1d])
+              and ignoring (nomad_cluster) last_over_time(nomad_internal:exporter_clusters:timestamp[3m])
             )
         for: 2m
         labels:
