@@ -41,7 +41,7 @@ def test_names_do_not_clash_with_the_telemetry_of_nomad() -> None:
     foreign = [
         name
         for name in TYPES
-        if not re.match("nomad_(agent|cluster|discovery|exporter|job|node|problem)_|(process|python)_", name)
+        if not re.match("nomad_(agent|alert|cluster|discovery|exporter|job|node|problem)_|(process|python)_", name)
     ]
 
     assert foreign == []

@@ -1,0 +1,134 @@
+"""The alerts over time: when the exporter calls them due, and when it may end those of another exporter."""
+
+from dataclasses import replace
+
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.problems.finders.all_problems import find_problems
+from nomad_exporter.problems.kinds import REBOOT, Kind
+from nomad_exporter.problems.metrics import render_alerts
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.record.alert_context import Context
+from nomad_exporter.problems.record.alerts import ENDED_SECONDS, SETTLE_SECONDS, Alerts, next_alerts
+from nomad_exporter.problems.record.all_clear import SETTLE
+from nomad_exporter.problems.record.record import first_record, next_step
+from tests.support.situations import situation_of, with_dead
+
+STEP = 15
+HEALTHY = situation_of(with_dead())
+ONE_DEAD = situation_of(with_dead("s3"))
+TWO_DEAD = situation_of(with_dead("s2", "s3"))
+BLIND = replace(HEALTHY, clusters=[replace(HEALTHY.clusters[0], are_polls_overdue=True)])
+
+
+class Run:
+    """The record and the alerts of an exporter that has just started."""
+
+    def __init__(self):
+        self.now = HEALTHY.now
+        self.record = first_record(self.now)
+        self.alerts = Alerts(started=self.now, at=self.now)
+
+    def see(self, situation, seconds, *more):
+        """Take a step every ``STEP`` seconds. Each problem dates from the first step that has it."""
+        found = [replace(problem, since=None) for problem in (*find_problems(situation), *more)]
+        for _ in range(round(seconds / STEP)):
+            self.now += STEP
+            record = self.record = next_step(self.record, found, self.now).record
+            context = Context(replace(situation, now=self.now), [*record.problems, *record.implied], record.all_clears)
+            self.alerts = next_alerts(self.alerts, context)
+        return self
+
+    @property
+    def due(self):
+        return {dict(labels)["alert"]: time for labels, time in self.alerts.due.items()}
+
+    @property
+    def judged(self):
+        return {judgement.alert for judgement in self.alerts.judgements}
+
+    @property
+    def due_lines(self):
+        lines = render_alerts(self.alerts, Format.TEXT).decode().splitlines()
+        return [line for line in lines if line.startswith("nomad_alert_due")]
+
+
+def settled():
+    return Run().see(HEALTHY, SETTLE_SECONDS)
+
+
+def problem(kind, **fields):
+    return Problem(kind=kind, region=RegionKey("default", "global"), message="Measured.", remedy=None, **fields)
+
+
+def test_new_exporter_judges_nothing_until_it_has_looked_for_old_faults():
+    run = Run().see(HEALTHY, SETTLE_SECONDS - STEP)
+
+    assert run.judged == set()
+    assert {"NomadQuorumLost", "NomadAgentNotLive"} <= run.see(HEALTHY, STEP).judged
+
+
+def test_what_is_not_read_is_not_judged():
+    assert settled().judged.isdisjoint({"NomadNodeDown", "NomadJobDown"})
+
+
+def test_alert_lasts_from_the_confirmation_to_the_all_clear():
+    run = settled()
+
+    assert run.see(ONE_DEAD, REBOOT).due == {}
+    assert run.see(ONE_DEAD, STEP).due == {"NomadAgentNotLive": run.now.wall}
+    assert run.see(HEALTHY, SETTLE).due == {"NomadAgentNotLive": run.now.wall}
+    assert run.see(HEALTHY, STEP).due == {}
+
+
+def test_series_of_an_ended_alert_is_zero_for_a_while():
+    run = settled().see(ONE_DEAD, REBOOT + STEP)
+    [line] = run.due_lines
+    series = line.rpartition(" ")[0]
+
+    assert run.see(HEALTHY, SETTLE + ENDED_SECONDS).due_lines == [f"{series} 0"]
+    assert run.see(HEALTHY, STEP).due_lines == []
+
+
+def test_only_a_fault_that_is_older_than_the_exporter_leaves_a_doubt_while_it_waits():
+    restarted = Run().see(ONE_DEAD, REBOOT)
+
+    assert "NomadAgentNotLive" in settled().see(ONE_DEAD, REBOOT).judged
+    assert "NomadAgentNotLive" not in restarted.judged
+    assert "NomadAgentNotLive" in restarted.see(ONE_DEAD, STEP).judged
+
+
+def test_blind_exporter_keeps_an_alert_with_the_time_of_its_last_look():
+    run = settled().see(TWO_DEAD, 60)
+    last_look = run.now.wall
+
+    assert run.see(BLIND, 900).due == {"NomadQuorumLost": last_look}
+    assert "NomadQuorumLost" not in run.judged
+
+
+def test_second_server_that_blinks_pages_nobody_although_the_first_is_confirmed_dead():
+    run = settled().see(ONE_DEAD, 300)
+
+    assert run.see(TWO_DEAD, 30).due.keys() == {"NomadAgentNotLive"}
+    assert "NomadQuorumLost" in run.see(TWO_DEAD, STEP).due
+
+
+def test_implied_problem_raises_its_alert_without_being_listed():
+    run = settled().see(ONE_DEAD, 1200 + STEP, problem(Kind.VOTERS_MISSING, is_implied=True))
+
+    assert "NomadVotersMissing" in run.due
+    assert Kind.VOTERS_MISSING not in {listed.kind for listed in run.record.problems}
+
+
+def test_problem_without_an_alert_of_its_own_is_still_told():
+    [line] = settled().see(HEALTHY, 600 + STEP, problem(Kind.NODE_ID_SHARED)).due_lines
+
+    assert 'alert="NomadOtherProblem"' in line
+    assert 'kind="node_id_shared"' in line
+
+
+def test_vague_problem_is_told_only_while_no_alert_about_the_servers_explains_it():
+    unread = problem(Kind.NODES_UNREAD)
+
+    assert "NomadOtherProblem" in settled().see(HEALTHY, 900, unread).due
+    assert "NomadOtherProblem" not in settled().see(ONE_DEAD, 900, unread).due
