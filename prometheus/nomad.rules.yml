@@ -199,7 +199,7 @@ groups:
             )
             # Another exporter reaches the agent. The exporter on another node only has an agent with the same name.
             unless on (job, nomad_cluster, agent) (
-              max_over_time(nomad_agent_up[3m]) == 1
+              changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[3m]) > 0
               unless on (job, instance, nomad_cluster, agent) (nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive"} or nomad_internal:only_agent:timestamp)
             )
             # Another exporter lists the nodes, so it knows whether a client is lost or was drained.
@@ -923,7 +923,7 @@ groups:
         expr: |
           count by (job, nomad_cluster, nomad_region) (
             group by (job, nomad_cluster, nomad_region, agent) (nomad_internal:cluster_alerts:due{alert="NomadClientsUnreachable"})
-            unless on (job, nomad_cluster, agent) max_over_time(nomad_agent_up[3m]) == 1
+            unless on (job, nomad_cluster, agent) changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[3m]) > 0
           )
         for: 0s
         labels:
