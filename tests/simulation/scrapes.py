@@ -52,6 +52,11 @@ class Scrapes(tuple[Scrape, ...]):
         """Return the scrapes with other or further labels of the targets, such as ``instance``."""
         return Scrapes(scrape._replace(target={**scrape.target, **labels}) for scrape in self)
 
+    def renamed(self, label: str, old: str, new: str) -> Scrapes:
+        """Return the scrapes of exporters that know a cluster, a region or an agent by another name."""
+        change = (f'{label}="{old}"', f'{label}="{new}"')
+        return Scrapes(scrape._replace(body=scrape.body and scrape.body.replace(*change)) for scrape in self)
+
     def alerts(self, until: int = 0, rules: Sequence[str] = (), state: str = "firing") -> Timeline:
         """Return the alerts that have a state, up to the last scrape or to the minute ``until``."""
         last = until or max(scrape.minute for scrape in self)
@@ -91,3 +96,20 @@ def spans(timeline: Timeline) -> list[Span]:
             else:
                 own.append(Span(labels, minute, minute))
     return [span for own in found.values() for span in own]
+
+
+_USUAL = {"job": "nomad", "nomad_cluster": "default", "nomad_region": "global", "severity": "warning"}
+_NOT_DESCRIBED = ("alertname", "alert_source")
+
+
+def describe(alert: Labels) -> str:
+    """Return the name of an alert and the values of its labels, except the usual ones, in the order of their names."""
+    labels = sorted(alert.items() - _USUAL.items())
+    return " ".join([alert["alertname"], *(value for name, value in labels if name not in _NOT_DESCRIBED)])
+
+
+def told(timeline: Timeline) -> dict[str, Span]:
+    """Return the span of each alert by its description. Raise AssertionError if an alert ends and fires again."""
+    found = [(describe(span.labels), span) for span in spans(timeline)]
+    assert len(dict(found)) == len(found), f"an alert repeats: {[(name, *span[1:]) for name, span in found]}"
+    return dict(found)

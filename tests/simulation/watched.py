@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -12,19 +12,24 @@ from typing import Any, Self
 
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.config.model import Config
+from nomad_exporter.nomad.client.tls import Certificates
+from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.sources import Reply
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.timing import Timing
 from nomad_sim.setup import Setup
 from tests.simulation.configuration import NARROW_ALLOW, load_file
 from tests.simulation.datacenter import Datacenter
-from tests.simulation.exporter import respond, simulated_runtime
+from tests.simulation.exporter import respond
 from tests.simulation.history import History
 from tests.simulation.incidents.alerts import TIMING
 from tests.simulation.loop import Loop
 from tests.simulation.machines import OWN_NETWORK, address_of, client_setup, introduced, server_setup
 from tests.simulation.prometheus import scrape_agents
+from tests.simulation.runtime import runtime_on
 from tests.simulation.schedule import SimulatedSchedule
 from tests.simulation.scrapes import FORMING_MINUTES, Scrape, Scrapes
+from tests.simulation.transport import SimulatedTransport
 
 Document = Mapping[str, Any]
 """The content of an exporter's configuration file."""
@@ -48,10 +53,34 @@ def listing(setups: Iterable[Setup], **agent: object) -> Document:
     return {"agents": [{"name": setup.name, "address": f"http://{address_of(setup)}", **agent} for setup in setups]}
 
 
+@dataclass
+class Connections:
+    """What all exporters meet on their way to an agent, by its host. The simulator itself has no TLS and no limits."""
+
+    failures: dict[str, Failure] = field(default_factory=dict)
+    certificates: dict[str, Certificates] = field(default_factory=dict)
+    stalled: set[str] = field(default_factory=set)
+    """Requests to these hosts outlast their timeout, as in an exporter that gets no CPU time."""
+
+
+class _Transport(SimulatedTransport):
+    def __init__(self, *arguments: Any, connections: Connections, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._connections = connections
+
+    def get(self, *arguments: Any, **options: Any) -> Reply | Failure:
+        host = self.agent.address.host
+        while host in self._connections.stalled:
+            self._loop.sleep(1.0)
+        self.certificates = self._connections.certificates.get(host, SimulatedTransport.certificates)
+        reply = super().get(*arguments, **options)
+        return self._connections.failures.get(host, reply)
+
+
 class WatchedExporter:
     """An exporter as a target of Prometheus, through all its restarts."""
 
-    def __init__(self, datacenter: Datacenter, config: Document, instance: str, has_telemetry: bool) -> None:
+    def __init__(self, watched: WatchedCluster, config: Document, instance: str, has_telemetry: bool) -> None:
         self.config = config
         """What the next start or reload reads."""
         self.instance = instance
@@ -59,7 +88,8 @@ class WatchedExporter:
         self.cut_off: set[str] = set()
         """The agents that this exporter does not reach, by their names in the simulator, such as ``s1.global``."""
         self.scrapes = Scrapes()
-        self._datacenter = datacenter
+        self._datacenter = watched.datacenter
+        self._connections = watched.connections
         self._has_telemetry = has_telemetry
         self._agents = "[]"
         self._loop: Loop | None = None
@@ -71,7 +101,8 @@ class WatchedExporter:
         self._loop = Loop(self._datacenter.world.now, on_time=lambda _: None)
         # With random phases, one of two equal exporters could see a fault just before a scrape, and the other after it.
         schedule = partial(SimulatedSchedule, self._loop, None)
-        runtime = replace(simulated_runtime(self._loop, self._datacenter), schedule=schedule)
+        transport = partial(_Transport, loop=self._loop, datacenter=self._datacenter, connections=self._connections)
+        runtime = replace(runtime_on(self._loop, transport), schedule=schedule)
         self.process = Exporter(self._load_config(), self._load_config, runtime=runtime)
         self.process.start()
 
@@ -120,10 +151,11 @@ class WatchedCluster:
     def __init__(self, setups: Sequence[Setup] = (), timing: Timing = TIMING) -> None:
         setups = setups or machines()
         servers = [setup for setup in setups if setup.server]
-        self.setups = [introduced(setup, servers) for setup in setups]
+        self.setups = [_introduced(setup, servers) for setup in setups]
         self.cluster = Cluster(self.setups, timing, 0, 0.0)
         self.cluster.advance(60.0 * FORMING_MINUTES)
         self.datacenter = Datacenter(History(), self.cluster)
+        self.connections = Connections()
         self._seconds = 0
         self._exporters: list[WatchedExporter] = []
 
@@ -146,7 +178,7 @@ class WatchedCluster:
 
         With ``has_telemetry``, its scrapes include those of the agents that its service discovery lists.
         """
-        exporter = WatchedExporter(self.datacenter, config or discovering(), instance, has_telemetry)
+        exporter = WatchedExporter(self, config or discovering(), instance, has_telemetry)
         exporter.start()
         self._exporters.append(exporter)
         return exporter
@@ -166,3 +198,8 @@ class WatchedCluster:
             exporter.run_until(end)
         self.datacenter.advance(end)
         self._seconds += 1
+
+
+def _introduced(setup: Setup, servers: Sequence[Setup]) -> Setup:
+    """Return a setup that knows its servers. Only servers know those of other regions."""
+    return introduced(setup, [server for server in servers if setup.server or server.region == setup.region])

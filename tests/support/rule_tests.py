@@ -15,13 +15,21 @@ from pathlib import Path
 from typing import Any
 
 from tests.support.real_tools import require_tool
-from tools.rules import FILES, RULES, Group, parse_groups
+from tools.rules import FILES, RULES, Group, load_alerts, parse_groups
 
 DEPRECATED = "nomad-deprecated"
 """How the names of the groups begin that a user can switch off."""
 
-RULER_LABELS: Mapping[str, str] = {}
+RULER_LABELS: Mapping[str, str] = {"ruler": "tests"}
 """What the ruler of the tests adds to the result of every rule, as ``labels`` on a group or vmalert do."""
+
+_MINUTES = {"s": 1 / 60, "m": 1, "h": 60}
+
+HOLDS = {
+    (alert["alert"], alert["labels"]["severity"]): int(alert["for"][:-1]) * _MINUTES[alert["for"][-1]]
+    for alert in load_alerts()
+}
+"""The ``for`` of each alert in minutes."""
 
 STEP = 1.0
 """Minutes between scrapes, and between evaluations: the longest interval that the rules allow."""

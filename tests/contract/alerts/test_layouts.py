@@ -1,195 +1,193 @@
-"""Which alerts fire in every incident and every layout of docs/reference/deployment.md, on a model of the exporters."""
+"""Which alerts fire in every incident and every layout of docs/reference/deployment.md."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from pathlib import Path
+from functools import cache
 
 import pytest
 
-from tests.support.layouts import LAYOUTS, Condition, Fleet, after, fleet, watch
-from tests.support.profiles import share
-from tests.support.rule_cases import CRITICAL, WARNING
-from tests.support.rule_tests import START, Firing, RuleTest, alert_texts
+from tests.simulation.faults import Fault, drained_and_removed, isolated, killed
+from tests.simulation.lasting import S1, S2, S3, SERVERS, START, alerts_of
+from tests.simulation.scrapes import Scrapes
+from tests.simulation.watched import WatchedCluster, listing, machines
+from tests.support.rule_tests import Firing
 
-SOON, LATER = START + 2, START + 18
-"""Minutes: a lost quorum pages at once, and all tickets about single machines have fired later."""
+pytestmark = [
+    pytest.mark.ci,
+    pytest.mark.slow,
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
+]
 
-SERVERS = ("s1", "s2", "s3")
-SIX = [f"c{number}" for number in range(1, 7)]
-TWENTY = [f"c{number}" for number in range(1, 21)]
+END = START + 14
+"""By this minute, all warnings about single machines have fired."""
+
+CLIENTS = ("c1", "c2", "c3")
+PAIR = ("central", "twin")
+
+LAYOUTS = {
+    "one for all": PAIR[:1],
+    "pair": PAIR,
+    "on each node": SERVERS + CLIENTS,
+    "on each server": SERVERS,
+    "on each client": CLIENTS,
+    "pair and each client": PAIR + CLIENTS,
+}
+"""The exporters of each layout. An exporter on a node has the name of its agent, and is in a second scrape job."""
 
 NOTHING: Firing = {}
-NODE_DOWN: Firing = {("NomadNodeDown", WARNING): 1}
-NOT_LIVE: Firing = {("NomadAgentNotLive", WARNING): 1}
-NO_EXPORTER: Firing = {("NomadExporterDown", WARNING): 1}
-QUORUM_LOST: Firing = {("NomadQuorumLost", CRITICAL): 1}
-LEADERLESS: Firing = {**QUORUM_LOST, ("NomadNoLeader", CRITICAL): 1}
-CLIENTS: Firing = {("NomadClientsNotReady", CRITICAL): 1}
+NODE_DOWN: Firing = {("NomadNodeDown", "warning"): 1}
+NOT_LIVE: Firing = {("NomadAgentNotLive", "warning"): 1}
+DEAD_SERVER: Firing = {**NOT_LIVE, ("NomadServerFailed", "warning"): 1}
+NO_EXPORTER: Firing = {("NomadExporterDown", "warning"): 1}
+QUORUM_LOST: Firing = {("NomadQuorumLost", "critical"): 1}
+LEADERLESS: Firing = {**QUORUM_LOST, ("NomadNoLeader", "critical"): 1}
+MOST_CLIENTS: Firing = {("NomadClientsNotReady", "critical"): 1}
 
 
 def times(firing: Firing, number: int) -> Firing:
     return dict.fromkeys(firing, number)
 
 
+def without_power(scrapes: Scrapes) -> Scrapes:
+    return scrapes.failing(range(START + 1, END + 1))
+
+
+def removed(scrapes: Scrapes) -> Scrapes:
+    return scrapes.until(START + 1)
+
+
 @dataclass(frozen=True)
 class Incident:
-    """What happens to machines, and the alerts that fire ``LATER``: in all layouts but those in ``others``."""
+    """A fault of some agents, and the alerts that it raises in all layouts but those in ``others``."""
 
-    condition: Condition
-    names: Sequence[str]
+    fault: Callable[..., Fault]
+    agents: Sequence[str]
     alerts: Firing
     others: Mapping[str, Firing] = field(default_factory=dict)
-    machines: Fleet = field(default_factory=fleet)
+    own_exporters: Callable[[Scrapes], Scrapes] = Scrapes
+    """What happens to the exporters on the machines of these agents."""
+    hostname: str = ""
+    """The name that every exporter on a node gives to its agent, if all machines have the same."""
+
+
+def outage(*dead: str) -> Incident:
+    of_servers = LEADERLESS | times(NOT_LIVE, len(dead))
+    others = {
+        "on each server": of_servers,
+        "on each client": MOST_CLIENTS,
+        "pair and each client": of_servers | times(MOST_CLIENTS, 2),
+    }
+    return Incident(killed, dead, of_servers | MOST_CLIENTS, others)
 
 
 INCIDENTS = {
-    "client killed": Incident(Condition.DEAD, ["c1"], NODE_DOWN, {"on each client": NOT_LIVE}),
+    "client killed": Incident(killed, ("c1",), NODE_DOWN, {"on each client": NOT_LIVE}),
     "client without power": Incident(
-        Condition.OFF,
-        ["c1"],
+        killed,
+        ("c1",),
         NODE_DOWN,
         {
             "on each node": NODE_DOWN | NO_EXPORTER,
             "on each client": NOT_LIVE | NO_EXPORTER,
             "pair and each client": NODE_DOWN | NO_EXPORTER,
         },
+        without_power,
     ),
-    "server killed": Incident(Condition.DEAD, ["s1"], NOT_LIVE, {"on each client": NOTHING}),
+    "server killed": Incident(killed, (S3,), DEAD_SERVER, {"on each client": NOTHING}),
     "server without power": Incident(
-        Condition.OFF,
-        ["s1"],
-        NOT_LIVE,
+        killed,
+        (S3,),
+        DEAD_SERVER,
         {
-            "on each node": NOT_LIVE | NO_EXPORTER,
-            "on each server": NOT_LIVE | NO_EXPORTER,
+            "on each node": DEAD_SERVER | NO_EXPORTER,
+            "on each server": DEAD_SERVER | NO_EXPORTER,
             "on each client": NOTHING,
         },
+        without_power,
     ),
-    "two of three servers killed": Incident(
-        Condition.DEAD,
-        ["s1", "s2"],
-        LEADERLESS | CLIENTS | times(NOT_LIVE, 2),
-        {
-            "on each server": LEADERLESS | times(NOT_LIVE, 2),
-            "on each client": CLIENTS,
-            "pair and each client": LEADERLESS | times(CLIENTS, 2) | times(NOT_LIVE, 2),
+    "two of three servers killed": outage(S1, S2),
+    "all servers killed": outage(*SERVERS),
+    "all servers without power": replace(
+        outage(*SERVERS),
+        others={
+            **outage(*SERVERS).others,
+            "on each node": QUORUM_LOST | MOST_CLIENTS | times(NOT_LIVE | NO_EXPORTER, 3),
+            "on each server": {("NomadExporterDown", "critical"): 1, **times(NO_EXPORTER, 3)},
         },
+        own_exporters=without_power,
     ),
-    "all servers killed": Incident(
-        Condition.DEAD,
-        SERVERS,
-        LEADERLESS | CLIENTS | times(NOT_LIVE, 3),
+    "most clients without servers": Incident(
+        isolated, CLIENTS[:2], MOST_CLIENTS | times(NODE_DOWN, 2), {"on each client": MOST_CLIENTS}
+    ),
+    "most clients without power": Incident(
+        killed,
+        CLIENTS[:2],
+        MOST_CLIENTS | times(NODE_DOWN, 2),
         {
-            "on each server": LEADERLESS | times(NOT_LIVE, 3),
-            "on each client": CLIENTS,
-            "pair and each client": LEADERLESS | times(CLIENTS, 2) | times(NOT_LIVE, 3),
+            "on each node": MOST_CLIENTS | times(NODE_DOWN | NO_EXPORTER, 2),
+            "on each client": MOST_CLIENTS | times(NOT_LIVE | NO_EXPORTER, 2),
+            "pair and each client": MOST_CLIENTS | times(NODE_DOWN | NO_EXPORTER, 2),
         },
+        without_power,
     ),
-    "all servers without power": Incident(
-        Condition.OFF,
-        SERVERS,
-        LEADERLESS | CLIENTS | times(NOT_LIVE, 3),
-        {
-            "on each node": QUORUM_LOST | CLIENTS | times(NOT_LIVE | NO_EXPORTER, 3),
-            "on each server": {("NomadExporterDown", CRITICAL): 1, **times(NO_EXPORTER, 3)},
-            "on each client": CLIENTS,
-            "pair and each client": LEADERLESS | times(CLIENTS, 2) | times(NOT_LIVE, 3),
-        },
+    # Without the servers' view, a client whose target is removed may be dead or drained: warnings, but no page.
+    "most clients drained and removed": Incident(
+        drained_and_removed, CLIENTS[:2], NOTHING, {"on each client": times(NOT_LIVE, 2)}, removed
     ),
-    "six of ten clients without servers": Incident(
-        Condition.CUT, SIX, CLIENTS | times(NODE_DOWN, 6), {"on each client": CLIENTS}, fleet(clients=10)
-    ),
-    "six of ten clients without power": Incident(
-        Condition.OFF,
-        SIX,
-        CLIENTS | times(NODE_DOWN, 6),
-        {
-            "on each node": CLIENTS | times(NODE_DOWN | NO_EXPORTER, 6),
-            "on each client": CLIENTS | times(NOT_LIVE | NO_EXPORTER, 6),
-            "pair and each client": CLIENTS | times(NODE_DOWN | NO_EXPORTER, 6),
-        },
-        fleet(clients=10),
-    ),
-    # Without the servers' view, a client that discovery has removed may be dead or drained: tickets for a day, no page.
-    "twenty clients drained and removed": Incident(
-        Condition.DRAINED, TWENTY, NOTHING, {"on each client": times(NOT_LIVE, 20)}, fleet(clients=25)
-    ),
-    "one of two nodes with one name killed": Incident(
-        Condition.DEAD,
-        ["c1"],
-        NODE_DOWN,
-        {"on each client": NOT_LIVE},
-        [replace(machine, hostname="ubuntu") for machine in fleet(clients=2)],
+    "one of the machines with one name killed": Incident(
+        killed, ("c1",), NODE_DOWN, {"on each client": NOT_LIVE}, hostname="ubuntu"
     ),
 }
 
-PAGES_AT_ONCE = {"two of three servers killed", "all servers killed", "all servers without power"}
-
-KNOWS_NO_SERVER = {
-    ("all servers without power", "on each node"),
-    ("all servers without power", "on each server"),
-}
-"""The exporters beside the servers die with them, and a scrape may fail once without a meaning."""
+FOR_EVERY_CHANGE = ("client killed", "client without power", "all servers killed", "all servers without power")
 
 
-def to_test(name: str, layout: str) -> RuleTest:
+@cache
+def play(fault: Callable[..., Fault], agents: Sequence[str], hostname: str) -> Mapping[str, Scrapes]:
+    """Return the scrapes of the exporters of all layouts."""
+    with WatchedCluster(machines()) as watched:
+        central = watched.start_exporter(listing(watched.setups))
+        on_nodes = [
+            watched.start_exporter(listing([setup], name=hostname or setup.name), setup.full_name)
+            for setup in watched.setups
+        ]
+        watched.watch(START)
+        with fault(*agents)(watched):
+            watched.watch(END - watched.minute)
+    return {
+        **{name: central.scrapes.labelled(instance=name) for name in PAIR},
+        **{exporter.instance: exporter.scrapes.labelled(job="nodes") for exporter in on_nodes},
+    }
+
+
+def scrapes_in(layout: str, incident: Incident) -> Scrapes:
+    played = play(incident.fault, incident.agents, incident.hostname)
+    affected = {name: incident.own_exporters(played[name]) for name in incident.agents}
+    return sum((affected.get(name, played[name]) for name in LAYOUTS[layout]), Scrapes())
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=() if name in FOR_EVERY_CHANGE else pytest.mark.full) for name in INCIDENTS]
+)
+def test_incident_raises_its_alerts_and_they_last(name, layout):
     incident = INCIDENTS[name]
-    series = watch(layout, incident.machines, after(incident.machines, incident.condition, incident.names), LATER + 1)
-    is_known = layout != "on each client" and (name, layout) not in KNOWS_NO_SERVER
-    soon = QUORUM_LOST if name in PAGES_AT_ONCE and is_known else NOTHING
-    return RuleTest(f"{name}, {layout}", series, {SOON - 1: soon, LATER: incident.others.get(layout, incident.alerts)})
+
+    alerts = alerts_of(scrapes_in(layout, incident), END).values()
+
+    counts = Counter((span.labels["alertname"], span.labels["severity"]) for span in alerts)
+    assert dict(counts) == incident.others.get(layout, incident.alerts)
+    assert [span for span in alerts if span.first <= START or span.last < END] == []
 
 
-def same_cluster_name() -> RuleTest:
-    """Return a test in which two jobs monitor different clusters of one name, and one of them loses its servers."""
-    machines = fleet()
-    lost = watch("one for all", machines, after(machines, Condition.DEAD, SERVERS), LATER + 1)
-    other = watch("one for all", machines, machines, LATER + 1)
-    others = {key.replace('job="nomad"', 'job="other"'): values for key, values in other.items()}
-    return RuleTest("two clusters with one name", lost | others, {SOON - 1: QUORUM_LOST})
+@pytest.mark.parametrize("layout", [layout for layout in LAYOUTS if layout != "on each client"])
+@pytest.mark.parametrize(
+    "name", ["all servers killed", pytest.param("two of three servers killed", marks=pytest.mark.full)]
+)
+def test_lost_quorum_pages_by_the_second_scrape(name, layout):
+    alerts = alerts_of(scrapes_in(layout, INCIDENTS[name]), START + 2)
 
-
-TESTS = {
-    test.name: test
-    for test in (*(to_test(name, layout) for name in INCIDENTS for layout in LAYOUTS), same_cluster_name())
-}
-
-FURTHER = {f"{name}, {layout}" for name in INCIDENTS for layout in ("on each node", "pair and each client")}
-"""These layouts combine the exporters of two other layouts."""
-
-
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
-
-
-@pytest.mark.parametrize("name", share(TESTS, full=FURTHER))
-def test_incident(complaints: Mapping[str, Sequence[str]], name: str) -> None:
-    assert complaints[name] == []
-
-
-# What people read.
-
-SUMMARIES = {
-    ("all servers killed", "NomadQuorumLost"): (
-        "Cluster prod/global has no quorum that an exporter can see. "
-        "Voters that do not respond or do not keep up: at least 3 of 3. "
-        "Without a quorum, Nomad cannot place or replace allocations.",
-        "Not responding: s1.global, s2.global, s3.global. Dead servers and a split network look the same, so ask",
-    ),
-    ("server killed", "NomadAgentNotLive"): ("Server s1 is silent.", "The agent, its machine or the network"),
-    ("six of ten clients without power", "NomadClientsNotReady"): (
-        "6 of 10 clients of prod/global are down or do not reach the servers.",
-        "Among them: c",
-    ),
-}
-
-
-@pytest.mark.parametrize(("name", "alert"), SUMMARIES)
-def test_alert_names_what_is_wrong(tmp_path: Path, name: str, alert: str) -> None:
-    texts = alert_texts(to_test(name, "one for all").series, alert, LATER, tmp_path)
-    summary, description = SUMMARIES[name, alert]
-
-    assert texts["summary"] == summary
-    assert texts["description"].startswith(description)
-    assert texts["runbook_url"] == f"http://e1:9441/runbooks#{alert}"
+    assert "NomadQuorumLost" in {span.labels["alertname"] for span in alerts.values()}

@@ -8,87 +8,118 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
 from itertools import product
 
 import pytest
 import yaml
 
-from tests.support.layouts import Condition, Samples, after, fleet, scrape
-from tests.support.rule_cases import CRITICAL
-from tests.support.rule_tests import Firing, RuleTest, Segment, Series, run_rule_tests
+from tests.simulation.lasting import LISTED, SERVERS
+from tests.simulation.prometheus import SimulatedPrometheus
+from tests.simulation.watched import WatchedCluster, listing
+from tests.support.rule_tests import Firing, RuleTest, Segment, Series, run_rule_tests, shipped_rules
 from tools.rules import RULES
 
-pytestmark = [pytest.mark.ci, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [
+    pytest.mark.ci,
+    pytest.mark.slow,
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
+]
 
 ALERT = "NomadQuorumLost"
-QUORUM_LOST: Firing = {(ALERT, CRITICAL): 1}
+QUORUM_LOST: Firing = {(ALERT, "critical"): 1}
 
 EVALUATION_INTERVALS = (15, 30, 60)
 
 DEADLINES = {15: 60, 30: 75, 60: 90}
 """For each scrape interval, the seconds from the last good scrape to the alert, as prometheus/README.md states them."""
 
-INCIDENT = 180
-"""The second of the first evaluation that can see the first bad scrape, at each evaluation interval."""
+INCIDENT = 360
+"""The Unix time at which servers die."""
 
-PHASES = (0, 5, 10, 55)
-"""How many seconds the first bad scrape comes before ``INCIDENT``. At 0, samples lie on the edges of ranges."""
+NOTICED = INCIDENT + 15
+"""The first time at which an exporter has seen enough failed polls to call the servers dead."""
 
-END = INCIDENT + 120
-"""The last second of the series."""
+END = INCIDENT + 180
 
 GRID = 5
 """All times are multiples of these seconds."""
 
-LAYOUTS = ("one for all", "on each server")
+PHASES = (0, 5, 10, 45, 55)
+"""The seconds from ``NOTICED`` to a scrape. At 45, samples lie on the edges of ranges at each interval."""
+
+LAYOUTS = {"one for all": [LISTED.config], "on each server": [listing([setup]) for setup in LISTED.setups]}
 """An exporter of all servers knows the failure tolerance. Without such an exporter, the rules count dead servers."""
 
-SERVERS = fleet(servers=3, clients=0)
-MAJORITY_DEAD = after(SERVERS, Condition.DEAD, ["s1", "s2"])
-ALL_DEAD = after(SERVERS, Condition.DEAD, ["s1", "s2", "s3"])
+Samples = Mapping[str, Mapping[int, str]]
+"""The value of each series at each second at which it could be scraped."""
 
 Case = tuple[str, Series, dict[float, Firing]]
 """A name, the series, and the alerts that are firing at some minutes."""
 
 
-def scraped(good: Samples, bad: Samples, interval: int, first_bad: int, last_bad: int) -> Series:
-    """Return the series of scrapes every ``interval`` seconds, which are ``bad`` between two seconds."""
-    times = range(first_bad % interval, END + 1, interval)
-    scrapes = [bad if first_bad <= second <= last_bad else good for second in times]
+def needed_rules() -> list[dict]:
+    """Return the alert and the records behind it. The other rules would only take time."""
+    [text] = shipped_rules(RULES)
+    rules = [rule for group in json.loads(text)["groups"] for rule in group["rules"]]
+    needed = [rule for rule in rules if rule.get("alert") == ALERT]
+    for reader in needed:
+        needed += [
+            rule for rule in rules if "record" in rule and rule["record"] in reader["expr"] and rule not in needed
+        ]
+    return [{**rule, "annotations": {}} for rule in rules if rule in needed]
+
+
+@cache
+def served(layout: str, dead: Sequence[str], until: int) -> Samples:
+    """Return what the exporters of a layout serve if some servers are dead from ``INCIDENT`` until a second."""
+    prometheus = SimulatedPrometheus([json.dumps(needed_rules())])
+    with WatchedCluster(LISTED.setups) as watched:
+        exporters = [watched.start_exporter(config, f"e{number}") for number, config in enumerate(LAYOUTS[layout])]
+        actions = {INCIDENT: watched.cluster.kill, until: watched.cluster.start}
+        for second in range(round(watched.cluster.world.now), END + 1, GRID):
+            for exporter in exporters:
+                prometheus.store(second, {"job": "nomad", "instance": exporter.instance}, exporter.get_page("/metrics"))
+            if second in actions:
+                for name in dead:
+                    actions[second](name)
+            watched.watch(GRID / 60)
+    return prometheus.series
+
+
+def scraped(samples: Samples, interval: int, phase: int) -> Series:
+    """Return the series of scrapes every ``interval`` seconds."""
+    times = range((NOTICED + phase) % interval, END + 1, interval)
     return {
-        key: [(None, times[0] / 60), *_segments([each.get(key) for each in scrapes], interval)]
-        for key in {**good, **bad}
+        key: [(None, times[0] / 60), *_segments([values.get(second) for second in times], interval)]
+        for key, values in samples.items()
     }
 
 
-def _segments(values: Sequence[float | None], interval: int) -> Iterator[Segment]:
+def _segments(values: Sequence[str | None], interval: int) -> Iterator[Segment]:
     """Yield one sample for each scrape, and no sample in between."""
     for value in values:
-        yield ("stale" if value is None else value), GRID / 60
+        yield ("stale" if value is None else float(value)), GRID / 60
         yield None, (interval - GRID) / 60
 
 
 def one_bad_scrape() -> Iterator[Case]:
-    # keep_firing_for holds a false alert until the next of these checks.
-    silence: dict[float, Firing] = {second / 60: {} for second in range(INCIDENT, END + 1, 60)}
-    for layout, interval, phase in product(LAYOUTS, DEADLINES, PHASES):
-        faults = {"two servers": MAJORITY_DEAD, "all servers": ALL_DEAD}
-        if interval == 60:
-            del faults["all servers"]  # The alert cannot wait another minute for a second scrape.
-        for fault, machines in faults.items():
-            bad_at = INCIDENT - phase
-            series = scraped(scrape(layout, SERVERS), scrape(layout, machines), interval, bad_at, bad_at)
-            yield f"{fault} dead in one scrape, {layout}, every {interval} s, {phase} s before", series, silence
+    silence: dict[float, Firing] = {second / 60: {} for second in range(INCIDENT, END + 1, 15)}
+    for layout, interval, dead in product(LAYOUTS, DEADLINES, (SERVERS[:2], SERVERS)):
+        if interval == 60 and dead == SERVERS:
+            continue  # The alert cannot wait another minute for a second scrape.
+        series = scraped(served(layout, dead, NOTICED), interval, 0)
+        yield f"{len(dead)} servers dead in one scrape, {layout}, every {interval} s", series, silence
 
 
 def total_loss() -> Iterator[Case]:
     for layout, interval, phase in product(LAYOUTS, DEADLINES, PHASES):
-        first_bad = INCIDENT - phase
-        last_good = first_bad - interval
-        series = scraped(scrape(layout, SERVERS), scrape(layout, ALL_DEAD), interval, first_bad, END)
-        firing = {last_good / 60: {}, (last_good + DEADLINES[interval]) / 60: QUORUM_LOST}
-        yield f"{layout}, every {interval} s, {phase} s before", series, firing
+        if phase < interval:
+            last_good = NOTICED + phase - interval
+            firing = {INCIDENT / 60: {}, (last_good + DEADLINES[interval]) / 60: QUORUM_LOST}
+            series = scraped(served(layout, SERVERS, END), interval, phase)
+            yield f"{layout}, every {interval} s, {phase} s later", series, firing
 
 
 def own_interval() -> int | None:
@@ -103,20 +134,17 @@ def with_open_ranges(expression: str) -> str:
     seconds = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
     def shortened(found: re.Match[str]) -> str:
-        return f"[{int(found[1]) * seconds[found[2]] * 1000 - 1}ms]"
+        return f"[{int(found[1]) * seconds[found[2]] * 1000 - 1}ms"
 
-    opened, number = re.subn(r"\[(\d+)([smhd])\]", shortened, expression)
+    opened, number = re.subn(r"\[(\d+)([smhd])(?=[]:])", shortened, expression)
     assert number == len(re.findall(r"\[\d", expression)), f"a range of {expression} is still closed"
     return opened
 
 
 @pytest.fixture(params=[str, with_open_ranges], ids=["closed ranges", "open ranges"])
 def rules(request, tmp_path):
-    """Return a file with the recording rules and the alert. The other alerts would only take time."""
-    groups = yaml.safe_load(RULES.read_text())["groups"]
-    for group in groups:
-        needed = [rule for rule in group["rules"] if "record" in rule or rule["alert"] == ALERT]
-        group["rules"] = [{**rule, "expr": request.param(rule["expr"])} for rule in needed]
+    """Return a file with the ``needed_rules``."""
+    groups = [{"name": "needed", "rules": [{**rule, "expr": request.param(rule["expr"])} for rule in needed_rules()]}]
     file = tmp_path / RULES.name
     file.write_text(json.dumps({"groups": groups}))  # YAML includes JSON.
     return file

@@ -1,91 +1,300 @@
-"""The alerts about servers that run, but are cut off or take no writes."""
+"""Each alert about servers, clients and access is one warning and one all-clear, whatever happens to the exporters."""
 
 from __future__ import annotations
 
+import json
+import re
+import shlex
+from collections.abc import Iterable, Mapping
+
 import pytest
 
-from tests.support.rule_cases import STATE, down, flat, healthy, not_ready
-from tests.support.rule_tests import START, begun, changed, ended, firing_alerts, problem
+from tests.simulation.lasting import INCIDENTS, LISTED, START, alerts_of, healthy, play
+from tests.simulation.scrapes import Span, told
+from tests.support.rule_tests import DEPRECATED
+from tools.rules import FILES, RULES, load_alerts, load_groups, load_job_alerts
 
-MINUTES = START + 10
-REGION = 'job="nomad",instance="e1:9441",nomad_cluster="prod",nomad_region="global"'
-ALERTS = [
-    "NomadApplyLag",
-    "NomadQuorumLost",
-    "NomadLeaderHangs",
-    "NomadLeaderContactLost",
-    "NomadNodeDown",
-    "NomadPollFailing",
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
 ]
-USELESS_LEADER = [flat(STATE + ".no_leader", 1), flat(STATE + ".ok", 0)]
 
+OUTAGE = "two dead servers"
+QUORUM_LOST = "NomadQuorumLost servers critical"
+LEADER_HANGS = "NomadLeaderHangs servers critical"
+NO_EXPORTER = "NomadExporterDown critical"
 
-def fault(*changes, instance="e1:9441"):
-    return changed(healthy(instance, MINUTES), *changes)
-
-
-def renamed(series, old, new):
-    return {key.replace(old, new): values for key, values in series.items()}
-
-
-def firing(series, folder):
-    return {labels["alertname"]: texts for labels, texts in firing_alerts(series, ALERTS, MINUTES - 1, folder)}
-
-
-@pytest.mark.parametrize("reason", ["leader_contact_lost", "raft_apply_lag"])
-def test_useless_leader_is_one_alert_with_the_texts_of_its_problem(tmp_path, reason):
-    series = fault(*USELESS_LEADER, *not_ready("s2", reason), *down("1"))
-    series[problem(REGION, "leader_hangs", summary="Nobody reaches s1.", remedy="Open it.")] = [(1, MINUTES)]
-
-    [(name, texts)] = firing(series, tmp_path).items()
-
-    assert (name, texts["summary"]) == ("NomadLeaderHangs", "Nobody reaches s1.")
-    assert texts["description"].startswith("Open it. First look:")
-
-
-@pytest.mark.parametrize(("state", "alerts"), [("unknown", ["NomadLeaderHangs"]), ("degraded", [])])
-def test_only_an_exporter_that_knows_better_contradicts_a_hanging_leader(tmp_path, state, alerts):
-    other = fault(flat(STATE + ".ok", 0), flat(f"{STATE}.{state}", 1), instance="e2:9441")
-
-    assert list(firing(fault(*USELESS_LEADER) | other, tmp_path)) == alerts
-
-
-@pytest.mark.parametrize(
-    ("version", "expected_voters", "is_told"), [("2.0.5", 3, True), ("2.0.5+ent", 3, False), ("2.0.5+ent", 5, True)]
+FOR_EVERY_CHANGE = (
+    "hanging leader",
+    "most clients dead",
+    "ACLs off and certificates on their last day",
+    "broken proxy",
 )
-def test_server_without_a_vote_is_told_unless_it_is_a_spare(tmp_path, version, expected_voters, is_told):
-    series = fault(*not_ready("s2", "leader_contact_lost"), flat("voters_expected", expected_voters))
-    series = renamed(renamed(series, "leader_contact_lost", "not_yet_voter"), "2.0.5", version)
-
-    assert list(firing(series, tmp_path)) == ["NomadLeaderContactLost"] * is_told
 
 
-def test_rebuilt_server_is_one_alert_with_the_texts_of_its_problem(tmp_path):
-    series = fault(*not_ready("s2", "leader_contact_lost"), flat("poll_failing.*agent=.s2.*unauthorized", 1))
-    series = renamed(series, "unauthorized", "other_agent")
-    series = renamed(series, 'cause="leader_contact_lost"', 'cause="not_yet_voter",summary="s2 is new.",remedy="Join."')
-
-    [(name, texts)] = firing(series, tmp_path).items()
-
-    assert (name, texts["summary"]) == ("NomadLeaderContactLost", "Server s2 is new.")
-    assert " Join. First look:" in texts["description"]
+def incidents(names: Iterable[str] = INCIDENTS) -> pytest.MarkDecorator:
+    """Return the parameter ``name``. An incident is played once for all tests, so it has one marker in all."""
+    marks = {OUTAGE: (), **dict.fromkeys(FOR_EVERY_CHANGE, pytest.mark.ci)}
+    cases = [pytest.param(name, marks=marks.get(name, pytest.mark.full)) for name in names]
+    return pytest.mark.parametrize("name", cases)
 
 
-def test_new_partner_does_not_end_the_alert_about_a_hanging_leader(tmp_path):
-    partner = begun(fault(instance="e2:9441"), MINUTES - 2)
+def assert_on_time(name: str, alerts: Mapping[str, Span], later: int = 0) -> None:
+    """Check that only the alerts of an incident fire, from their start until the repair, and end on time."""
+    incident = INCIDENTS[name]
+    assert set(alerts) == set(incident.alerts)
+    for alert, (start, end) in incident.alerts.items():
+        _, first, last = alerts[alert]
+        # The ranges of Prometheus 3 lack their oldest sample, so an alert can come a minute earlier.
+        assert max(1, start - 1) <= first - START <= start + later, alert
+        assert 0 <= last - incident.repair < end, alert
 
-    assert list(firing(fault(*USELESS_LEADER) | partner, tmp_path)) == ["NomadLeaderHangs"]
+
+def firing_in(minute: int, alerts: Mapping[str, Span]) -> set[str]:
+    return {alert for alert, span in alerts.items() if span.first <= minute <= span.last}
 
 
-def test_lockout_does_not_end_the_alert_about_a_hanging_leader(tmp_path):
-    series = ended(fault(*USELESS_LEADER), START + 4, "has_leader")
-
-    assert list(firing(series, tmp_path)) == ["NomadLeaderHangs"]
+# Every incident.
 
 
-@pytest.mark.parametrize(("has_leader", "alerts"), [(0, []), (1, ["NomadQuorumLost"])], ids=["blind", "stalled"])
-def test_partner_that_only_sees_a_leader_contradicts_a_blind_exporter(tmp_path, has_leader, alerts):
-    lost = fault(flat("failure_tolerance", -1), flat("has_leader", has_leader))
-    partner = {key: values for key, values in fault(instance="e2:9441").items() if "failure_tolerance" not in key}
+@incidents()
+def test_alerts_fire_and_end_on_time(name):
+    alerts = alerts_of(play(name).steady)
 
-    assert list(firing(lost | partner, tmp_path)) == alerts
+    assert_on_time(name, alerts)
+    assert all(span.labels.keys() >= {"job", "nomad_cluster", "nomad_region"} for span in alerts.values())
+
+
+@incidents()
+def test_failed_scrape_delays_an_alert_by_at_most_one_scrape_and_ends_none(name):
+    all_fire = INCIDENTS[name].all_fire
+    scrapes = play(name).steady.failing({(START + all_fire) // 2, all_fire + 2})
+
+    assert_on_time(name, alerts_of(scrapes), later=1)
+
+
+@incidents()
+def test_pair_raises_each_alert_once(name):
+    steady = play(name).steady
+
+    assert_on_time(name, alerts_of(steady + steady.labelled(instance="twin:9441")))
+
+
+UNDISCOVERED = {"NomadDiscoveryFailing unknown", "NomadDiscoveryFailing unknown critical"}
+
+OF_NEW_EXPORTER = {
+    "all discovered servers dead": UNDISCOVERED,
+    "dead seed": UNDISCOVERED,
+    "connection limit": {"NomadDiscoveryFailing unknown critical", "NomadPollFailing unknown connection_limit"},
+}
+"""The further alerts of an exporter that starts while its seed does not answer."""
+
+
+def without_those_of_new_exporter(name: str, alerts: Mapping[str, Span]) -> Mapping[str, Span]:
+    return {alert: span for alert, span in alerts.items() if alert not in OF_NEW_EXPORTER.get(name, ())}
+
+
+@incidents()
+@pytest.mark.parametrize("instance", ["e1:9441", "new:9441"], ids=["same address", "new address"])
+def test_restart_neither_ends_nor_repeats_an_alert(name, instance):
+    steady, late = play(name)
+
+    alerts = alerts_of(steady.until(INCIDENTS[name].restart - 1) + late.labelled(instance=instance))
+
+    assert_on_time(name, without_those_of_new_exporter(name, alerts))
+
+
+@incidents()
+def test_new_partner_neither_ends_nor_repeats_an_alert(name):
+    steady, late = play(name)
+
+    assert_on_time(name, without_those_of_new_exporter(name, alerts_of(steady + late)))
+
+
+@incidents()
+def test_alerts_outlast_their_exporter(name):
+    incident = INCIDENTS[name]
+    much_later = incident.all_fire + 15
+
+    alerts = alerts_of(play(name).steady.until(incident.all_fire + 1), much_later)
+
+    assert firing_in(much_later, alerts) == {*incident.alerts, NO_EXPORTER}
+
+
+def test_every_alert_has_an_incident():
+    in_other_files = {
+        "NomadClientsIneligible",
+        "NomadClientsNotPolled",
+        "NomadDriverUnhealthy",
+        "NomadExporterDown",
+        "NomadExporterReloadFailed",
+        "NomadExporterStalled",
+        "NomadExporterTokenExpiring",
+        "NomadExportersDisagree",
+        "NomadNodeDisconnected",
+        "NomadNodeFailing",
+        "NomadOtherProblem",
+        "NomadVersionSkew",
+    }
+    raised = {alert.split()[0] for incident in INCIDENTS.values() for alert in incident.alerts}
+    about_jobs = {alert["alert"] for alert in load_job_alerts()}
+
+    assert raised | in_other_files == {alert["alert"] for alert in load_alerts([RULES])} - about_jobs
+
+
+# A pair that disagrees.
+
+CONTRADICTED = {
+    OUTAGE: {"NomadQuorumLost", "NomadNoLeader", "NomadAgentNotLive"},
+    "hanging leader": {"NomadLeaderHangs"},
+    "broken proxy": {"NomadAllPollsFailing"},
+    "isolated server": {"NomadLeaderContactLost", "NomadNoFailureTolerance"},
+    "overloaded server": {"NomadApplyLag"},
+    "server that starts its own cluster": {"NomadConflictingViews"},
+    "two dead clients and a firewall": {"NomadClientsUnreachable"},
+}
+
+
+def beside_healthy_partner(name: str) -> Mapping[str, Span]:
+    incident = INCIDENTS[name]
+    return alerts_of(play(name).steady.until(incident.repair) + healthy(incident.site, incident.repair))
+
+
+@incidents(CONTRADICTED)
+def test_partner_that_sees_no_fault_prevents_the_alert(name):
+    names = {span.labels["alertname"] for span in beside_healthy_partner(name).values()}
+
+    assert names & CONTRADICTED[name] == set()
+
+
+@pytest.mark.ci
+def test_polls_that_fail_for_one_exporter_of_a_pair_are_a_warning():
+    assert set(beside_healthy_partner("broken proxy")) == {"NomadPollFailing proxy"}
+
+
+@pytest.mark.ci
+def test_partner_that_knows_nothing_does_not_contradict_a_hanging_leader():
+    repair = INCIDENTS["hanging leader"].repair
+    blind = play("broken proxy").steady.labelled(instance="blind:9441")
+
+    assert LEADER_HANGS in firing_in(repair, alerts_of(play("hanging leader").steady + blind, repair))
+
+
+@pytest.mark.ci
+def test_predecessor_does_not_contradict_an_exporter_whose_polls_all_fail():
+    steady = play("broken proxy").steady
+    predecessor = steady.until(START).labelled(instance="old:9441")
+
+    assert "NomadAllPollsFailing critical" in alerts_of(predecessor + steady, START + 2)
+
+
+# Other people's monitoring.
+
+
+def test_healthy_cluster_in_the_same_scrape_job_hides_nothing():
+    other = healthy(LISTED, INCIDENTS[OUTAGE].end).renamed("nomad_cluster", "default", "dev")
+
+    assert_on_time(OUTAGE, alerts_of(play(OUTAGE).steady + other))
+
+
+def test_healthy_cluster_with_the_same_name_in_another_scrape_job_hides_nothing():
+    other = healthy(LISTED, INCIDENTS[OUTAGE].end).labelled(job="other")
+
+    assert_on_time(OUTAGE, alerts_of(play(OUTAGE).steady + other))
+
+
+@pytest.mark.parametrize(("label", "usual"), [("nomad_cluster", "default"), ("nomad_region", "global")])
+def test_same_fault_in_two_places_raises_each_alert_twice(label, usual):
+    steady = play(OUTAGE).steady
+
+    alerts = alerts_of(steady + steady.renamed(label, usual, "other").labelled(instance="other:9441"))
+
+    assert len(alerts) == 2 * len(INCIDENTS[OUTAGE].alerts)
+
+
+def test_new_labels_of_the_target_change_no_alert():
+    steady = play(OUTAGE).steady
+    change = INCIDENTS[OUTAGE].restart
+
+    assert_on_time(OUTAGE, alerts_of(steady.until(change).labelled(pod="a") + steady.since(change).labelled(pod="b")))
+
+
+def test_unchanged_files_raise_the_same_alerts():
+    """All other tests switch the deprecated groups off, and let the ruler add a label."""
+    steady = play(OUTAGE).steady
+
+    assert told(steady.alerts(rules=[file.read_text() for file in FILES])) == alerts_of(steady)
+
+
+def test_deprecated_groups_still_record():
+    groups = [group for group in load_groups() if group["name"].startswith(DEPRECATED)]
+    names = {"nomad:alert:held", "nomad:agent_problem:confirmed", "nomad:exporter_settled:bool"}
+    rules = [{"alert": name, "expr": f"group({name})"} for name in names]
+    proof = json.dumps({"groups": [{"name": "proof", "rules": rules}]})
+
+    timeline = play(OUTAGE).steady.alerts(rules=[*(file.read_text() for file in FILES), proof])
+
+    assert names <= {rule["record"] for group in groups for rule in group["rules"]}
+    assert names <= {alert["alertname"] for alerts in timeline.values() for alert in alerts}
+
+
+def test_exporter_that_starts_during_an_outage_pages():
+    alerts = alerts_of(play(OUTAGE).late)
+
+    assert alerts["NomadNoLeader servers critical"].first <= INCIDENTS[OUTAGE].restart + 3
+
+
+@pytest.mark.full
+def test_new_prometheus_takes_old_elections_for_no_fault():
+    end = INCIDENTS["unstable network"].end
+
+    assert alerts_of(play("unstable network").steady.since(end - 1), end + 3) == {}
+
+
+# What people read.
+
+TEXTS = {
+    OUTAGE: {
+        "NomadQuorumLost": ("default/global", "s2.global, s3.global"),
+        "NomadAgentNotLive": ("Server s2 does not respond", "The agent, its machine or the network"),
+    },
+    "most clients dead": {"NomadClientsNotReady": ("3 of 4 clients of default/global", "Among them: c")},
+    "blocked leader": {"NomadLeaderHangs": ("No follower reaches the leader", "4647")},
+    "connection limit": {"NomadPollFailing": ("http_max_conns_per_client", "First look:")},
+}
+"""A part of the summary and a part of the description of some alerts."""
+
+
+@incidents()
+def test_texts_are_complete_and_name_what_is_wrong(name):
+    incident = INCIDENTS[name]
+
+    alerts = play(name).steady.texts({alert.split()[0] for alert in incident.alerts}, incident.all_fire)
+
+    assert len(alerts) == len(incident.alerts)
+    for labels, texts in alerts:
+        assert texts["runbook_url"] == f"http://e1:9441/runbooks#{labels['alertname']}"
+        assert not re.search(r"error expanding|<no value>|%!|^\s|  ", f"{texts['summary']} {texts['description']}")
+    for alert, (summary, description) in TEXTS.get(name, {}).items():
+        texts = next(texts for labels, texts in alerts if labels["alertname"] == alert)
+        assert summary in texts["summary"]
+        assert description in texts["description"]
+
+
+def texts_in_region(region: str) -> Mapping[str, str]:
+    scrapes = play(OUTAGE).steady.renamed("nomad_region", "global", region)
+    [(_, texts)] = scrapes.texts(["NomadNoLeader"], INCIDENTS[OUTAGE].all_fire)
+    return texts
+
+
+def test_any_region_stays_text_in_a_command():
+    region = "it's $HOME"
+
+    command = shlex.split(re.search(r"`(nomad [^`]*-region [^`]*)`", texts_in_region(region)["description"])[1])
+
+    assert command[command.index("-region") + 1] == region
+
+
+@pytest.mark.parametrize(("region", "name"), [("default", "default"), ("west", "default/west")])
+def test_summary_has_one_name_if_cluster_and_region_are_equal(region, name):
+    assert name in re.findall(r"[\w/]+", texts_in_region(region)["summary"])

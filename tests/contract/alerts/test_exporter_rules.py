@@ -1,0 +1,150 @@
+"""The alerts about the exporter itself: one of a pair is a warning, and the last one of a cluster pages."""
+
+from __future__ import annotations
+
+import base64
+import json
+from collections.abc import Mapping
+from unittest.mock import patch
+
+import pytest
+
+from nomad_exporter.app.exporter import ReloadError
+from nomad_exporter.problems.record.recorder import Recorder
+from nomad_sim.api.acl import MANAGEMENT, Acl
+from tests.simulation.faults import stalled
+from tests.simulation.lasting import LISTED, S2, SECURED, SERVERS, START, alerts_of, healthy, observe
+from tests.simulation.scrapes import Scrapes
+from tests.simulation.watched import WatchedCluster, discovering
+from tests.support.sim_requests import MONITOR
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
+]
+
+END = START + 13
+AFTER_START = range(START + 1, END + 1)
+
+DOWN = {"NomadExporterDown e1:9441": 11}
+ALL_DOWN = {"NomadExporterDown critical": 6}
+LAST_OF_PROD = {"NomadExporterDown prod critical": 6}
+
+
+def exporter(instance: str = "e1:9441", cluster: str = "prod") -> Scrapes:
+    return healthy(LISTED, END).labelled(instance=instance).renamed("nomad_cluster", "default", cluster)
+
+
+def partner() -> Scrapes:
+    return exporter("e2:9441", "default")
+
+
+def assert_lasting(scrapes: Scrapes, delays: Mapping[str, int], until: int = END) -> None:
+    """Check that only these alerts fire, from some minutes after ``START`` on. Prometheus 3 can be a minute earlier."""
+    alerts = alerts_of(scrapes, until)
+    assert {alert: span.last for alert, span in alerts.items()} == dict.fromkeys(delays, until)
+    for alert, delay in delays.items():
+        assert delay - 1 <= alerts[alert].first - START <= delay, alert
+
+
+def test_vanished_exporter_pages():
+    assert_lasting(exporter().until(START), ALL_DOWN, until=60)
+
+
+def test_last_exporter_pages():
+    assert_lasting(exporter().failing(AFTER_START), ALL_DOWN | DOWN)
+
+
+def test_one_exporter_of_a_pair_is_a_warning():
+    assert_lasting(exporter().failing(AFTER_START) + exporter("e2:9441"), DOWN)
+
+
+def test_removed_exporter_of_a_pair_is_not_missed():
+    assert_lasting(exporter().until(START) + exporter("e2:9441"), {})
+
+
+def test_vanished_exporter_pages_although_another_cluster_has_one():
+    assert_lasting(exporter().until(START) + exporter("e2:9441", "staging"), LAST_OF_PROD)
+
+
+def test_last_exporter_pages_although_another_cluster_has_one():
+    assert_lasting(exporter().failing(AFTER_START) + exporter("e2:9441", "staging"), LAST_OF_PROD | DOWN)
+
+
+def test_last_exporter_pages_although_another_site_has_one_at_the_same_address():
+    east = exporter().failing(AFTER_START).labelled(cluster="east")
+    west = exporter(cluster="staging").labelled(cluster="west")
+
+    assert_lasting(east + west, LAST_OF_PROD)
+
+
+def test_loss_of_all_exporters_of_two_clusters_is_one_page():
+    assert_lasting((exporter() + exporter("e2:9441", "staging")).until(START), ALL_DOWN)
+
+
+@pytest.mark.ci
+def test_stalled_exporter_pages_unless_its_partner_works():
+    scrapes = observe(LISTED, END - START, stalled(*SERVERS))
+    warning = {"NomadExporterStalled e1:9441": 6}
+    page = {"NomadExporterStalled critical": 6}
+
+    assert_lasting(scrapes.failing({END - 2}), warning | page)
+    assert_lasting(scrapes + partner(), warning)
+    assert_lasting(scrapes + scrapes.labelled(instance="e2"), warning | page | {"NomadExporterStalled e2": 6})
+
+
+@pytest.mark.full
+def test_stalled_polls_of_one_agent_are_a_warning():
+    assert_lasting(observe(LISTED, END - START, stalled(S2)), {"NomadExporterStalled e1:9441": 6})
+
+
+@pytest.mark.full
+def test_stalled_search_for_problems_is_a_warning():
+    scrapes = observe(LISTED, END - START, lambda _: patch.object(Recorder, "step"))
+
+    assert_lasting(scrapes, {"NomadExporterStalled e1:9441": 3})
+
+
+@pytest.mark.ci
+def test_failed_reload_is_a_warning_that_ends_with_its_exporter():
+    with WatchedCluster(LISTED.setups) as watched:
+        running = watched.start_exporter(LISTED.config)
+        watched.watch(START)
+        running.config = {"agents": "none"}
+        with pytest.raises(ReloadError):
+            running.process.reload()
+        watched.watch(6)
+
+    [(alert, span)] = alerts_of(running.scrapes.failing({START + 4}) + partner()).items()
+
+    assert (alert, span.first) == ("NomadExporterReloadFailed e1:9441", START + 3)
+    assert watched.minute <= span.last <= watched.minute + 3
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("setting", ["token_file", "jobs_token_file"])
+def test_token_near_its_end_is_one_warning_until_it_is_replaced(tmp_path, setting):
+    claims = json.dumps({"iat": -88 * 86400, "exp": 2 * 86400})
+    identity = f"header.{base64.urlsafe_b64encode(claims.encode()).decode().rstrip('=')}.signature"
+    files = {name: tmp_path / name for name in ("token_file", "jobs_token_file")}
+    for file in files.values():
+        file.write_text(MONITOR)
+    with WatchedCluster(SECURED.setups) as watched:
+        watched.datacenter.api.acl = Acl({MONITOR: MANAGEMENT, identity: MANAGEMENT})
+        running = watched.start_exporter({**discovering(), "defaults": {name: str(files[name]) for name in files}})
+        watched.watch(START)
+        files[setting].write_text(identity)
+        watched.watch(4)
+        running.stop()
+        watched.watch(3)
+        running.start()
+        watched.watch(5)
+        replaced = watched.minute
+        files[setting].write_text(MONITOR)
+        watched.watch(5)
+
+    [(alert, span)] = alerts_of(running.scrapes).items()
+
+    assert alert == "NomadExporterTokenExpiring"
+    assert span.first <= START + 2
+    assert replaced <= span.last < replaced + 4

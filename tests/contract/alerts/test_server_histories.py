@@ -1,0 +1,401 @@
+"""The alerts about servers and clients when several things happen, and the events that must raise none."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import ExitStack
+from dataclasses import replace
+
+import pytest
+
+from nomad_exporter.nomad.failures import FailureReason
+from nomad_sim.faults import OLDER_VERSION
+from nomad_sim.model.cluster import Cluster
+from nomad_sim.versions import NEWEST
+from tests.simulation import faults
+from tests.simulation.faults import done, failing, killed
+from tests.simulation.incidents.alerts import TIMING
+from tests.simulation.lasting import (
+    DISCOVERED,
+    FEDERATED,
+    INCIDENTS,
+    LISTED,
+    S1,
+    S2,
+    S3,
+    SECURED,
+    SERVERS,
+    START,
+    WITH_CLIENTS,
+    Site,
+    alerts_of,
+    healthy,
+    observe,
+)
+from tests.simulation.machines import OWN_NETWORK, namesake_setup, server_setup
+from tests.simulation.scrapes import Scrapes
+from tests.simulation.watched import WatchedCluster, WatchedExporter, listing, machines
+from tests.support.clusters import leader
+
+pytestmark = [
+    pytest.mark.ci,
+    pytest.mark.slow,
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
+]
+
+full = pytest.mark.full
+
+QUORUM_LOST = "NomadQuorumLost servers critical"
+S3_IS_DEAD = "NomadAgentNotLive s3 s3.global servers"
+
+
+@pytest.fixture
+def watched() -> Iterator[WatchedCluster]:
+    with WatchedCluster(LISTED.setups) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def exporter(watched: WatchedCluster) -> WatchedExporter:
+    """Return an exporter that has seen the healthy servers until ``START``."""
+    started = watched.start_exporter(LISTED.config)
+    watched.watch(START)
+    return started
+
+
+def pages(scrapes: Scrapes) -> set[str]:
+    return {span.labels["alertname"] for span in alerts_of(scrapes).values() if span.labels["severity"] == "critical"}
+
+
+# No fault.
+
+
+@full
+@pytest.mark.parametrize("site", [SECURED, WITH_CLIENTS], ids=["three servers", "one server"])
+def test_healthy_cluster_raises_nothing(site):
+    scrapes = healthy(site, 30)
+
+    assert alerts_of(scrapes) == alerts_of(scrapes + scrapes.labelled(instance="twin:9441")) == {}
+
+
+def test_rolling_reboot_raises_nothing(watched, exporter):
+    for name in SERVERS:
+        with killed(name)(watched):
+            watched.watch(2.5)
+        watched.watch(1)
+    watched.watch(3)
+
+    assert alerts_of(exporter.scrapes) == {}
+
+
+@full
+def test_elections_that_restarts_explain_raise_no_alert_about_flapping(watched, exporter):
+    for _ in range(5):
+        with killed(leader(watched.cluster))(watched):
+            watched.watch(0.25)
+        watched.watch(1)
+    watched.watch(5)
+
+    assert "NomadLeaderFlapping" not in alerts_of(exporter.scrapes)
+
+
+@full
+def test_single_failed_polls_raise_nothing(watched, exporter):
+    watched.watch(0.95)
+    for name in SERVERS * 5:
+        with failing(FailureReason.TIMEOUT, name)(watched):
+            watched.watch(0.1)
+        watched.watch(0.9)
+
+    assert alerts_of(exporter.scrapes) == {}
+
+
+# Exporters that see too little.
+
+
+@full
+def test_dead_server_and_wrong_certificates_are_no_outage():
+    scrapes = observe(LISTED, 10, killed(S3), failing(FailureReason.TLS, S1, S2))
+
+    assert pages(scrapes) == {"NomadAllPollsFailing"}
+
+
+@full
+def test_last_scrape_before_a_lockout_pages_nobody(watched, exporter):
+    watched.watch(0.75)
+    with failing(FailureReason.RESET, *SERVERS)(watched):
+        watched.watch(0.25)
+    with failing(FailureReason.CONNECTION_LIMIT, *SERVERS)(watched):
+        watched.watch(5)
+
+    assert pages(exporter.scrapes) == set()
+
+
+@full
+def test_lockout_does_not_end_the_alert_about_a_hanging_leader(watched, exporter):
+    with faults.hanging_leader()(watched):
+        watched.watch(4)
+        with failing(FailureReason.CONNECTION_LIMIT, *SERVERS)(watched):
+            watched.watch(8)
+
+    assert alerts_of(exporter.scrapes)["NomadLeaderHangs servers critical"].last == watched.minute
+
+
+@full
+def test_region_that_rejects_all_polls_is_critical_although_another_region_answers():
+    site = Site(FEDERATED.setups, listing(FEDERATED.setups))
+
+    alerts = alerts_of(observe(site, 3, failing(FailureReason.PROXY, "w1.west")))
+
+    assert set(alerts) == {"NomadAllPollsFailing west critical"}
+
+
+def test_exporter_that_is_cut_off_pages_only_without_a_partner(watched, exporter):
+    exporter.cut_off.update(SERVERS)
+    watched.watch(13)
+    partner = healthy(LISTED, watched.minute)
+
+    assert pages(exporter.scrapes) == {"NomadQuorumLost", "NomadNoLeader"}
+    assert set(alerts_of(exporter.scrapes + partner)) == {"NomadExportersDisagree", "NomadPollFailing timeout"}
+
+
+@full
+def test_partner_that_only_sees_a_leader_contradicts_an_exporter_that_is_cut_off():
+    with WatchedCluster(SECURED.setups) as watched:
+        exporter = watched.start_exporter(SECURED.config)
+        without_token = watched.start_exporter(listing(SECURED.setups, role="server", region="global"), "e2:9441")
+        watched.watch(START)
+        exporter.cut_off.update(SERVERS)
+        watched.watch(6)
+
+    assert pages(exporter.scrapes + without_token.scrapes) == set()
+
+
+@full
+def test_partner_that_only_sees_a_leader_does_not_contradict_a_leader_that_commits_nothing():
+    with WatchedCluster(SECURED.setups) as watched:
+        exporter = watched.start_exporter(SECURED.config)
+        without_token = watched.start_exporter(listing(SECURED.setups, role="server", region="global"), "e2:9441")
+        watched.watch(START)
+        for name in sorted({*SERVERS} - {leader(watched.cluster)}):
+            watched.cluster.fill_disk(name)
+        watched.watch(5)
+
+    assert pages(exporter.scrapes + without_token.scrapes) == {"NomadQuorumLost"}
+
+
+@full
+def test_exporter_that_stays_cut_off_does_not_keep_a_lost_quorum(watched, exporter):
+    partner = watched.start_exporter(LISTED.config, "e2:9441")
+    watched.watch(3)
+    partner.cut_off.update(SERVERS)
+    with killed(S2, S3)(watched):
+        watched.watch(5)
+    watched.watch(5)
+
+    assert alerts_of(exporter.scrapes + partner.scrapes)[QUORUM_LOST] == alerts_of(exporter.scrapes)[QUORUM_LOST]
+
+
+# Exporters that come and go.
+
+
+def test_total_loss_pages_although_the_exporter_has_never_seen_a_server():
+    site = Site(LISTED.setups, listing(LISTED.setups, role="server", region="global"))
+
+    alerts = alerts_of(observe(site, 5, killed(*SERVERS), start=0))
+
+    assert alerts[QUORUM_LOST].first <= 2
+    assert "NomadNoLeader servers critical" in alerts
+
+
+@full
+def test_seed_that_never_responded_pages():
+    assert alerts_of(observe(DISCOVERED, 4, killed(S1), start=0))["NomadDiscoveryFailing unknown critical"].first <= 3
+
+
+@full
+def test_agent_that_never_responded_is_a_warning():
+    [alert] = alerts_of(observe(LISTED, 5, killed(S3), start=0))
+
+    assert alert.startswith("NomadAgentNotLive s3")
+
+
+@pytest.mark.parametrize("is_repaired", [False, True])
+def test_only_the_returned_exporter_ends_an_alert(watched, exporter, is_repaired):
+    watched.cluster.kill(S3)
+    watched.watch(5)
+    exporter.stop()
+    if is_repaired:
+        watched.cluster.start(S3)
+    watched.watch(12)
+    back = watched.minute
+    exporter.start("new:9441")
+    watched.watch(7)
+
+    last = alerts_of(exporter.scrapes)[S3_IS_DEAD].last
+
+    assert last in (range(back, back + 5) if is_repaired else [watched.minute])
+
+
+@full
+@pytest.mark.parametrize(("agent", "minutes_away"), [(S3, 55), ("c1", 12)])
+def test_agent_that_died_while_its_exporter_was_away_keeps_its_region(agent, minutes_away):
+    with WatchedCluster(machines(clients=1)) as watched:
+        exporter = watched.start_exporter(listing(watched.setups))
+        watched.watch(START)
+        exporter.stop()
+        watched.cluster.kill(agent)
+        watched.watch(minutes_away)
+        exporter.start("new:9441")
+        watched.watch(8)
+
+    alerts = [span.labels for span in alerts_of(exporter.scrapes).values()]
+
+    assert [alert.get("nomad_region") for alert in alerts if "agent" in alert] == ["global"]
+
+
+@full
+@pytest.mark.parametrize("name", ["isolated server", "overloaded server", "two dead clients and a firewall"])
+def test_rollout_does_not_delay_an_alert_with_a_long_wait(name):
+    incident = INCIDENTS[name]
+    with WatchedCluster(incident.site.setups) as watched, ExitStack() as repairs:
+        old = watched.start_exporter(incident.site.config)
+        watched.watch(START)
+        for fault in incident.faults:
+            repairs.enter_context(fault(watched))
+        watched.watch(6)
+        new = watched.start_exporter(incident.site.config)
+        watched.watch(1)
+        old.stop(is_target=False)
+        watched.watch(incident.all_fire - watched.minute)
+
+    assert set(alerts_of(old.scrapes.labelled(pod="a") + new.scrapes.labelled(pod="b"))) == set(incident.alerts)
+
+
+# Agents that come and go.
+
+
+@full
+@pytest.mark.parametrize(
+    "fault",
+    [
+        killed(S3),
+        faults.reconfigured(S3, acl=False),
+        faults.expiring(S3, 0.5),
+        done(Cluster.overload, faults.restart, S3),
+    ],
+    ids=["dead", "insecure", "expiring", "overloaded"],
+)
+def test_alerts_end_with_an_agent_that_is_no_longer_monitored(fault):
+    spare = replace(server_setup("s4", f"{OWN_NETWORK}.4", 3, True), encrypted=True)
+    with WatchedCluster(SECURED.setups) as watched:
+        watched.cluster.add(watched.datacenter.with_servers(spare))
+        exporter = watched.start_exporter(SECURED.config)
+        watched.watch(START)
+        with fault(watched):
+            watched.watch(5)
+            exporter.config = {"agents": SECURED.config["agents"][:2]}
+            exporter.process.reload()
+            watched.watch(15)
+
+    ends = [span.last for span in alerts_of(exporter.scrapes).values() if span.labels.get("agent") == "s3"]
+
+    assert max(ends) < watched.minute
+
+
+@full
+def test_dead_server_that_discovery_has_dropped_is_missed_until_its_voter_is_replaced(watched):
+    exporter = watched.start_exporter(DISCOVERED.config)
+    watched.watch(START)
+    watched.cluster.kill(S3)
+    watched.watch(5)
+    watched.cluster.force_leave(S1, S3, prune=True)
+    watched.watch(14)
+    replaced = watched.minute
+    watched.cluster.add(watched.datacenter.with_servers(server_setup("s4", f"{OWN_NETWORK}.4", 3, False)))
+    watched.watch(5)
+
+    assert replaced <= alerts_of(exporter.scrapes)[S3_IS_DEAD].last < replaced + 4
+
+
+@full
+def test_server_that_keeps_failing_is_one_alert_unless_a_partner_sees_no_fault(watched, exporter):
+    def keep_failing() -> None:
+        for _ in range(6):
+            with killed(S3)(watched):
+                watched.watch(1)
+            watched.watch(1.5)
+
+    keep_failing()
+    restart = watched.minute
+    late = watched.start_exporter(LISTED.config, "e2:9441")
+    keep_failing()
+
+    for scrapes in (exporter.scrapes, exporter.scrapes + late.scrapes, exporter.scrapes.until(restart) + late.scrapes):
+        span = alerts_of(scrapes)[S3_IS_DEAD]
+        assert (span.first < restart, span.last) == (True, watched.minute)
+    assert S3_IS_DEAD not in alerts_of(exporter.scrapes + healthy(LISTED, watched.minute))
+
+
+@full
+def test_rebuilt_server_is_one_alert_with_the_texts_of_its_problem():
+    site = Site(machines(clients=0, encrypted=True), DISCOVERED.config)
+    scrapes = observe(site, 9, faults.rebuilt(S3))
+
+    [(labels, texts)] = scrapes.texts(["NomadLeaderContactLost", "NomadPollFailing", "NomadAgentNotLive"], START + 9)
+
+    assert labels["alertname"] == "NomadLeaderContactLost"
+    assert "rebuilt" in texts["summary"]
+    assert "server_join" in texts["description"]
+
+
+@full
+@pytest.mark.parametrize(("edition", "dead", "is_told"), [("", [], True), ("+ent", [], False), ("+ent", [S3], True)])
+def test_server_without_a_vote_is_told_unless_it_is_a_spare(edition, dead, is_told):
+    version = replace(NEWEST, build=NEWEST.build + edition)
+    spare = replace(server_setup("s4", f"{OWN_NETWORK}.4", 3, False), version=version)
+    never_promoting = replace(TIMING, server_stabilization_time=3600.0)
+    with WatchedCluster(machines(clients=0, version=version), never_promoting) as watched:
+        exporter = watched.start_exporter(DISCOVERED.config)
+        watched.watch(START)
+        watched.cluster.add(watched.datacenter.with_servers(spare))
+        for name in dead:
+            watched.cluster.leave(name)
+        watched.watch(8)
+
+    assert ("NomadLeaderContactLost s4 s4.global servers" in alerts_of(exporter.scrapes)) == is_told
+
+
+# Clients.
+
+
+@full
+def test_dead_client_with_the_name_of_a_server_is_one_alert():
+    site = Site([*LISTED.setups, namesake_setup(LISTED.setups[0])], DISCOVERED.config)
+
+    [alert] = alerts_of(observe(site, 13, killed("s1")))
+
+    assert alert.startswith("NomadNodeDown s1-")
+
+
+@full
+def test_client_under_another_name_that_only_the_exporter_does_not_reach_is_unreachable():
+    server, client = machines(servers=1, clients=1)
+    site = Site([server, client], listing([server, replace(client, name="c1.global")]))
+
+    scrapes = observe(site, 13, done(Cluster.block_http, Cluster.unblock_http, "c1"))
+
+    assert set(alerts_of(scrapes)) == {"NomadClientsUnreachable"}
+
+
+@full
+def test_forgotten_work_is_told_after_hours():
+    site = Site(machines(servers=1, clients=2), DISCOVERED.config)
+    drained = done(Cluster.drain, lambda cluster, name: cluster.set_eligibility(name, True), "c1")
+
+    alerts = alerts_of(observe(site, 242, drained, faults.reconfigured("c2", version=OLDER_VERSION)))
+
+    assert {alert: span.first - START for alert, span in alerts.items()} == {
+        "NomadClientsIneligible": 121,
+        "NomadVersionSkew info": 241,
+    }
