@@ -4,16 +4,19 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
 from functools import cache
 
 import pytest
 
+from tests.simulation import lasting
 from tests.simulation.faults import Fault, drained_and_removed, isolated, killed
 from tests.simulation.lasting import S1, S2, S3, SERVERS, START, alerts_of
 from tests.simulation.scrapes import Scrapes
 from tests.simulation.watched import WatchedCluster, listing, machines
 from tests.support.rule_tests import Firing
+from tests.support.sim_requests import MONITOR
 
 pytestmark = [
     pytest.mark.ci,
@@ -191,3 +194,39 @@ def test_lost_quorum_pages_by_the_second_scrape(name, layout):
     alerts = alerts_of(scrapes_in(layout, INCIDENTS[name]), START + 2)
 
     assert "NomadQuorumLost" in {span.labels["alertname"] for span in alerts.values()}
+
+
+def test_alert_about_a_machine_that_died_with_its_exporter_outlasts_failed_scrapes_of_the_others():
+    scrapes = scrapes_in("on each client", INCIDENTS["client without power"]).failing(range(END - 6, END - 2))
+
+    assert alerts_of(scrapes)["NomadAgentNotLive c1 nodes c1 clients"].last == END
+
+
+COMPARISONS = {
+    "ACLs off and certificates on their last day": {"NomadAclOff"},
+    "server without the gossip key": {
+        "NomadGossipEncryptionOff",
+        "NomadLeaderContactLost",
+        "NomadServersNotConverging",
+    },
+    "server that starts its own cluster": {"NomadTwoLeaders"},
+}
+"""The alerts that no exporter of a single server can judge."""
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("name", COMPARISONS)
+def test_rules_compare_the_exporters_on_the_servers_although_a_scrape_fails(name):
+    incident = lasting.INCIDENTS[name]
+    with WatchedCluster(incident.site.setups) as watched, ExitStack() as repairs:
+        exporters = [watched.start_exporter(listing([setup], token=MONITOR), setup.name) for setup in watched.setups]
+        watched.watch(START)
+        for fault in incident.faults:
+            repairs.enter_context(fault(watched))
+        watched.watch(incident.all_fire + 6 - START)
+    scrapes = sum((exporter.scrapes for exporter in exporters), Scrapes())
+
+    alerts = alerts_of(scrapes.failing({incident.all_fire + 2})).values()
+
+    assert {span.labels["alertname"] for span in alerts if span.last == watched.minute} >= COMPARISONS[name]
+    assert {span.labels["alertname"] for span in alerts} <= {alert.split()[0] for alert in incident.alerts}

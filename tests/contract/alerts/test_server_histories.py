@@ -156,7 +156,18 @@ def test_exporter_that_is_cut_off_pages_only_without_a_partner(watched, exporter
     partner = healthy(LISTED, watched.minute)
 
     assert pages(exporter.scrapes) == {"NomadQuorumLost", "NomadNoLeader"}
+    assert pages(exporter.scrapes + partner.failing({START + 6})) == set()
     assert set(alerts_of(exporter.scrapes + partner)) == {"NomadExportersDisagree", "NomadPollFailing timeout"}
+
+
+@full
+def test_loss_of_both_exporters_does_not_raise_what_the_partner_has_contradicted(watched, exporter):
+    exporter.cut_off.update(SERVERS)
+    watched.watch(6)
+
+    alerts = alerts_of(exporter.scrapes + healthy(LISTED, watched.minute), watched.minute + 8)
+
+    assert {alert for alert in alerts if "servers" in alert} == set()
 
 
 @full
