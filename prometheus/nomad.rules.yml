@@ -1357,12 +1357,15 @@ groups:
             >= on (job, instance) group_left () sum by (job, instance) (count_over_time(nomad_exporter_build_info[3m]))
           )
 
-      # The exporters that call no alert due, because their search for problems has stalled, or because they are too
-      # old.
+      # The exporters that can raise no alert: their search for problems has stalled, they are too old, or Prometheus
+      # drops the two metrics of alerts.
       - record: nomad_internal:exporter_without_alerts:info
         expr: |
           group by (job, instance) (
-            nomad_problem_start_timestamp_seconds{kind="problems_unknown"} or nomad_exporter_build_info{version=~"0[.][0-5][.].*"}
+            nomad_problem_start_timestamp_seconds{kind="problems_unknown"}
+            or nomad_exporter_build_info{version=~"0[.][0-5][.].*"}
+            or nomad_exporter_build_info and on (job, instance) nomad_problem_start_timestamp_seconds{confirmed="true"} offset 10m
+              unless on (job, instance) (last_over_time(nomad_alert_judged_timestamp_seconds[15m]) or last_over_time(nomad_alert_due_timestamp_seconds[15m]))
           )
 
       # No exporter of the scrape job can raise another alert.
@@ -1379,7 +1382,7 @@ groups:
             The exporters of the scrape job {{ $labels.job }} serve metrics, but poll no agent or judge no alert, so the
             state of Nomad is unknown.
           description: >-
-            Restart the exporters, not Nomad. If they are older than 0.6.0, upgrade them.
+            Restart the exporters, not Nomad. The rules also need version 0.6.0, and the metrics nomad_alert_*.
             First look: `journalctl -u nomad-exporter -e` on an exporter's machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterStalled'
 
@@ -1396,7 +1399,8 @@ groups:
             {{ if gt $value 0.0 }}polls {{ $value }} of its agents{{ else }}finds problems{{ end }}.
           description: >-
             Some of what the exporter says is out of date. Restart the exporter, not Nomad.
-            If it is older than 0.6.0, upgrade it.
+            The rules also need version 0.6.0, and the metrics nomad_alert_*.
+           
             First look: `journalctl -u nomad-exporter -e` on its machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterStalled'
 
