@@ -1,379 +1,479 @@
-"""The rules for the state of jobs on a real promtool: a confirmed problem is one alert, whatever hides it meanwhile."""
+"""The alerts about jobs, from real exporters in simulated time: a fault is one alert, whatever hides it meanwhile."""
 
 import re
-from typing import NamedTuple
+from dataclasses import replace
 
 import pytest
 import yaml
 
 from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.record.recurrence import AGAIN
+from nomad_sim.api.acl import JOB_COUNTING, JOB_READING, LIST_JOBS, MONITORING, Acl, in_namespace
+from nomad_sim.faults import inject_job_fault
+from nomad_sim.job_faults import behave, deploy
+from nomad_sim.model.jobs.catalogue import API, BACKUP, CART, MIGRATE, PAYMENTS, TOO_BIG
+from nomad_sim.model.jobs.specs import Behavior, Key
+from tests.simulation.machines import new_id
+from tests.simulation.stories import (
+    EXPORTER_DOWN,
+    NO_LEADER,
+    OF_BLIND_EXPORTER,
+    SERVER,
+    Once,
+    Story,
+    alert_minutes,
+    deviations,
+    move,
+    pair,
+    restart,
+)
+from tests.simulation.watched import discovering, machines
 from tests.support.profiles import share
-from tests.support.rule_tests import START, RuleTest, begun, ended, labelled, problem, run_rule_tests
+from tests.support.rule_tests import shipped_rules
 from tools.catalogue import FAMILY_NAMES
 from tools.rules import FILES, JOB_RULES, RULES, load_job_alerts
 
-pytestmark = pytest.mark.timeout(600)
-
-STEP = 0.5
-"""Minutes between the exporter's reads of jobs."""
-
-LONG = 80
-"""Minutes: to the end of any test."""
-
-EXPORTER = 'job="nomad",instance="e1",nomad_cluster="prod"'
-REGION = f'{EXPORTER},nomad_region="eu"'
-JOB = f'{REGION},nomad_namespace="shop",nomad_job="web"'
-
-SCRAPED = 'nomad_exporter_build_info{job="nomad",instance="e1"}'
-REQUESTS = 'nomad_exporter_http_requests_total{job="nomad",instance="e1",code="200"}'
-JOBS_READ = f'nomad_cluster_jobs{{{REGION},condition="ok"}}'
-
-
-class Phase(NamedTuple):
-    """The series that an exporter serves for some minutes."""
-
-    series: tuple[str, ...]
-    minutes: float = LONG
-
-    def lasting(self, minutes):
-        return self._replace(minutes=minutes)
-
-
-def state(name, condition="ok", *more):
-    return Phase((JOBS_READ, f'nomad_job_state{{{JOB},state="{name}",condition="{condition}"}}', *more))
-
-
-def broken(kind, *more, severity="warning", nomad_fault="job", **labels):
-    found = problem(JOB, kind, severity=severity, nomad_fault=nomad_fault, **labels)
-    return state("broken", "faulty", found, *more)
-
-
-RUNNING = state("running")
-PURGED = Phase((JOBS_READ,))
-NO_EXPORTER = Phase(())
-JOB_UNREAD = state("unread", "unknown")
-JOBS_UNREAD = Phase((problem(f'{EXPORTER},nomad_region="unknown"', "jobs_unread"),))
-
-
-def series_of_phases(*phases, has_stale_markers=True):
-    """Return the series of a job that runs until ``START``, and then has these phases."""
-    timed = [RUNNING.lasting(START), *phases]
-    timed = [phase._replace(series=(SCRAPED, *phase.series)) if phase.series else phase for phase in timed]
-    series = {key: [] for phase in timed for key in phase.series}
-    for phase in timed:
-        absent = [("stale", 0), (None, phase.minutes - STEP)] if has_stale_markers else [(None, phase.minutes)]
-        for key, segments in series.items():
-            segments += [(1, phase.minutes)] if key in phase.series else absent
-    return series
-
-
-def one(name, severity="warning"):
-    return {(f"Nomad{name}", severity): 1}
-
-
-def case(name, series, firing):
-    return RuleTest(name, series, firing, (RULES, JOB_RULES), STEP)
-
-
-def always(firing, first=1, last=20):
-    return dict.fromkeys(range(round(first), last + 1), firing)
-
-
-def of_second_exporter(series):
-    return {key.replace('"e1"', '"e2"'): values for key, values in series.items()}
-
-
-def as_pair(series):
-    return labelled(series, 'pod="p1",zone="a"') | labelled(of_second_exporter(series), 'pod="p2",zone="b"')
-
-
-BOTH = ("warning", "critical")
-
-ALERTS = {
-    Kind.JOB_DOWN: ("JobDown", BOTH),
-    Kind.JOB_STARTING: ("JobNotStarting", BOTH),
-    Kind.JOB_FAULTY: ("JobNotStarting", BOTH),
-    Kind.JOB_DEGRADED: ("JobDegraded", BOTH),
-    Kind.JOB_UNPLACEABLE: ("JobUnplaceable", BOTH),
-    Kind.DEPLOYMENT_FAILING: ("DeploymentFailed", BOTH),
-    Kind.JOB_ROLLED_BACK: ("DeploymentFailed", BOTH),
-    Kind.DEPLOYMENT_STUCK: ("DeploymentStuck", BOTH),
-    Kind.DEPLOYMENT_WAITS: ("DeploymentAwaitsPromotion", ("warning",)),
-    Kind.PERIODIC_JOB_FAILED: ("PeriodicJobFailed", BOTH),
-    Kind.PERIODIC_JOB_OVERDUE: ("PeriodicJobOverdue", BOTH),
-    Kind.BATCH_JOB_FAILED: ("BatchJobFailed", BOTH),
-    Kind.CRITICAL_JOB_STOPPED: ("CriticalJobStopped", ("critical",)),
-}
-"""The alert about each kind of problem, and its severities."""
-
-
-def on_time(kind, alert, severity):
-    suspected = broken(kind.label, severity=severity, is_confirmed=False)
-    confirmed = broken(kind.label, severity=severity)
-    over = broken(kind.label, severity=severity, cause="ended")
-    series = series_of_phases(suspected.lasting(2), confirmed.lasting(2), over.lasting(1.5), state("stopped"))
-    firing = {6.5: {}, 7: one(alert, severity), 10: one(alert, severity), 10.5: {}}
-    return case(f"confirmed {kind.label} is one {severity} alert for a pair, and ends", as_pair(series), firing)
-
-
-DOWN, PERIODIC = one("JobDown"), one("PeriodicJobFailed")
-IS_DOWN = broken("job_down")
-MAY_BE_DOWN = broken("job_down", is_confirmed=False)
-WAS_DOWN = broken("job_down", cause="ended")
-RECURS = broken("job_down", summary=f"Job shop/web is down{AGAIN}.")
-NOT_STARTING = broken("job_starting")
-RUN_FAILED = broken("periodic_job_failed").lasting(2)
-FAILED_DEPLOYMENT = f'nomad_job_deployment_status{{{JOB},status="failed"}}'
-STALLED = Phase((problem(REGION, "scheduling_stalled"),))
-STALLED_AND_DOWN_WHEN_LAST_READ = Phase((problem(REGION, "jobs_unread"), *STALLED.series, IS_DOWN.series[-1]))
-DEPENDENCY = one("DependencyFailing")
-
-
-def vault(**labels):
-    return Phase((JOBS_READ, problem(REGION, "vault_failing", nomad_fault="vault", **labels)))
-
-
-CHECKS_FAIL = state("checks_failing", "down", IS_DOWN.series[-1]).lasting(2)
-CHECKS_UNKNOWN = problem(REGION, "checks_unknown", cause="refused")
-UNKNOWN_CHECKS = f'nomad_job_allocations_unknown_checks{{{JOB},task_group="app"}}'
-
-TIMELINES = [
-    case(
-        "exporter that restarts without the results of failing checks resolves nothing for 15 minutes",
-        series_of_phases(CHECKS_FAIL, NO_EXPORTER.lasting(1), state("running", "ok", CHECKS_UNKNOWN, UNKNOWN_CHECKS)),
-        {**always(DOWN, 5, 21), 28: one("JobsIncomplete")},
-    ),
-    case(
-        "unknown checks of other jobs do not keep an alert",
-        series_of_phases(CHECKS_FAIL, state("running", "ok", CHECKS_UNKNOWN)) | {UNKNOWN_CHECKS: [(0, LONG)]},
-        {6.5: DOWN, 7: {}},
-    ),
-    case(
-        "unknown checks do not keep the alert of a job whose checks were not failing",
-        series_of_phases(IS_DOWN.lasting(2), state("running", "ok", CHECKS_UNKNOWN, UNKNOWN_CHECKS)),
-        {6.5: DOWN, 7: {}},
-    ),
-    case(
-        "changes of the cause and of the texts are one alert",
-        series_of_phases(
-            broken("job_down", cause="node_lost", nomad_fault="clients", summary="a", remedy="a").lasting(2),
-            broken("job_down", cause="exited", summary="b", remedy="b"),
-        ),
-        always(DOWN, 5),
-    ),
-    case(
-        "task that runs for a moment resolves nothing",
-        series_of_phases(*[IS_DOWN.lasting(2), WAS_DOWN.lasting(1)] * 5, IS_DOWN),
-        always(DOWN, 5),
-    ),
-    case(
-        "restarted exporter resolves nothing while it reads and waits again",
-        series_of_phases(IS_DOWN.lasting(1), NO_EXPORTER.lasting(2), JOB_UNREAD.lasting(7), MAY_BE_DOWN),
-        always(DOWN, 5, 30),
-    ),
-    case(
-        "exporter that restarts without a leader resolves nothing",
-        series_of_phases(IS_DOWN.lasting(1), NO_EXPORTER.lasting(2), JOBS_UNREAD.lasting(20), RUNNING),
-        {**always(DOWN, 5, 27), 28: {}},
-    ),
-    case(
-        "another exporter without jobs does not keep an alert",
-        series_of_phases(IS_DOWN.lasting(1), RUNNING) | of_second_exporter(series_of_phases(JOBS_UNREAD)),
-        {5: DOWN, 6: {}},
-    ),
-    case(
-        "exporter that can no longer read does not keep a problem that another exporter sees repaired",
-        series_of_phases(IS_DOWN.lasting(1), STALLED_AND_DOWN_WHEN_LAST_READ)
-        | of_second_exporter(series_of_phases(IS_DOWN.lasting(2), RUNNING)),
-        {6: DOWN, 7: {}},
-    ),
-    case(
-        "lost permission resolves nothing",
-        series_of_phases(IS_DOWN.lasting(1), Phase((SCRAPED,)))
-        | {f"nomad_cluster_jobs_monitored{{{REGION}}}": [(1, 6), (0, LONG)]},
-        always(DOWN, 5),
-    ),
-    case("purged job ends", series_of_phases(IS_DOWN.lasting(2), PURGED), {6.5: DOWN, 7: {}}),
-    case(
-        "outage of the exporter is one alert, and neither ends nor repeats another",
-        series_of_phases(IS_DOWN.lasting(2), NO_EXPORTER.lasting(20), RUNNING.lasting(1), MAY_BE_DOWN),
-        always(DOWN, 5, 11) | always(DOWN | one("ExporterDown", "critical"), 12, 26) | always(DOWN, 27, 35),
-    ),
-    case(
-        "repair during an outage counts when a new exporter has settled",
-        series_of_phases(IS_DOWN.lasting(2), NO_EXPORTER) | begun(of_second_exporter(series_of_phases(RUNNING)), 15),
-        {15: DOWN, 16.5: DOWN, 17: {}},
-    ),
-    case(
-        "new exporter gets ten minutes to see a recurring fault again",
-        series_of_phases(RECURS.lasting(7), NO_EXPORTER.lasting(3), RUNNING),
-        {**always(DOWN, 5, 24), 25.5: {}},
-    ),
-    case("recurring fault ends with its series", series_of_phases(RECURS.lasting(7), RUNNING), {11.5: DOWN, 12: {}}),
-    case(
-        "restart between two scrapes resolves nothing",
-        series_of_phases(IS_DOWN.lasting(2), RUNNING.lasting(1.5), IS_DOWN) | {REQUESTS: [(50, 7), (1, LONG)]},
-        always(DOWN, 5),
-    ),
-    case(
-        "outage of one exporter of a pair does not keep an alert",
-        series_of_phases(IS_DOWN.lasting(1), NO_EXPORTER)
-        | of_second_exporter(series_of_phases(IS_DOWN.lasting(2), RUNNING)),
-        {6.5: DOWN, 7: {}},
-    ),
-    case(
-        "outage just after a repair brings no alert back",
-        series_of_phases(IS_DOWN.lasting(1), RUNNING.lasting(1), NO_EXPORTER.lasting(1), MAY_BE_DOWN),
-        always({}, 6),
-    ),
-    case(
-        "job that does not start keeps that alert when its task fails",
-        series_of_phases(NOT_STARTING.lasting(2), IS_DOWN.lasting(5), RUNNING),
-        {6: one("JobNotStarting"), 11.5: DOWN | one("JobNotStarting"), 12: {}},
-    ),
-    case(
-        "job that is down gets no second alert if a restarted exporter sees it wait",
-        series_of_phases(IS_DOWN.lasting(2), NO_EXPORTER.lasting(1), NOT_STARTING),
-        always(DOWN, 5),
-    ),
-    case(
-        "waiting work outlasts a restart of the exporter",
-        series_of_phases(STALLED.lasting(2), NO_EXPORTER.lasting(3), JOBS_UNREAD.lasting(5), RUNNING),
-        {**always(one("SchedulingStalled"), 5, 14), 15: {}},
-    ),
-    case(
-        "muting a job ends its alert",
-        series_of_phases(IS_DOWN.lasting(2), state("unread", "unknown", f"nomad_job_muted{{{JOB}}}")),
-        {6.5: DOWN, 7: {}},
-    ),
-    case(
-        "failed deployment of a job that is down is an alert, too",
-        series_of_phases(broken("job_down", FAILED_DEPLOYMENT)),
-        {5: DOWN | one("DeploymentFailed")},
-    ),
-    case(
-        "failed deployment is no alert with the text of a problem that has ended",
-        series_of_phases(IS_DOWN.lasting(2), broken("job_down", FAILED_DEPLOYMENT, cause="ended")),
-        {8: DOWN},
-    ),
-    case(
-        "failure of a periodic job outlasts garbage collection and a restart, until a run succeeds",
-        series_of_phases(RUN_FAILED, NO_EXPORTER.lasting(3), state("scheduled").lasting(20), state("succeeded")),
-        {**always(PERIODIC, 6, 29), 30: {}},
-    ),
-    case(
-        "restart does not bring back a failure that a success has ended",
-        series_of_phases(RUN_FAILED, state("succeeded").lasting(1), NO_EXPORTER.lasting(1), state("scheduled")),
-        {6: PERIODIC, **always({}, 7, 30)},
-    ),
-    case(
-        "exporter that sees no fault does not hide it",
-        series_of_phases(IS_DOWN) | of_second_exporter(series_of_phases(RUNNING)),
-        {5: DOWN},
-    ),
-    case(
-        "sealed Vault is one alert for a pair, and ends with its series",
-        as_pair(
-            series_of_phases(
-                vault(is_confirmed=False).lasting(2), vault().lasting(2), vault(cause="ended").lasting(1), RUNNING
-            )
-        ),
-        {6.5: {}, 7: DEPENDENCY, 9.5: DEPENDENCY, 10: {}},
-    ),
-    case(
-        "sealed Vault outlasts a restart of the exporter",
-        series_of_phases(vault().lasting(2), NO_EXPORTER.lasting(3), JOBS_UNREAD.lasting(5), vault(is_confirmed=False)),
-        always(DEPENDENCY, 5),
-    ),
-    case("waiting work is one alert", as_pair(series_of_phases(STALLED)), {4.5: {}, 5: one("SchedulingStalled")}),
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
 ]
 
-HARMLESS = {
-    "problem that is never confirmed": series_of_phases(MAY_BE_DOWN),
-    "problem that has ended before its first scrape": series_of_phases(WAS_DOWN),
-    "stop after a failed deployment": series_of_phases(state("stopped", "ok", FAILED_DEPLOYMENT)),
-    # Prometheus writes no stale markers across its restart, so the last sample stays visible for five minutes.
-    "one bad scrape before a restart of Prometheus": series_of_phases(
-        MAY_BE_DOWN.lasting(STEP), RUNNING, has_stale_markers=False
-    ),
+
+def config(**verdict):
+    return {**discovering(), "verdict": verdict}
+
+
+def new_story(servers=1, clients=2, **changes):
+    return Story(machines(servers, clients, **changes), config())
+
+
+def inject(story, *faults):
+    for fault in faults:
+        inject_job_fault(story.cluster, fault)
+
+
+def copy_of(spec, job_id, **changes):
+    return replace(spec, key=Key("default", job_id), **changes)
+
+
+REVERTED = copy_of(API, "reverted", has_auto_revert=True)
+GROWN = copy_of(API, "grown", has_canary=True)
+REPORT = copy_of(BACKUP, "report")
+PURGED = copy_of(PAYMENTS, "purged")
+WAITING = copy_of(MIGRATE, "waiting").with_groups(behavior=Behavior.WAITS_FOR_TEMPLATE)
+
+
+def break_jobs(story):
+    """Give each of many jobs another fault."""
+    jobs = story.cluster.jobs_of(SERVER)
+    inject(story, "crash-all", "fail-checks", "fail-on-node", "fail-runs", "fail-batch", "deploy-unhealthy", "stop")
+    deploy(REVERTED.with_groups(behavior=Behavior.FAILS_CHECK))(jobs)
+    deploy(GROWN.with_groups(is_too_big=True))(jobs)
+    behave(PURGED.key, Behavior.EXITS)(jobs)
+    jobs.change_behavior(REPORT.with_schedule(is_ignored=True))
+    jobs.run(WAITING)
+
+
+def repair_jobs(story):
+    jobs = story.cluster.jobs_of(SERVER)
+    jobs.repair()
+    jobs.purge(PURGED.key, WAITING.key)
+    jobs.run(replace(REVERTED, is_stopped=True))
+    jobs.run(replace(GROWN, is_stopped=True))
+    jobs.change_behavior(REPORT)
+
+
+FAULT = 2
+RESTART = 10
+RETURN = 16
+REPAIR = 20
+END = 25
+
+
+@pytest.fixture(scope="module")
+def broken():
+    """Return the scrapes of exporters with different fates, while jobs are broken from ``FAULT`` until ``REPAIR``."""
+    with new_story() as story:
+        for spec in (REVERTED, GROWN, REPORT, PURGED):
+            story.cluster.jobs_of(SERVER).run(spec)
+        for name in ("steady", "blinded", "muting"):
+            story.start(name)
+        story.start("paging", config(critical_jobs=["*/*", "shop/cart"]))
+        story.watch_until(FAULT)
+        break_jobs(story)
+
+        story.watch_until(RESTART)
+        story.blind("blinded")
+        story.exporters["muting"].config["verdict"] = {"muted_jobs": ["shop/*"]}
+        story.exporters["muting"].process.reload()
+        story.start("restarted_blind")
+        story.blind("restarted_blind")
+        # The first scrape finds this exporter before it has read the jobs.
+        story.watch(59 / 60)
+        story.start("restarted")
+        story.watch(1 / 60)
+
+        story.watch_until(RETURN)
+        story.start("returned")
+        story.exporters["restarted_blind"].cut_off = set()
+        story.watch_until(REPAIR)
+        repair_jobs(story)
+        story.watch(1)
+        story.start("after_repair")
+        story.watch_until(END)
+    return story.scrapes()
+
+
+BROKEN = {
+    "NomadJobDown payments": Once(FAULT + 1, REPAIR),
+    "NomadJobDown purged": Once(FAULT + 1, REPAIR),
+    "NomadJobDown web": Once(FAULT + 1, REPAIR),
+    "NomadJobDegraded log-shipper": Once(FAULT + 1, REPAIR),
+    "NomadJobNotStarting waiting": Once(FAULT + 2, REPAIR),
+    "NomadJobUnplaceable grown": Once(FAULT + 2, REPAIR),
+    "NomadBatchJobFailed migrate": Once(FAULT + 2, REPAIR),
+    "NomadPeriodicJobFailed backup": Once(FAULT + 2, REPAIR),
+    "NomadPeriodicJobOverdue report": Once(FAULT + 5, REPAIR),
+    "NomadDeploymentFailed api": Once(FAULT + 3, REPAIR),
+    "NomadDeploymentFailed reverted": Once(FAULT + 3, REPAIR),
+}
+
+WATCHERS = {
+    "one exporter": lambda of: of.steady,
+    "restart between two scrapes": lambda of: restart(of.steady, of.restarted),
+    "restart with failed scrapes": lambda of: restart(of.steady, of.restarted, outage=2),
+    "failed scrapes": lambda of: of.steady.failing({9, 12, 13}),
+    "restart at a new address": lambda of: move(of.steady, of.restarted, outage=2),
+    "pair": lambda of: pair(of.steady, of.steady),
+    "pair with a restart": lambda of: pair(of.steady, restart(of.steady, of.restarted)),
+    "pair in which one exporter is removed": lambda of: pair(of.steady, of.steady.until(RESTART)),
 }
 
 
-def region(*, monitored=((1, LONG),), has_leader=1, **more):
-    """Return the series about the jobs of a region as a whole. ``more`` has labels and a value by metric name."""
-    return {
-        f"nomad_cluster_jobs_monitored{{{REGION}}}": monitored,
-        f"nomad_cluster_has_leader{{{REGION}}}": [(has_leader, LONG)],
-        f'nomad_agent_info{{{REGION},agent="s1",role="server"}}': [(1, LONG)],
-        **{f"{name}{{{labels}}}": [(value, LONG)] for name, (labels, value) in more.items()},
+@pytest.mark.parametrize("name", share(WATCHERS))
+def test_each_broken_job_is_one_alert(broken, name):
+    assert deviations(alert_minutes(WATCHERS[name](broken)), BROKEN) == {}
+
+
+def test_alerts_of_critical_jobs_are_critical_and_include_a_stop(broken):
+    expected = {f"critical {name}": once for name, once in BROKEN.items()}
+    expected["critical NomadCriticalJobStopped cart"] = Once(FAULT + 1, REPAIR)
+
+    assert deviations(alert_minutes(broken.paging), expected) == {}
+
+
+@pytest.mark.parametrize("replacement", share([restart, move]))
+def test_outage_of_the_exporter_is_one_alert_and_neither_ends_nor_repeats_another(broken, replacement):
+    scrapes = replacement(broken.steady, broken.returned, outage=RETURN - RESTART)
+
+    assert deviations(alert_minutes(scrapes), BROKEN | {EXPORTER_DOWN: Once(RESTART + 6, RETURN)}) == {}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("replacement", [restart, move])
+def test_repair_during_an_outage_counts_when_the_new_exporter_has_settled(broken, replacement):
+    scrapes = replacement(broken.steady, broken.after_repair, outage=4)
+    expected = {name: once._replace(repair=REPAIR + 1) for name, once in BROKEN.items()}
+
+    assert deviations(alert_minutes(scrapes), expected) == {}
+
+
+@pytest.mark.ci
+def test_outage_after_the_repair_brings_no_alert_back(broken):
+    assert deviations(alert_minutes(broken.steady, until=END + 20), BROKEN, [EXPORTER_DOWN]) == {}
+
+
+@pytest.mark.ci
+def test_exporter_that_restarts_and_reaches_no_server_resolves_nothing(broken):
+    minutes = alert_minutes(restart(broken.steady, broken.restarted_blind))
+
+    assert deviations(minutes, BROKEN, ["critical NomadDiscoveryFailing"]) == {}
+
+
+@pytest.mark.ci
+def test_blind_exporter_keeps_its_alerts(broken):
+    minutes = alert_minutes(broken.blinded)
+    expected = {name: once._replace(repair=END) for name, once in BROKEN.items()}
+
+    assert deviations(minutes, expected, minutes.keys() - BROKEN.keys()) == {}
+
+
+@pytest.mark.ci
+def test_blind_exporter_does_not_keep_what_its_partner_sees_repaired(broken):
+    assert deviations(alert_minutes(pair(broken.steady, broken.blinded)), BROKEN, OF_BLIND_EXPORTER) == {}
+
+
+def test_muting_a_job_ends_its_alert(broken):
+    muted = ("NomadJobDown payments", "NomadBatchJobFailed migrate")
+    expected = BROKEN | {name: BROKEN[name]._replace(repair=RESTART, ends_within=1) for name in muted}
+
+    assert deviations(alert_minutes(broken.muting), expected) == {}
+
+
+@pytest.mark.ci
+def test_file_that_is_loaded_without_the_main_file_raises_an_alert(broken):
+    minutes = alert_minutes(broken.steady, shipped_rules(JOB_RULES))
+
+    assert deviations(minutes, {"NomadJobsIncomplete": Once(16, END)}) == {}
+
+
+@pytest.fixture(scope="module")
+def leaderless():
+    """Return the scrapes while a job is down, the scheduler is paused, and the servers have no leader for a while."""
+    with new_story(servers=3, clients=1) as story:
+        for name in ("steady", "blinded"):
+            story.start(name)
+        story.watch_until(FAULT)
+        inject(story, "crash-all", "disable-schedule")
+        story.watch(1)
+        inject(story, "pause-scheduler", "deploy")
+        story.watch_until(6)
+        story.separate_servers()
+        story.blind("blinded")
+        story.watch_until(8)
+        story.start("restarted")
+        story.watch_until(25)
+        story.reunite_servers()
+        story.watch_until(29)
+        inject(story, "repair")
+        story.watch_until(34)
+    return story.scrapes()
+
+
+LEADERLESS = {"NomadJobDown payments": Once(3, 29), "NomadSchedulingStalled": Once(5, 29)}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", ["one exporter", "restart with failed scrapes", "restart at a new address"])
+def test_loss_of_the_leader_resolves_nothing_and_jobs_are_not_called_unread(leaderless, name):
+    assert deviations(alert_minutes(WATCHERS[name](leaderless)), LEADERLESS, [NO_LEADER]) == {}
+
+
+@pytest.mark.ci
+def test_blind_exporter_does_not_keep_the_alert_about_the_scheduler(leaderless):
+    minutes = alert_minutes(pair(leaderless.steady, leaderless.blinded))
+
+    assert deviations(minutes, LEADERLESS, [NO_LEADER, "critical NomadQuorumLost", *OF_BLIND_EXPORTER]) == {}
+
+
+POLICIES = {
+    "reading": MONITORING | JOB_READING,
+    "demoted": MONITORING | JOB_READING,
+    "old_token": MONITORING,
+    "only_listing": MONITORING | {LIST_JOBS},
+    "other_namespace": MONITORING | in_namespace("default", JOB_READING),
+    "counting": MONITORING | JOB_COUNTING,
+}
+
+
+def with_token(policy, jobs_token_file=None, **poll):
+    defaults = {"token": new_id(policy)}
+    if jobs_token_file:
+        defaults["jobs_token_file"] = str(jobs_token_file)
+    return {**discovering(), "defaults": defaults, "poll": poll}
+
+
+def set_policies(story, policies):
+    story.datacenter.api.acl = Acl({new_id(name): capabilities for name, capabilities in policies.items()})
+
+
+@pytest.fixture(scope="module")
+def tokens(tmp_path_factory):
+    """Return the scrapes of exporters with different tokens. A job is down, and one token is demoted in minute 5."""
+    unknown_token = tmp_path_factory.mktemp("tokens") / "jobs-token"
+    unknown_token.write_text(new_id("unknown"))
+    configs = {
+        **{name: with_token(name) for name in ("reading", "demoted", "old_token", "only_listing", "other_namespace")},
+        "switched_off": with_token("reading", jobs=False),
+        "never_allowed": with_token("old_token", jobs=True),
+        "rejected": with_token("counting", unknown_token),
+    }
+    with new_story(clients=1, acl=True) as story:
+        set_policies(story, POLICIES)
+        for name, each in configs.items():
+            story.start(name, each)
+        story.watch_until(FAULT)
+        inject(story, "crash-all")
+        story.watch_until(5)
+        set_policies(story, POLICIES | {"demoted": MONITORING})
+        story.watch_until(8)
+        story.start("restarted_demoted", with_token("demoted"))
+        story.watch_until(22)
+        inject(story, "repair")
+        story.watch_until(26)
+    return story.scrapes()
+
+
+DOWN = {"NomadJobDown payments": Once(3, 22)}
+DOWN_AND_UNREAD = {"NomadJobDown payments": Once(3, 26), "NomadJobsUnread": Once(21, 26)}
+
+TOKENS = {
+    "token that has never read jobs": (lambda of: of.old_token, {}),
+    "token that can only list jobs": (lambda of: of.only_listing, {}),
+    "jobs are switched off": (lambda of: of.switched_off, {}),
+    "jobs are asked for, but never allowed": (
+        lambda of: of.never_allowed,
+        {"NomadPollFailing": Once(3, 26), "NomadJobsUnread": Once(16, 26)},
+    ),
+    "rejected jobs token": (lambda of: of.rejected, DOWN | {"NomadJobsIncomplete": Once(16, 26)}),
+    "lost permission": (lambda of: pair(of.demoted, of.demoted), DOWN_AND_UNREAD),
+    "lost permission and a restart": (lambda of: restart(of.demoted, of.restarted_demoted), DOWN_AND_UNREAD),
+    "partner has lost its permission": (lambda of: pair(of.reading, of.demoted), DOWN),
+    "partner reads no jobs": (lambda of: pair(of.reading, of.switched_off), DOWN),
+    "partner does not see the broken job": (lambda of: pair(of.reading, of.other_namespace), DOWN),
+}
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("name", TOKENS)
+def test_jobs_are_missed_only_if_they_should_be_read(tokens, name):
+    choose, expected = TOKENS[name]
+
+    assert deviations(alert_minutes(choose(tokens)), expected) == {}
+
+
+@pytest.fixture(scope="module")
+def changing():
+    """Return the scrapes while the faults of jobs change their symptoms."""
+    with new_story() as story:
+        jobs = story.cluster.jobs_of(SERVER)
+        story.start("steady")
+        story.watch_until(FAULT)
+        jobs.run(copy_of(CART, "new").with_groups(behavior=Behavior.WAITS_FOR_TEMPLATE))
+        jobs.run(copy_of(CART, "crashing").with_groups(behavior=Behavior.EXITS))
+        jobs.run(TOO_BIG)
+        inject(story, "crash-loop", "miss-variable")
+        story.watch_until(7)
+        behave(Key("default", "new"), Behavior.EXITS)(jobs)
+        story.watch_until(10)
+        story.start("restarted")
+        story.watch_until(16)
+        jobs.repair()
+        jobs.purge(Key("default", "new"), Key("default", "crashing"), TOO_BIG.key)
+        story.watch_until(21)
+    return story.scrapes()
+
+
+CHANGING = {
+    "NomadJobDown too-big": Once(3, 16),
+    "NomadJobDown web": Once(4, 16),
+    "NomadJobDown crashing": Once(4, 16),
+    "NomadDeploymentFailed crashing": Once(4, 16, ends_within=1),
+    "NomadJobDegraded cart": Once(5, 16),
+    "NomadDeploymentFailed cart": Once(5, 16, ends_within=1),
+    "NomadJobNotStarting new": Once(5, 16),
+    "NomadJobDown new": Once(9, 16),
+}
+"""A failed deployment beside another fault ends first, so that it never has the text of a problem that has ended."""
+
+WITH_RESTART = ("one exporter", "restart between two scrapes")
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", WITH_RESTART)
+def test_tasks_that_wait_crash_or_run_for_a_moment_repeat_no_alert(changing, name):
+    assert deviations(alert_minutes(WATCHERS[name](changing)), CHANGING, ["NomadDeploymentFailed new"]) == {}
+
+
+@pytest.fixture(scope="module")
+def moved():
+    """Return the scrapes while a job is down, at first for lack of clients and then by its own fault."""
+    with new_story(clients=1) as story:
+        story.start("steady", config(muted_jobs=["shop/*", "default/[!w]*"]))
+        story.watch_until(FAULT)
+        story.cluster.kill("c1")
+        story.watch_until(6)
+        inject(story, "crash-loop")
+        story.cluster.start("c1")
+        story.watch_until(11)
+        story.start("restarted", story.exporters["steady"].config)
+        story.watch_until(16)
+        inject(story, "repair")
+        story.watch_until(21)
+    return story.scrapes()
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", [*WITH_RESTART, "restart at a new address"])
+def test_change_of_the_cause_is_one_alert(moved, name):
+    expected = {"NomadNodeDown c1": Once(4, 6), "NomadJobDown web": Once(4, 16)}
+
+    assert deviations(alert_minutes(WATCHERS[name](moved)), expected) == {}
+
+
+@pytest.fixture(scope="module")
+def unknown_checks():
+    """Return the scrapes while the checks on a frozen client are unknown, from minute 5 on."""
+    with new_story() as story:
+        # The allocations of a frozen client count as running only until the grace for its heartbeats ends.
+        story.cluster.world.timing = replace(story.cluster.world.timing, heartbeat_grace=3600.0)
+        story.start("steady")
+        story.watch_until(FAULT)
+        inject(story, "fail-checks", "crash-all")
+        story.watch_until(5)
+        story.cluster.pause("c1")
+        story.cluster.pause("c2")
+        story.watch_until(7)
+        story.start("restarted")
+        story.watch_until(10)
+        story.cluster.jobs_of(SERVER).run(PAYMENTS)
+        story.watch_until(28)
+    return story.scrapes()
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(("name", "held_until"), [("one exporter", 28), ("restart between two scrapes", 22)])
+def test_unknown_checks_are_told_and_keep_only_the_alert_about_failing_checks(unknown_checks, name, held_until):
+    expected = {
+        "NomadJobDown web": Once(3, held_until),
+        "NomadJobDown payments": Once(3, 10),
+        "NomadJobsIncomplete": Once(21, 28),
     }
 
-
-NEVER = [(None, LONG)]
-ENDS = [(1, START), ("stale", 0)]
-FAILING = (f'{EXPORTER},agent="s1",source="jobs",reason="timeout"', 1)
-UNKNOWN = (f'{REGION},condition="unknown"', 1)
-NO_COUNTS = (f'{REGION},nomad_namespace="shop",capability="read-job-scaling"', 0)
-REJECTED = (f'{REGION},reason="unauthorized"', 1)
-OMITTED = (f'{EXPORTER},agent="s1",source="jobs",kind="jobs"', 1)
-NOT_READ, INCOMPLETE = one("JobsUnread"), one("JobsIncomplete")
-
-REGIONS = [
-    case("outdated jobs are missed", region(monitored=ENDS), {19.5: {}, 20: NOT_READ, 40: NOT_READ}),
-    case("lost capability is missed", as_pair(region(monitored=[(1, START), (0, LONG)])), {19.5: {}, 20: NOT_READ}),
-    case(
-        "jobs that were never read are missed",
-        region(monitored=NEVER, nomad_exporter_poll_failing=FAILING),
-        {14.5: {}, 15: NOT_READ},
-    ),
-    case(
-        "rejected jobs token is told",
-        as_pair(begun(region(nomad_cluster_jobs_incomplete=REJECTED), START)),
-        {19.5: {}, 20: INCOMPLETE},
-    ),
-    case("jobs that stay unknown are told", region(nomad_cluster_jobs=UNKNOWN), {14.5: {}, 15: INCOMPLETE}),
-    case("checks that stay unknown are told", region() | {CHECKS_UNKNOWN: [(1, LONG)]}, {14.5: {}, 15: INCOMPLETE}),
-    case("omitted jobs are told", region(nomad_exporter_poll_omitted_values=OMITTED), {14.5: {}, 15: INCOMPLETE}),
-]
-
-HARMLESS_REGIONS = {
-    "old token": region(monitored=[(0, LONG)]),
-    "old token that can only list jobs": region(nomad_cluster_jobs=UNKNOWN, nomad_cluster_jobs_capability=NO_COUNTS),
-    "region whose jobs are switched off": region(monitored=NEVER),
-    "outage of the servers": region(monitored=ENDS, has_leader=0),
-    "removed region": ended(region(), START),
-    "exporter of a pair that does not read jobs": region(monitored=ENDS) | of_second_exporter(region()),
-}
-
-ALL = [
-    *(on_time(kind, alert, severity) for kind, (alert, severities) in ALERTS.items() for severity in severities),
-    *TIMELINES,
-    *REGIONS,
-    *(case(f"{name} raises nothing", each, always({}, 1, 40)) for name, each in (HARMLESS | HARMLESS_REGIONS).items()),
-]
-
-TESTS = {test.name: test for test in ALL}
+    assert deviations(alert_minutes(WATCHERS[name](unknown_checks)), expected, ["NomadClientsUnreachable"]) == {}
 
 
-@pytest.mark.parametrize("name", share(TESTS))
-def test_alert(complaints, name):
-    assert complaints[name] == []
+@pytest.mark.ci
+def test_normal_work_raises_nothing():
+    with new_story() as story:
+        story.start("steady")
+        for work in ("deploy", "scale-to-zero", "deploy-canary", "promote", "dispatch", "stop", "collect-garbage"):
+            story.watch(1)
+            inject(story, work)
+        story.watch(3)
+
+    assert alert_minutes(story.scrapes().steady) == {}
 
 
-def test_file_that_is_loaded_without_the_main_file_raises_an_alert(tmp_path):
-    alone = RuleTest("alone", series_of_phases(RUNNING), {14.5: {}, 15: INCOMPLETE}, JOB_RULES, STEP)
+@pytest.mark.full
+def test_forgotten_canary_is_a_warning_after_an_hour_even_for_a_critical_job():
+    with new_story(clients=1) as story:
+        story.start("steady", config(critical_jobs=["*/*"]))
+        inject(story, "deploy-canary")
+        story.watch_until(63)
+        story.start("restarted", config(critical_jobs=["*/*"]))
+        story.watch_until(68)
+        inject(story, "promote")
+        story.watch(4)
 
-    assert run_rule_tests([alone], tmp_path) == {}
+    minutes = alert_minutes(WATCHERS["restart between two scrapes"](story.scrapes()))
+
+    assert minutes == {"NomadDeploymentAwaitsPromotion api": [range(61, 70)]}
 
 
-def test_every_alert_has_a_case():
-    fired = {alert for test in ALL for firing in test.firing.values() for alert in firing}
+@pytest.mark.full
+def test_removed_cluster_is_not_called_unread_and_its_alerts_end():
+    with new_story(clients=1) as story:
+        story.start("steady")
+        story.watch_until(FAULT)
+        inject(story, "crash-all")
+        story.watch_until(5)
+        story.start("restarted", {**discovering(cluster="other"), "verdict": {"muted_jobs": ["*/*"]}})
+        story.watch_until(23)
 
-    assert fired - {("NomadExporterDown", "critical")} == {
-        (alert["alert"], alert["labels"]["severity"]) for alert in load_job_alerts()
-    }
+    minutes = alert_minutes(WATCHERS["restart between two scrapes"](story.scrapes()))
+
+    assert deviations(minutes, {"NomadJobDown payments": Once(3, 5)}) == {}
 
 
 def test_rules_and_texts_use_only_metrics_of_the_exporter():

@@ -1,394 +1,428 @@
-"""The alerts about clients on a real promtool: fleets that change, hide behind NAT, or share names."""
+"""The alerts about clients, from real exporters: fleets that change, hide behind NAT, or share names."""
 
-from __future__ import annotations
-
-from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
-from nomad_exporter.problems.record.recurrence import AGAIN
-from tests.support.node_series import Client, Exporter, Samples, over_time
-from tests.support.profiles import share
-from tests.support.rule_cases import CRITICAL, WARNING
-from tests.support.rule_tests import START, Firing, RuleTest, Series, alert_texts, problem
+from tests.simulation.machines import OWN_NETWORK, client_setup
+from tests.simulation.stories import (
+    EXPORTER_DOWN,
+    NO_LEADER,
+    OF_BLIND_EXPORTER,
+    SERVER,
+    Once,
+    Story,
+    alert_minutes,
+    deviations,
+    move,
+    pair,
+    restart,
+)
+from tests.simulation.watched import discovering, listing, machines
+from tests.support.rule_tests import for_tests
+from tests.support.sim_requests import MONITOR
+from tools.rules import RULES
 
-EXPORTER = Exporter()
-SECOND = Exporter("e2:9441")
-
-DOWN = ("NomadNodeDown", WARNING)
-DISCONNECTED = ("NomadNodeDisconnected", WARNING)
-MOST_CLIENTS = ("NomadClientsNotReady", CRITICAL)
-SOME_CLIENTS = ("NomadClientsNotReady", WARNING)
-UNREACHABLE = ("NomadClientsUnreachable", WARNING)
-INELIGIBLE = ("NomadClientsIneligible", WARNING)
-DRIVER = ("NomadDriverUnhealthy", WARNING)
-NOT_LIVE = ("NomadAgentNotLive", WARNING)
-
-LATER = START + 13
-"""The minute by which every alert has fired, except the one about ineligible clients."""
-
-SPOT = {"pool": "EPHEMERAL_POOLS"}
-PREEMPTIBLE = {"node_class": "EPHEMERAL_CLASSES"}
-"""The only names that the placeholders in the rules match."""
-
-
-def clients(prefix: str, number: int, condition: str = "ready", **fields) -> list[Client]:
-    return [Client(f"{prefix}{each}", condition, **fields) for each in range(number)]
+pytestmark = [
+    pytest.mark.ci,
+    pytest.mark.slow,
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
+]
 
 
-def as_before(fleet: Iterable[Client]) -> list[Client]:
-    """Return the clients before anything has happened to them."""
-    return [replace(client, condition="ready", is_behind_nat=False, is_polled=True, drivers={}) for client in fleet]
+WITH_EPHEMERAL = [
+    for_tests(RULES.read_text().replace('"EPHEMERAL_POOLS"', '"spot"').replace('"EPHEMERAL_CLASSES"', '"preemptible"'))
+]
 
 
-def unconfirmed(*fleet: Client) -> list[Client]:
-    return [replace(client, is_confirmed=False) for client in fleet]
+class Fleet(Story):
+    """Clients whose class is their name without its digits, so that only a client with such a name replaces them."""
 
-
-def incident(*fleet: Client, exporter: Exporter = EXPORTER, minutes: float = 15) -> Series:
-    """Return the series of clients that all work until the minute ``START``, and whose faults are confirmed later."""
-    wait = 4
-    return over_time(
-        (START, exporter.sees(*as_before(fleet))),
-        (wait, exporter.sees(*unconfirmed(*fleet))),
-        (minutes - wait, exporter.sees(*fleet)),
-    )
-
-
-def during(first: float, last: float, firing: Firing) -> dict[float, Firing]:
-    return dict.fromkeys(range(round(first), round(last) + 1), firing)
-
-
-WORKING = clients("w", 4)
-LOST = Client("c1", "lost")
-BEHIND_NAT = Client("c1", is_behind_nat=True)
-NO_DOCKER = {"docker": False, "exec": True}
-
-OUTCOMES: Mapping[str, tuple[Sequence[Client], Firing]] = {
-    "replaced clients raise nothing": ([*WORKING, *clients("r", 5, "replaced")], {}),
-    "drained clients raise nothing": ([*WORKING, *clients("d", 5, "drained")], {}),
-    "lost clients of an ephemeral pool raise nothing": ([*WORKING, *clients("e", 5, "lost", **SPOT)], {}),
-    "disconnected clients of an ephemeral class raise nothing": (
-        [*WORKING, *clients("e", 5, "disconnected", **PREEMPTIBLE)],
-        {},
-    ),
-    "lost client beside ephemeral clients is a warning": (
-        [*WORKING, LOST, *clients("e", 5, "lost", **SPOT)],
-        {DOWN: 1},
-    ),
-    "replaced and drained clients do not dilute a loss": (
-        [Client("w"), *clients("c", 2, "lost"), *clients("r", 3, "replaced"), *clients("d", 3, "drained")],
-        {MOST_CLIENTS: 1, DOWN: 2},
-    ),
-    "ineligible clients that run count as working": (
-        [*clients("i", 3, "ineligible"), *clients("c", 2, "lost")],
-        {SOME_CLIENTS: 1, DOWN: 2},
-    ),
-    "client that dies while it is ineligible is lost": ([*WORKING, replace(LOST, was_made_ineligible=True)], {DOWN: 1}),
-    "most clients die while they are ineligible": (
-        [*clients("w", 2), *clients("c", 3, "lost", was_made_ineligible=True)],
-        {MOST_CLIENTS: 1, DOWN: 3},
-    ),
-    "disconnected client is not called down": ([*WORKING, Client("c1", "disconnected")], {DISCONNECTED: 1}),
-    "lost and disconnected clients add up": (
-        [Client("w"), LOST, Client("c2", "disconnected")],
-        {MOST_CLIENTS: 1, DOWN: 1, DISCONNECTED: 1},
-    ),
-    "one client with a closed port is a warning": ([*WORKING, BEHIND_NAT], {UNREACHABLE: 1}),
-    "most clients behind NAT are one warning": ([Client("w"), *clients("n", 5, is_behind_nat=True)], {UNREACHABLE: 1}),
-    "broken driver on many clients is one warning": (clients("c", 6, drivers=NO_DOCKER), {DRIVER: 1}),
-    "each broken driver is a warning": ([Client("c1", drivers={"docker": False, "exec": False})], {DRIVER: 2}),
-    "lost client does not make its namesake unreachable": (
-        [*WORKING, Client("ubuntu"), Client("ubuntu-1a2b", "lost", own_name="ubuntu")],
-        {DOWN: 1},
-    ),
-    "drained client does not hide its unreachable namesake": (
-        [*WORKING, Client("ubuntu", "drained"), Client("ubuntu-1a2b", own_name="ubuntu", is_behind_nat=True)],
-        {UNREACHABLE: 1},
-    ),
-    "lost clients with one name are two warnings": (
-        [*WORKING, Client("ubuntu", "lost"), Client("ubuntu-1a2b", "lost", own_name="ubuntu")],
-        {SOME_CLIENTS: 1, DOWN: 2},
-    ),
-}
-"""What has become of the clients, and the alerts that fire ``LATER``."""
-
-
-def lost_until_replaced() -> RuleTest:
-    """Return a test in which most clients die, leave the polls after 15 minutes, and are replaced after 25."""
-    lost = clients("c", 5, "lost")
-    series = over_time(
-        (START, EXPORTER.sees(*WORKING, *as_before(lost))),
-        (15, EXPORTER.sees(*WORKING, *lost)),
-        (10, EXPORTER.sees(*WORKING, *clients("c", 5, "lost", is_polled=False))),
-        (11, EXPORTER.sees(*WORKING, *clients("c", 5, "replaced", is_polled=False), *clients("new", 5))),
-    )
-    firing = {**during(START + 11, START + 24, {MOST_CLIENTS: 1, DOWN: 5}), START + 32: {}}
-    return RuleTest("critical alert lasts until the capacity is back", series, firing)
-
-
-def always_somebody_else(name: str, **fault) -> RuleTest:
-    """Return a test in which each client has a fault for two minutes, and then the next client has it."""
-    fleet = clients("c", 10, drivers={"docker": True})
-
-    def scrape(faulty: Client) -> Samples:
-        return EXPORTER.sees(
-            *(replace(client, is_confirmed=False, **fault) if client is faulty else client for client in fleet)
+    def __init__(self, *clients, servers=1, **changes):
+        self._changes = changes
+        self._hosts = iter(range(20, 250))
+        super().__init__(
+            [*machines(servers, clients=0, **changes), *map(self._setup, clients)], discovering(has_jobs=False)
         )
 
-    return RuleTest(name, over_time(*((2, scrape(client)) for client in fleet)), during(1, 19, {}))
+    def _setup(self, name):
+        setup = client_setup(name, f"{OWN_NETWORK}.{next(self._hosts)}", False)
+        kind = name.rstrip("0123456789")
+        return replace(setup, node_class=kind, node_pool="spot" if kind == "spot" else "default", **self._changes)
+
+    def launch(self, name, **changes):
+        """Start a new machine. A machine with the same name is gone."""
+        self.cluster.add(self.datacenter.with_servers(replace(self._setup(name), **changes)))
 
 
-def without_a_leader(name: str, fleet: Sequence[Client], firing: Firing) -> RuleTest:
-    """Return a test in which the region loses its leader, after the alerts about ``fleet`` have fired."""
-    series = over_time((12, EXPORTER.sees(*fleet)), (20, EXPORTER.sees(*fleet, has_leader=False)))
-    return RuleTest(name, series, during(12, 31, firing))
+def each(action, *names):
+    for name in names:
+        action(name)
 
 
-def in_two_places(name: str, other: Exporter) -> RuleTest:
-    """Return a test in which the namesakes of a lost and of an unreachable client are harmless elsewhere."""
-    here = incident(*WORKING, LOST, Client("c2", is_behind_nat=True), Client("c3", "lost"))
-    there = [Client("c1", "replaced"), Client("c2", "drained"), Client("c3", "lost", **SPOT)]
-    series = here | incident(*WORKING, *there, exporter=other)
-    return RuleTest(name, series, {LATER: {DOWN: 2, SOME_CLIENTS: 1, UNREACHABLE: 1}})
+def node_alerts(scrapes):
+    return alert_minutes(scrapes, WITH_EPHEMERAL)
 
 
-def on_its_node(instance: str, member: str | None, *, is_live: bool) -> Samples:
-    """Return a scrape of the exporter on a node, which calls its client ``ubuntu``, and may know no ``member``."""
-    target = f'job="nodes",instance="{instance}"'
-    agent = f'{target},nomad_cluster="prod",agent="ubuntu"'
-    samples = {f"nomad_exporter_build_info{{{target}}}": 1, f"nomad_agent_live{{{agent}}}": int(is_live)}
-    if not is_live:
-        samples[problem(agent, "client_silent" if member else "agent_silent")] = 1
-    if member:
-        samples[f'nomad_agent_info{{{agent},member="{member}",nomad_region="global",role="client"}}'] = 1
-    return samples
+FAULT = 3
+RESTART = 17
+RETURN = 23
+REPAIR = 35
+END = 39
 
 
-def restarted_beside_a_namesake() -> RuleTest:
-    """Return a test in which an exporter on a node restarts while its client is dead."""
-    working = over_time((21, on_its_node("w0:9441", "w0", is_live=True)))
-    working |= over_time((21, on_its_node("w1:9441", "w1", is_live=True)))
-    dead = over_time(
-        (START, on_its_node("x:9441", "x", is_live=True)), (15, on_its_node("x:9441", None, is_live=False))
-    )
-    series = working | dead | incident(*WORKING, Client("x", "lost"))
-    return RuleTest("restarted exporter on a node remembers its own client", series, {LATER + 1: {DOWN: 1}})
+@pytest.fixture(scope="module")
+def mixed():
+    """Return the scrapes of several exporters, while clients have faults from ``FAULT`` until ``REPAIR``."""
+    faulty = ("lost", "away", "nat1", "nat2", "docker1", "docker2")
+    with Fleet(*faulty, "drained", "old1", "spot", "preemptible") as fleet:
+        cluster = fleet.cluster
+        each(fleet.start, "steady", "blinded")
+        cluster.drain("drained")
+        fleet.watch_until(FAULT)
+        each(cluster.kill, "lost", "drained", "old1", "spot")
+        each(cluster.disconnect, "away", "preemptible")
+        each(cluster.block_http, "nat1", "nat2")
+        each(cluster.stop_docker, "docker1", "docker2")
+        fleet.watch(2)
+        fleet.launch("old2")
+
+        fleet.watch_until(RESTART)
+        fleet.start("restarted")
+        fleet.blind("blinded")
+        fleet.watch_until(RETURN)
+        fleet.start("returned")
+
+        fleet.watch_until(REPAIR)
+        cluster.start("lost")
+        cluster.heal("away")
+        each(cluster.unblock_http, "nat1", "nat2")
+        each(cluster.start_docker, "docker1", "docker2")
+        fleet.watch_until(END)
+    return fleet.scrapes()
 
 
-def never_answered_beside_a_namesake() -> RuleTest:
-    working = over_time((20, on_its_node("w0:9441", "w0", is_live=True)))
-    dead = over_time((START, {}), (15, on_its_node("x:9441", None, is_live=False)))
-    series = working | dead | incident(*WORKING)
-    return RuleTest("agent that never answered is not taken for its namesake", series, {LATER: {NOT_LIVE: 1}})
+MIXED = {
+    "NomadNodeDown lost": Once(FAULT + 4, REPAIR),
+    "NomadNodeDisconnected away": Once(FAULT + 4, REPAIR),
+    "NomadDriverUnhealthy docker": Once(FAULT + 5, REPAIR),
+    # It must end before the alerts about the single clients, which inhibit it.
+    "NomadClientsNotReady": Once(FAULT + 11, REPAIR, ends_within=1),
+    "NomadClientsUnreachable": Once(FAULT + 11, REPAIR, ends_within=1),
+}
+
+WATCHERS = {
+    "one exporter": lambda of: of.steady,
+    "restart": lambda of: restart(of.steady, of.restarted),
+    "restart at a new address": lambda of: move(of.steady, of.restarted, outage=2),
+    "pair with a restart": lambda of: pair(of.steady, restart(of.steady, of.restarted)),
+    "pair in which one exporter is removed": lambda of: pair(of.steady, of.steady.until(RESTART)),
+}
 
 
-def purged_with_its_exporter() -> RuleTest:
-    """Return a test in which an autoscaler drains a client, removes its machine, and purges the node at once."""
-    stays = over_time((35, on_its_node("w0:9441", "w0", is_live=True)))
-    vanishes = over_time((START, on_its_node("x:9441", "x", is_live=True)), (30, {}))
-    central = over_time((START, EXPORTER.sees(*WORKING, Client("x"))), (30, EXPORTER.sees(*WORKING)))
-    return RuleTest("purged client with its own exporter raises nothing", stays | vanishes | central, during(5, 34, {}))
+@pytest.mark.parametrize("name", WATCHERS)
+def test_each_fault_is_one_alert_and_drained_replaced_or_ephemeral_clients_raise_none(mixed, name):
+    assert deviations(node_alerts(WATCHERS[name](mixed)), MIXED) == {}
 
 
-def ineligible(name: str, fleet: Sequence[Client], firing: Firing) -> RuleTest:
-    return RuleTest(name, over_time((125, EXPORTER.sees(*fleet))), {119: {}, 121: firing})
+def test_no_client_is_ephemeral_by_default(mixed):
+    more = {"NomadNodeDown spot": Once(FAULT + 4, 10), "NomadNodeDisconnected preemptible": Once(FAULT + 4, 10)}
+
+    assert deviations(alert_minutes(mixed.steady.until(10)), more, MIXED) == {}
 
 
-def restarted(name: str, *phases: tuple[float, Samples]) -> RuleTest:
-    """Return a test in which the exporter restarts, and has these ``phases`` until it confirms a lost client again."""
-    confirmed = (10, EXPORTER.sees(*WORKING, LOST))
-    return RuleTest(name, over_time(confirmed, (2, {}), *phases, confirmed), during(1, 28, {DOWN: 1}))
+def test_outage_of_the_exporter_neither_ends_nor_repeats_an_alert(mixed):
+    scrapes = restart(mixed.steady, mixed.returned, outage=RETURN - RESTART)
+
+    assert deviations(node_alerts(scrapes), MIXED | {EXPORTER_DOWN: Once(RESTART + 6, RETURN)}) == {}
 
 
-def problem_of(agent: str, kind: str, **more: str) -> Samples:
-    labels = f'job="nomad",instance="{EXPORTER.instance}",nomad_cluster="prod",nomad_region="global",agent="{agent}"'
-    return {problem(labels, kind, **more): 1}
-
-
-def ended_problem(agent: str, kind: str) -> Samples:
-    return problem_of(agent, kind, cause="ended")
-
-
-def recurring_before_a_restart() -> RuleTest:
-    pausing = EXPORTER.sees(*WORKING, Client("c1"))
-    recurring = pausing | problem_of("c1", "node_lost", summary=f"Client c1 is lost{AGAIN}.")
-    series = over_time((12, recurring), (3, {}), (15, pausing))
-    return RuleTest("new exporter gets ten minutes to see a client flap", series, {**during(1, 23, {DOWN: 1}), 26: {}})
-
-
-def rejecting_the_token(name: str, cause: str, firing: Firing) -> RuleTest:
-    """Return a test in which the polls of ``self`` fail at a client whose loss has this ``cause``."""
-    labels = f'job="nomad",instance="{EXPORTER.instance}",nomad_cluster="prod",agent="c1",source="self",reason="status"'
-    fault = {f"nomad_exporter_poll_failing{{{labels}}}": 1} | problem_of("c1", "node_lost", cause=cause)
-    return RuleTest(name, over_time((15, EXPORTER.sees(*WORKING, Client("c1")) | fault)), {14: firing})
-
-
-REPAIRED = EXPORTER.sees(*WORKING, Client("c1", "replaced"), Client("c2"), Client("new"))
-
-STORIES = [
-    lost_until_replaced(),
-    RuleTest(
-        "warning about several clients ends before the warnings that inhibit it",
-        over_time(
-            (15, EXPORTER.sees(*WORKING, LOST, Client("c2", "disconnected"))),
-            (2, REPAIRED | ended_problem("c1", "node_lost") | ended_problem("c2", "node_disconnected")),
-            (8, REPAIRED),
-        ),
-        {14: {SOME_CLIENTS: 1, DOWN: 1, DISCONNECTED: 1}, **during(15, 16, {DOWN: 1, DISCONNECTED: 1}), 17: {}},
-    ),
-    always_somebody_else("clients that die one after the other are not unreachable", is_behind_nat=True),
-    RuleTest(
-        "driver that recovers before its fault is confirmed raises nothing",
-        over_time(
-            (START, EXPORTER.sees(Client("c1"))),
-            (9, EXPORTER.sees(Client("c1", drivers=NO_DOCKER, is_confirmed=False))),
-            (10, EXPORTER.sees(Client("c1", drivers={"docker": True}))),
-        ),
-        during(START, 22, {}),
-    ),
-    always_somebody_else("drivers that start late on one client after the other raise nothing", drivers=NO_DOCKER),
-    RuleTest(
-        "client that is replaced before its loss is confirmed raises nothing",
-        over_time(
-            (START, EXPORTER.sees(*WORKING, Client("c1"))),
-            (9, EXPORTER.sees(*WORKING, *unconfirmed(LOST))),
-            (15, EXPORTER.sees(*WORKING, Client("c1", "replaced"), Client("new"))),
-        ),
-        during(START, 28, {}),
-    ),
-    RuleTest(
-        "most clients that reboot together raise nothing",
-        over_time(
-            (START, EXPORTER.sees(Client("w"), *clients("c", 3))),
-            (3, EXPORTER.sees(Client("w"), *unconfirmed(*clients("c", 3, "lost")))),
-            (10, EXPORTER.sees(Client("w"), *clients("c", 3))),
-        ),
-        during(1, 17, {}),
-    ),
-    RuleTest(
-        "exporter that can no longer read does not keep a loss that another exporter sees repaired",
-        over_time((5, EXPORTER.sees(*WORKING, LOST)), (15, EXPORTER.sees(*WORKING, LOST, has_leader=False)))
-        | over_time((5, SECOND.sees(*WORKING, LOST)), (15, SECOND.sees(*WORKING, Client("c1")))),
-        {4: {DOWN: 1}, 12: {}},
-    ),
-    restarted("restart of the exporter resolves no lost client", (8, EXPORTER.sees(*WORKING, *unconfirmed(LOST)))),
-    restarted(
-        "restart of the exporter without a leader resolves no lost client",
-        (8, EXPORTER.sees(has_leader=False, has_seen_nodes=False)),
-    ),
-    RuleTest(
-        "client behind NAT that dies has one warning",
-        over_time((15, EXPORTER.sees(*WORKING, BEHIND_NAT)), (20, EXPORTER.sees(*WORKING, LOST))),
-        {14: {UNREACHABLE: 1}, **during(27, 34, {DOWN: 1})},
-    ),
-    RuleTest(
-        "disconnected client that goes down is never without a warning",
-        over_time(
-            (15, EXPORTER.sees(*WORKING, Client("c1", "disconnected"))),
-            (10, EXPORTER.sees(*WORKING, *unconfirmed(LOST))),
-            (10, EXPORTER.sees(*WORKING, LOST)),
-        ),
-        {
-            **during(12, 24, {DISCONNECTED: 1}),
-            **during(25, 34, {DOWN: 1}),
-        },
-    ),
-    RuleTest(
-        "exporter that remembers a replacement is right",
-        incident(*WORKING, LOST) | incident(*WORKING, Client("c1", "replaced"), exporter=SECOND),
-        during(START, LATER, {}),
-    ),
-    without_a_leader(
-        "loss of the leader resolves no lost client",
-        [*clients("c", 2, "lost", is_polled=False), Client("d", "disconnected", is_polled=False)],
-        {MOST_CLIENTS: 1, DOWN: 2, DISCONNECTED: 1},
-    ),
-    without_a_leader(
-        "loss of the leader revives no replaced or ephemeral client",
-        [Client("r", "replaced"), Client("e", "lost", **SPOT)],
-        {},
-    ),
-    without_a_leader("loss of the leader does not split the warning about NAT", [BEHIND_NAT], {UNREACHABLE: 1}),
-    RuleTest(
-        "client that dies together with the leader is not called unreachable",
-        over_time(
-            (START, EXPORTER.sees(Client("c1"))), (20, EXPORTER.sees(LOST, has_leader=False, has_seen_nodes=False))
-        ),
-        {START + 11: {NOT_LIVE: 1}},
-    ),
-    in_two_places("clients of another cluster have the same names", Exporter(cluster="dev")),
-    in_two_places("clients of another region have the same names", Exporter("e2:9441", region="us")),
-    recurring_before_a_restart(),
-    restarted_beside_a_namesake(),
-    never_answered_beside_a_namesake(),
-    purged_with_its_exporter(),
-    rejecting_the_token("cut-off client with ACLs is one warning", "servers_unreachable", {DOWN: 1}),
-    rejecting_the_token("other loss hides no failed poll", "", {DOWN: 1, ("NomadPollFailing", WARNING): 1}),
-    ineligible(
-        "half of the running clients are ineligible or draining",
-        [*clients("w", 2), Client("i", "ineligible"), Client("d", "draining"), Client("r", "replaced")],
-        {INELIGIBLE: 1},
-    ),
-    ineligible(
-        "few ineligible clients raise nothing",
-        [*clients("w", 2), Client("i", "ineligible"), *clients("d", 2, "drained")],
-        {},
-    ),
-]
-
-INCIDENTS = [
-    RuleTest(name, incident(*fleet), {START + 3: {}, LATER: firing}) for name, (fleet, firing) in OUTCOMES.items()
-]
-
-TESTS = {test.name: test for test in (*INCIDENTS, *STORIES)}
-
-pytestmark = pytest.mark.timeout(600)
-
-
-@pytest.mark.parametrize("name", share(TESTS))
-def test_alerts(complaints: Mapping[str, Sequence[str]], name: str) -> None:
-    assert complaints[name] == []
+def test_blind_exporter_does_not_keep_what_its_partner_sees_repaired(mixed):
+    assert deviations(node_alerts(pair(mixed.steady, mixed.blinded)), MIXED, OF_BLIND_EXPORTER) == {}
 
 
 TEXTS = {
-    "NomadNodeDown": ([*WORKING, LOST, Client("c2", "lost")], "Summary of c1.", "Remedy for c1."),
-    "NomadNodeDisconnected": ([*WORKING, Client("it's", "disconnected")], "Summary of it's.", "Remedy for it's."),
+    "NomadNodeDown": ("Client lost is lost in default/global", "nomad node"),
+    "NomadNodeDisconnected": ("Client away is disconnected in default/global", "Check the network"),
     "NomadClientsNotReady": (
-        [*clients("i", 2, "ineligible"), *clients("c", 3, "lost"), Client("r", "replaced")],
-        "3 of 5 clients of prod/global are down or do not reach the servers.",
-        "Among them: c0, c1, c2. Before you restart",
+        "2 of 7 clients of default/global are down or do not reach the servers.",
+        "Among them: away, lost. Before you restart",
     ),
     "NomadClientsUnreachable": (
-        [*WORKING, BEHIND_NAT],
-        "1 client of prod/global cannot be polled, although the servers receive heartbeats.",
-        "Among them: c1. Do not restart",
+        "2 clients of default/global cannot be polled, although the servers receive heartbeats.",
+        "Among them: nat1, nat2. Do not restart",
     ),
     "NomadDriverUnhealthy": (
-        [Client("w", drivers={"docker": True}), *clients("c", 2, drivers=NO_DOCKER)],
-        "The task driver docker is unhealthy on c0, c1 in prod/global.",
+        "The task driver docker is unhealthy on docker1, docker2 in default/global.",
         "Repair what the driver depends on",
     ),
 }
-"""The clients of an incident, the summary of its alert, and a part of the description."""
+"""How the summary of each alert begins, and a part of its description."""
+
+
+@pytest.fixture(scope="module")
+def texts(mixed):
+    found = pair(mixed.steady, mixed.steady).texts(TEXTS, RESTART, WITH_EPHEMERAL)
+    return {labels["alertname"]: annotations for labels, annotations in found}
 
 
 @pytest.mark.parametrize("alert", TEXTS)
-def test_alert_names_the_clients(tmp_path: Path, alert: str) -> None:
-    fleet, summary, description = TEXTS[alert]
+def test_alert_names_the_clients(texts, alert):
+    summary, description = TEXTS[alert]
 
-    texts = alert_texts(incident(*fleet), alert, LATER, tmp_path)
-
-    assert texts["summary"] == summary
-    assert description in texts["description"]
+    assert texts[alert]["summary"].startswith(summary)
+    assert description in texts[alert]["description"]
 
 
-def test_alert_names_the_ineligible_clients(tmp_path: Path) -> None:
-    series = over_time((125, EXPORTER.sees(Client("w"), *clients("i", 2, "ineligible"), Client("d", "draining"))))
+@pytest.mark.full
+@pytest.mark.parametrize(("cluster_name", "region"), [("dev", "global"), ("default", "west")])
+def test_harmless_namesakes_elsewhere_hide_nothing(mixed, cluster_name, region):
+    with Fleet("w", "lost", "nat1", region=region) as fleet:
+        fleet.start("elsewhere", discovering(has_jobs=False, cluster=cluster_name))
+        fleet.launch("away", node_pool="spot")
+        fleet.cluster.drain("nat1")
+        fleet.watch_until(FAULT)
+        each(fleet.cluster.kill, "lost", "nat1", "away")
+        fleet.launch("lost2")
+        fleet.watch_until(END)
 
-    texts = alert_texts(series, "NomadClientsIneligible", 121, tmp_path)
+    assert deviations(node_alerts(pair(mixed.steady, fleet.scrapes().elsewhere)), MIXED) == {}
 
-    assert texts["summary"].startswith("75% of the running clients of prod/global are ineligible or draining")
-    assert texts["description"].startswith("Among them: d, i0, i1. ")
+
+@pytest.fixture(scope="module")
+def most():
+    """Return the scrapes while three of five clients are missing, beside others that are gone for a good reason."""
+    with Fleet("lost", "ineligible", "away", "nat", "old1", "drained1", "drained2", "spot", servers=3) as fleet:
+        cluster = fleet.cluster
+        fleet.start("steady")
+        each(cluster.drain, "drained1", "drained2")
+        cluster.set_eligibility("ineligible", False)
+        cluster.block_http("nat")
+        fleet.watch_until(FAULT)
+        each(cluster.kill, "lost", "ineligible", "old1", "drained1", "drained2", "spot")
+        cluster.disconnect("away")
+        fleet.watch(1)
+        fleet.launch("old2")
+
+        fleet.watch_until(12)
+        fleet.separate_servers()
+        fleet.watch_until(RESTART)
+        fleet.start("restarted")
+        fleet.watch_until(27)
+        fleet.reunite_servers()
+
+        fleet.watch_until(REPAIR)
+        each(cluster.start, "lost", "ineligible")
+        cluster.heal("away")
+        cluster.unblock_http("nat")
+        fleet.watch_until(END)
+    return fleet.scrapes()
+
+
+MOST = {
+    "critical NomadClientsNotReady": Once(FAULT + 4, REPAIR),
+    "NomadNodeDown lost": Once(FAULT + 4, REPAIR),
+    "NomadNodeDown ineligible": Once(FAULT + 4, REPAIR),
+    "NomadNodeDisconnected away": Once(FAULT + 4, REPAIR),
+    "NomadClientsUnreachable": Once(11, REPAIR),
+}
+
+
+@pytest.mark.parametrize("name", ["one exporter", "restart", "restart at a new address"])
+def test_loss_of_most_clients_is_critical_and_a_loss_of_the_leader_changes_no_alert(most, name):
+    assert deviations(node_alerts(WATCHERS[name](most)), MOST, [NO_LEADER]) == {}
+
+
+def test_reboot_of_most_clients_and_short_faults_of_one_after_the_other_raise_nothing():
+    names = [f"c{number}" for number in range(1, 7)]
+    with Fleet(*names) as fleet:
+        cluster = fleet.cluster
+        fleet.start("steady")
+        fleet.watch_until(FAULT)
+        each(cluster.kill, *names[:4])
+        fleet.watch(2.5)
+        each(cluster.start, *names[:4])
+        fleet.watch(1.5)
+        for name in names:
+            cluster.block_http(name)
+            cluster.stop_docker(name)
+            fleet.watch(1)
+            each(cluster.unblock_http, *names[: names.index(name)])
+            each(cluster.start_docker, *names[: names.index(name)])
+            fleet.watch(1)
+
+    assert node_alerts(fleet.scrapes().steady) == {}
+
+
+def test_loss_of_many_ephemeral_clients_does_not_make_another_loss_worse():
+    ephemeral = ("spot1", "spot2", "preemptible1")
+    with Fleet("w", "lost", *ephemeral) as fleet:
+        fleet.start("steady")
+        fleet.watch_until(FAULT)
+        each(fleet.cluster.kill, "lost", *ephemeral)
+        fleet.watch_until(16)
+
+    assert deviations(node_alerts(fleet.scrapes().steady), {"NomadNodeDown lost": Once(FAULT + 4, 16)}) == {}
+
+
+@pytest.mark.full
+def test_client_that_dies_together_with_the_leader_is_not_called_unreachable():
+    with Fleet("c1", servers=3) as fleet:
+        fleet.start("steady")
+        fleet.watch_until(FAULT)
+        fleet.separate_servers()
+        fleet.cluster.kill("c1")
+        fleet.watch_until(16)
+
+    expected = {"NomadAgentNotLive c1": Once(FAULT + 5, 16)}
+    assert deviations(node_alerts(fleet.scrapes().steady), expected, [NO_LEADER]) == {}
+
+
+@pytest.mark.full
+def test_cut_off_client_that_cannot_validate_the_token_is_one_warning():
+    with Fleet("c1", "w", acl=True) as fleet:
+        fleet.start("steady", {**discovering(has_jobs=False), "defaults": {"token": MONITOR}})
+        fleet.watch_until(FAULT)
+        fleet.cluster.partition("c1", [SERVER])
+        fleet.cluster.kill("c1")
+        fleet.cluster.start("c1")
+        fleet.watch_until(16)
+
+    assert deviations(node_alerts(fleet.scrapes().steady), {"NomadNodeDown c1": Once(FAULT + 4, 16)}) == {}
+
+
+@pytest.mark.full
+def test_exporter_that_remembers_a_replacement_is_right():
+    with Fleet("w", "old1") as fleet:
+        fleet.start("steady")
+        fleet.watch_until(FAULT)
+        fleet.launch("old2")
+        # Nomad keeps only ten events of a node, so these push out its registration.
+        for _ in range(6):
+            fleet.watch(0.5)
+            fleet.cluster.set_eligibility("old2", False)
+            fleet.cluster.set_eligibility("old2", True)
+        fleet.cluster.kill("old1")
+        fleet.watch(2)
+        fleet.start("restarted")
+        fleet.watch(6)
+    scrapes = fleet.scrapes()
+
+    assert list(node_alerts(scrapes.restarted)) == ["NomadNodeDown old1"]
+    assert node_alerts(pair(scrapes.steady, scrapes.restarted)) == {}
+
+
+@pytest.mark.full
+def test_maintenance_of_half_the_running_clients_is_a_warning_after_two_hours():
+    with Fleet("w1", "w2", "ineligible", "draining", "drained") as fleet:
+        cluster = fleet.cluster
+        cluster.drain("drained")
+        fleet.watch(1)
+        cluster.kill("drained")
+        fleet.start("steady", discovering(has_jobs=False, servers_only=True))
+        fleet.watch_until(FAULT)
+        cluster.world.timing = replace(cluster.world.timing, drain_duration=86400.0)
+        cluster.drain("draining")
+        cluster.set_eligibility("ineligible", False)
+        fleet.watch_until(126)
+        cluster.set_eligibility("ineligible", True)
+        fleet.watch(5)
+    scrapes = fleet.scrapes().steady
+
+    [(_, annotations)] = scrapes.texts(["NomadClientsIneligible"], 126, WITH_EPHEMERAL)
+    assert node_alerts(scrapes) == {"NomadClientsIneligible": [range(FAULT + 121, 127)]}
+    assert annotations["summary"].startswith("50% of the running clients of default/global are ineligible or draining")
+    assert annotations["description"].startswith("Among them: draining, ineligible. ")
+
+
+@pytest.mark.full
+def test_client_whose_fault_gets_worse_changes_its_alert_and_ineligible_clients_count_as_working():
+    with Fleet("nat", "away", "ineligible1", "ineligible2", "ineligible3") as fleet:
+        cluster = fleet.cluster
+        cluster.world.timing = replace(cluster.world.timing, lost_after=600.0)
+        fleet.start("steady")
+        for number in "123":
+            cluster.set_eligibility(f"ineligible{number}", False)
+        fleet.watch_until(FAULT)
+        cluster.block_http("nat")
+        cluster.disconnect("away")
+        fleet.watch_until(15)
+        cluster.kill("nat")
+        fleet.watch_until(28)
+
+    expected = {
+        "NomadNodeDisconnected away": Once(FAULT + 4, 16, ends_within=1),
+        "NomadNodeDown away": Once(17, 28),
+        "NomadClientsUnreachable": Once(FAULT + 11, 15),
+        "NomadNodeDown nat": Once(19, 28),
+        "NomadClientsNotReady": Once(26, 28),
+    }
+    assert deviations(node_alerts(fleet.scrapes().steady), expected) == {}
+
+
+@pytest.mark.full
+def test_clients_with_the_same_name_are_told_apart():
+    with Fleet("w1", "w2", "ubuntu", "debian", "alpine") as fleet:
+        cluster = fleet.cluster
+        fleet.start("steady")
+        cluster.drain("debian")
+        fleet.watch_until(FAULT)
+        for name in ("ubuntu", "debian", "alpine"):
+            fleet.launch(name, node_class=f"new-{name}")
+        fleet.watch(2)
+        cluster.block_http("debian")
+        cluster.kill("alpine")
+        fleet.watch_until(18)
+    scrapes = fleet.scrapes().steady
+    suffixes = {setup.name: setup.id[:8] for setup in fleet.setups}
+
+    expected = {
+        f"NomadNodeDown ubuntu-{suffixes['ubuntu']}": Once(FAULT + 4, 18),
+        f"NomadNodeDown alpine-{suffixes['alpine']}": Once(FAULT + 4, 18),
+        "NomadNodeDown alpine": Once(FAULT + 6, 18),
+        "NomadClientsNotReady": Once(FAULT + 11, 18),
+        "NomadClientsUnreachable": Once(FAULT + 13, 18),
+    }
+    [(_, annotations)] = scrapes.texts(["NomadClientsUnreachable"], 18)
+    assert deviations(node_alerts(scrapes), expected) == {}
+    assert annotations["description"].startswith("Among them: debian. ")
+
+
+@pytest.fixture(scope="module")
+def on_nodes():
+    """Return the scrapes of a central exporter, and of exporters on the nodes, which all call their client ubuntu."""
+    with Fleet("w1", "w2", "dead", "purged") as fleet:
+        cluster = fleet.cluster
+        fleet.start("central", discovering(has_jobs=False, servers_only=True))
+        for setup in fleet.setups[1:]:
+            fleet.start(setup.name, listing([setup], name="ubuntu"))
+        cluster.drain("purged")
+        fleet.watch_until(FAULT)
+        cluster.kill("purged")
+        fleet.exporters["purged"].stop(is_target=False)
+        fleet.watch(1)
+        cluster.collect_nodes(SERVER)
+        cluster.kill("dead")
+        fleet.start("restarted", fleet.exporters["dead"].config)
+        fleet.watch_until(22)
+    return fleet.scrapes()
+
+
+ON_A_NODE = {
+    "its client dies": (lambda of: of.dead, {}),
+    "it restarts while its client is dead": (lambda of: restart(of.dead, of.restarted), {}),
+    "its client has never answered": (lambda of: of.restarted, {"NomadAgentNotLive ubuntu": Once(8, 22)}),
+    "it vanishes with its drained and purged client": (lambda of: of.purged, {}),
+}
+"""What happens to an exporter on a node, and the alerts beside that of the central exporter."""
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("name", ON_A_NODE)
+def test_exporter_on_a_node_adds_an_alert_only_if_nobody_knows_its_client(on_nodes, name):
+    choose, more = ON_A_NODE[name]
+    scrapes = on_nodes.central
+    for number, own in enumerate((on_nodes.w1, on_nodes.w2, choose(on_nodes))):
+        scrapes += own.labelled(job="nodes", instance=f"node{number}:9441")
+
+    assert deviations(node_alerts(scrapes), {"NomadNodeDown dead": Once(8, 22), **more}) == {}
