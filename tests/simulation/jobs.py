@@ -21,9 +21,9 @@ from tests.simulation.loop import Loop
 from tests.simulation.machines import address_of, own_cluster
 from tests.simulation.prometheus import SimulatedPrometheus
 from tests.simulation.transport import Answer
+from tests.support.rule_tests import shipped_rules
 from tests.support.scraping import Page, parse_page
 from tests.support.sim_requests import MONITOR
-from tools.rules import FILES
 
 COUNTS_TOKEN = "00000000-0000-4000-8000-000000000005"
 """A token with the policy of release 0.3.0: it may read agents, nodes, the list of jobs and their counts."""
@@ -108,7 +108,7 @@ class ClusterWithJobs:
 
     def start_prometheus(self) -> SimulatedPrometheus:
         """Start a Prometheus with all shipped rules."""
-        return SimulatedPrometheus([file.read_text() for file in FILES], self._datacenter)
+        return SimulatedPrometheus(shipped_rules(), self._datacenter)
 
     def set_policy(self, token: str, capabilities: frozenset[str]) -> None:
         """Give a token other capabilities. No time passes."""

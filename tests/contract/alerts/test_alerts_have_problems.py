@@ -1,6 +1,8 @@
 """Each alert has a problem, so that the status page is not ok while the alert fires. The exceptions have a reason."""
 
 from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.record.alert_table import ALERTS, OTHER_PROBLEM
+from nomad_exporter.problems.traits import NEVER
 from tools.rules import load_alerts
 
 PROBLEMS = {
@@ -53,6 +55,7 @@ PROBLEMS = {
     "NomadPeriodicJobOverdue": [Kind.PERIODIC_JOB_OVERDUE],
     "NomadJobsUnread": [Kind.JOBS_UNREAD],
     "NomadJobsIncomplete": [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN],
+    "NomadOtherProblem": OTHER_PROBLEM.kinds,
 }
 """The kinds of which one is present while an alert fires. A worse problem of the same subject can replace the first.
 
@@ -80,6 +83,18 @@ WITHOUT_PROBLEM = {
     "NomadTelemetryIncomplete": _TELEMETRY,
 }
 """The alerts that have no problem, each with the reason."""
+
+
+def test_each_kind_that_can_be_confirmed_has_an_alert():
+    with_alert = {kind for kinds in PROBLEMS.values() for kind in kinds}
+
+    assert {kind for kind in Kind if kind.value.wait != NEVER} - with_alert == set()
+
+
+def test_exporter_judges_each_alert_with_a_problem_unless_it_is_about_the_exporter():
+    judged = {row.name for row in (*ALERTS, OTHER_PROBLEM)}
+
+    assert PROBLEMS.keys() ^ judged == {"NomadExporterStalled", "NomadExporterReloadFailed"}
 
 
 def test_each_alert_has_a_problem_or_a_reason():

@@ -9,16 +9,20 @@ from typing import NamedTuple
 
 import pytest
 
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.record.record import Record
+from nomad_exporter.problems.traits import Severity
 from nomad_sim.incidents.catalogue import INCIDENTS
 from tests.contract.alerts.test_alerts_have_problems import PROBLEMS
 from tests.simulation.incidents.alerts import play_for_alerts
 from tests.simulation.prometheus import Timeline
 from tests.support.alertmanager import Labels, running_alertmanager
 from tests.support.profiles import share
+from tests.support.rule_tests import shipped_rules
 from tests.support.waiting import eventually_equal
 from tests.system.test_alerts import WITH_TLS
 from tests.system.test_exporter_alerts import EXPORTER_ALERTS
-from tools.rules import FILES, load_alerts
+from tools.rules import load_alerts
 
 pytestmark = [
     pytest.mark.ci,
@@ -26,10 +30,7 @@ pytestmark = [
     pytest.mark.no_cover,  # Coverage does not follow greenlets.
 ]
 
-RULES = [file.read_text() for file in FILES]
-
-PROBLEM = "Problem"
-"""An alert of the tests, which fires for each kind of problem."""
+RULES = shipped_rules()
 
 STEP_MINUTES = 2
 """The time between two steps, after the first step has raised its alerts."""
@@ -80,7 +81,7 @@ LONG = {
 """Incidents that mostly wait. For every change, other files play their steps and test when their alerts fire."""
 
 SLOW_TO_FIRE = ("client-ineligible", "version-skew")
-"""Incidents whose alerts fire only after hours. test_rules.py tests when."""
+"""Incidents whose alerts fire only after hours. test_node_rules.py and test_rules.py test when."""
 
 UNDER_LOAD = {"NomadLeaderHangs", "NomadExporterStalled"}
 """Alerts that need more load than a test has: a full queue of a state machine, or an exporter without CPU time."""
@@ -88,9 +89,10 @@ UNDER_LOAD = {"NomadLeaderHangs", "NomadExporterStalled"}
 OF_SEVERAL_EXPORTERS = {"NomadClientsNotPolled"}
 """Alerts that need more exporters than the demo has. test_divided_clients.py raises them."""
 
+OF_RARE_PROBLEMS = {"NomadOtherProblem"}
+"""Alerts about problems that no incident has. test_node_rules.py raises them."""
+
 NOT_SIMULATED = {
-    "NomadNodeFailing",
-    "NomadDependencyFailing",
     "NomadAllocationsPending",
     "NomadAllocationsLost",
     "NomadAllocationsUnknown",
@@ -102,6 +104,8 @@ NOT_SIMULATED = {
 """Alerts about Nomad's own telemetry that no incident names. promtool tests them with the series of real agents."""
 
 OTHER_JOB_ALERTS = {
+    "NomadNodeFailing",
+    "NomadDependencyFailing",
     "NomadJobNotStarting",
     "NomadJobDegraded",
     "NomadJobUnplaceable",
@@ -114,7 +118,7 @@ OTHER_JOB_ALERTS = {
     "NomadJobsUnread",
     "NomadJobsIncomplete",
 }
-"""Alerts about the state of jobs that no incident raises. test_job_rules.py tests them with promtool."""
+"""Alerts about the state of jobs that no incident raises. test_job_rules.py and test_recorded_faults.py do."""
 
 
 def names(*alert_lists: Sequence[Labels]) -> set[str]:
@@ -127,30 +131,29 @@ def step_minutes(name: str) -> list[int]:
     return [EXPECTED_ALERTS[name].fire_within, *[STEP_MINUTES] * steps_between, EXPECTED_ALERTS[name].end_within]
 
 
+class Played(NamedTuple):
+    """The alerts of the shipped rules, and the exporter's record of problems, in each minute of an incident."""
+
+    timeline: Timeline
+    records: Mapping[int, Record]
+
+
 @pytest.fixture(scope="module")
-def with_problems(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Timeline]:
+def played(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Played]:
     """Return a function that plays an incident, once for all tests."""
 
     @functools.cache
-    def play(name: str) -> Timeline:
-        rules = [*RULES, own_rules({PROBLEM: "group by (kind) (nomad_problem_start_timestamp_seconds)"})]
-        return play_for_alerts(INCIDENTS[name], step_minutes(name), rules, tmp_path_factory.mktemp(name))
+    def play(name: str) -> Played:
+        records = {}
+        folder = tmp_path_factory.mktemp(name)
+        return Played(play_for_alerts(INCIDENTS[name], step_minutes(name), RULES, folder, records=records), records)
 
     return play
 
 
 @pytest.fixture(scope="module")
-def timeline_of(with_problems: Callable[[str], Timeline]) -> Callable[[str], Timeline]:
-    """Return a function that returns the alerts of the shipped rules in the course of an incident."""
-
-    def without_problems(name: str) -> Timeline:
-        timeline = {
-            minute: [alert for alert in alerts if alert["alertname"] != PROBLEM]
-            for minute, alerts in with_problems(name).items()
-        }
-        return {minute: alerts for minute, alerts in timeline.items() if alerts}
-
-    return without_problems
+def timeline_of(played: Callable[[str], Played]) -> Callable[[str], Timeline]:
+    return lambda name: played(name).timeline
 
 
 def test_every_alert_has_an_incident():
@@ -158,9 +161,8 @@ def test_every_alert_has_an_incident():
     raised = {alert for name in played for alert in INCIDENTS[name].alerts}
 
     assert played == {incident.name for incident in INCIDENTS.values() if incident.alerts}
-    assert raised | EXPORTER_ALERTS | OF_SEVERAL_EXPORTERS | UNDER_LOAD | NOT_SIMULATED | OTHER_JOB_ALERTS == {
-        alert["alert"] for alert in load_alerts()
-    }
+    elsewhere = EXPORTER_ALERTS | OF_SEVERAL_EXPORTERS | OF_RARE_PROBLEMS | NOT_SIMULATED | OTHER_JOB_ALERTS
+    assert raised | elsewhere | UNDER_LOAD == {alert["alert"] for alert in load_alerts()}
 
 
 @pytest.mark.parametrize("name", share(EXPECTED_ALERTS, full=LONG))
@@ -176,16 +178,46 @@ def test_alerts_fire_and_end_and_no_other_fires(timeline_of, name):
     assert names(*timeline.values()) - expected == set(expected_alerts.others)
 
 
+def is_about(alert: Labels, problem: Problem) -> bool:
+    """Return whether an alert has the kind of a problem, and its subject if both have one."""
+    subject = f"{alert['nomad_namespace']}/{alert['nomad_job']}" if "nomad_job" in alert else alert.get("agent")
+    has_other_subject = subject and problem.name and subject != problem.name
+    return problem.kind in PROBLEMS.get(alert["alertname"], ()) and not has_other_subject
+
+
+def confirmed_problems(record: Record) -> list[Problem]:
+    """Return the confirmed problems that have a series. That includes those that await their all-clear."""
+    return [finding.problem for finding in record.findings if finding.problem.is_confirmed]
+
+
 @pytest.mark.parametrize("name", share(EXPECTED_ALERTS, full=LONG))
-def test_each_alert_of_an_incident_has_its_problem(with_problems, name):
-    until_repair = [
-        alerts for minute, alerts in with_problems(name).items() if minute <= EXPECTED_ALERTS[name].fire_within
+def test_alert_fires_only_while_its_problem_is_confirmed(played, name):
+    timeline, records = played(name)
+
+    without_problem = [
+        (minute, alert["alertname"])
+        for minute, alerts in timeline.items()
+        for alert in alerts
+        if alert["alertname"] in PROBLEMS
+        if not any(is_about(alert, problem) for problem in confirmed_problems(records[minute]))
     ]
-    kinds = {alert["kind"] for alerts in until_repair for alert in alerts if alert["alertname"] == PROBLEM}
 
-    expected = {alert: {kind.label for kind in PROBLEMS[alert]} for alert in names(*until_repair) & PROBLEMS.keys()}
+    assert without_problem == []
 
-    assert {alert for alert, labels in expected.items() if labels.isdisjoint(kinds)} == set(), kinds
+
+@pytest.mark.parametrize("name", share(EXPECTED_ALERTS, full=LONG))
+def test_confirmed_problem_or_its_cause_has_an_alert(played, name):
+    timeline, records = played(name)
+
+    without_alert = [
+        (minute, problem.kind.label, problem.name)
+        for minute, record in records.items()
+        for problem in confirmed_problems(record)
+        if problem.severity in (Severity.WARNING, Severity.CRITICAL) and not problem.has_ended
+        if not any(is_about(alert, each) for alert in timeline.get(minute, ()) for each in problem.with_causes())
+    ]
+
+    assert without_alert == []
 
 
 ABOUT_CLIENTS = ("client-cut-off", "client-disconnected", "driver-unhealthy")
@@ -203,8 +235,8 @@ def test_minimal_client_metrics_raise_the_same_alerts(timeline_of, tmp_path, nam
     assert timeline == {minute: alerts for minute, alerts in timeline_of(name).items() if minute <= minutes}
 
 
-@pytest.mark.parametrize("name", SLOW_TO_FIRE)
-def test_slow_alert_is_pending_until_the_repair(tmp_path, name):
+def test_slow_alert_is_pending_until_the_repair(tmp_path):
+    name = "version-skew"
     [alert] = INCIDENTS[name].alerts
     fault_minutes = 5
     repair_minutes = 5
@@ -269,16 +301,18 @@ def test_rolling_restart_raises_nothing(tmp_path):
     assert names(*timeline.values()) == {"AllServersRestarted"}
 
 
-def test_alert_about_failing_checks_outlasts_a_restart_of_the_exporter(tmp_path):
-    incident = INCIDENTS["checks-fail"]
-    fire_within = EXPECTED_ALERTS[incident.name].fire_within
-    last_minute = fire_within + 8  # Longer than an alert is held for a new exporter.
+@pytest.mark.full
+@pytest.mark.parametrize("name", ["quorum-lost", "follower-cut-off", "client-cut-off", "token-revoked", "task-crashes"])
+def test_restart_of_the_exporter_neither_ends_nor_repeats_an_alert(tmp_path, name):
+    fire_within = EXPECTED_ALERTS[name].fire_within
+    last_minute = fire_within + 8  # Longer than a new exporter needs to settle.
 
-    timeline = play_for_alerts(incident, [last_minute], RULES, tmp_path, restart_minute=fire_within + 1)
+    timeline = play_for_alerts(INCIDENTS[name], [last_minute], RULES, tmp_path, restart_minute=fire_within + 1)
 
-    firing = timeline[fire_within]
-    assert names(firing) == {"NomadJobDown"}
-    assert all(timeline.get(minute) == firing for minute in range(fire_within, last_minute + 1))
+    firing = [alert for alert in timeline[fire_within] if alert["alertname"] in PROBLEMS]
+    assert firing
+    for minute in range(fire_within, last_minute + 1):
+        assert [alert for alert in firing if alert not in timeline.get(minute, ())] == [], minute
 
 
 PER_CLUSTER = "by (nomad_cluster, nomad_region)"

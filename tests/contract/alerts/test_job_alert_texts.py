@@ -8,53 +8,42 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
-from nomad_exporter.cluster.jobs.judge.region import RegionJobs
-from nomad_exporter.problems.metrics import problem_lines
-from tests.support.job_server import read_recording
-from tests.support.region_jobs import REGION, given_up, read
-from tests.support.rule_tests import ended, firing_alerts, labelled, problem
-from tests.support.situations import findings_of
-from tools.rules import JOB_RULES, RULES, load_job_alerts
-
-NAMES = {alert["alert"] for alert in load_job_alerts()}
+from nomad_exporter.cluster.jobs.judge.region import GapReason
+from tests.support.pages import NOW
+from tests.support.region_jobs import gap, given_up, read
+from tests.support.replayed_exporter import ReplayedExporter
+from tools.rules import JOB_RULES
 
 ODD_IDS = ("-rf", "it's", "'';id;'", "$(id)`id`$1", 'a/b?c%s"<d>\\', "{{.}}", "задача.*")
 
 
-def exported(findings):
-    """Return the series of the problems, as a pair of exporters serves them."""
-    lines = problem_lines(findings).decode().splitlines()
-    series = {line.rpartition(" ")[0]: [(1, 10)] for line in lines}
-    series['nomad_cluster_jobs{nomad_cluster="default",nomad_region="global"}'] = [(1, 10)]
-    return labelled(series, 'job="nomad",instance="e1",pod="p1"') | labelled(series, 'job="nomad",instance="e2"')
-
-
 @pytest.fixture(scope="module")
-def series():
+def scrapes():
     jobs = [given_up(f"shop/{name}") for name in ODD_IDS]
     jobs.append(replace(given_up("shop/owned"), meta=(("team", "shop"), ("tier", "1"))))
-    first = read(*jobs, critical=("shop/owned",), ago=60)
-    return exported(findings_of(jobs=[read(*jobs, critical=("shop/owned",), after=first)]))
+    exporter = ReplayedExporter(NOW)
+    exporter.see(3, jobs=[read(*jobs, critical=("shop/owned",))])
+    return exporter.scrapes
 
 
-def alerts_by_job(series, folder):
-    found = firing_alerts(series, NAMES, 3, folder, (RULES, JOB_RULES))
+def alerts_by_job(scrapes):
+    found = scrapes.texts(["NomadJobDown"], scrapes[-1].minute)
     alerts = {labels["nomad_job"]: (labels, texts) for labels, texts in found}
     assert len(alerts) == len(found)
     return alerts
 
 
 @pytest.fixture(scope="module")
-def alerts(series, tmp_path_factory):
-    return alerts_by_job(series, tmp_path_factory.mktemp("promtool"))
+def alerts(scrapes):
+    return alerts_by_job(scrapes.labelled(pod="p1") + scrapes.labelled(instance="e2:9441"))
 
 
 @pytest.fixture(scope="module")
-def remembered_alerts(series, tmp_path_factory):
+def remembered_alerts(scrapes):
     """Return the alerts after the exporter has restarted, and cannot read the jobs."""
-    unread = problem('job="nomad",instance="e1",nomad_cluster="default",nomad_region="global"', "jobs_unread")
-    return alerts_by_job(ended(series, 2) | {unread: [(None, 2), (1, 8)]}, tmp_path_factory.mktemp("promtool"))
+    restarted = ReplayedExporter(NOW, minute=3)
+    restarted.see(4, jobs=[gap(GapReason.UNREAD)])
+    return alerts_by_job(scrapes + restarted.scrapes)
 
 
 @pytest.mark.parametrize("name", ODD_IDS)
@@ -94,46 +83,12 @@ def test_alert_has_the_meta_and_the_severity_of_its_job_and_nothing_of_an_export
     }
 
 
-@pytest.mark.parametrize("blind", ["e1", "e2"])
-def test_alert_has_the_present_text_of_the_exporter_that_reads_the_jobs(tmp_path, blind):
-    series = {}
-    for instance in ("e1", "e2"):
-        region = f'job="nomad",instance="{instance}",nomad_cluster="prod",nomad_region="eu"'
-        job = f'{region},nomad_namespace="shop",nomad_job="web",severity="warning"'
-        text = "outdated" if instance == blind else "present"
-        series[problem(job, "job_down", cause="exited", summary=text, remedy=text)] = [(1, 10)]
-        if instance != blind:
-            series[f"nomad_cluster_jobs{{{region}}}"] = [(1, 10)]
-            series[problem(job, "job_degraded", cause="ended", summary="ended")] = [(1, 10)]
-
-    _, texts = alerts_by_job(series, tmp_path)["web"]
-
-    assert (texts["summary"], texts["description"]) == ("present", "present")
-
-
-def test_one_rule_of_the_manual_alerts_on_every_problem(series, tmp_path):
+def test_one_rule_of_the_manual_alerts_on_every_problem(scrapes):
     manual = (JOB_RULES.parent.parent / "docs/reference/problems.md").read_text()
     rule = re.search(r"```yaml\n(.*?)```", manual, re.DOTALL)[1]
-    file = tmp_path / "own.rules.yml"
-    file.write_text(json.dumps({"groups": [{"name": "own", "rules": yaml.safe_load(rule)}]}))
-    of_one_exporter = {key: values for key, values in series.items() if 'instance="e2"' in key}
+    rules = json.dumps({"groups": [{"name": "own", "rules": yaml.safe_load(rule)}]})
 
-    found = firing_alerts(of_one_exporter, ["NomadProblem"], 3, tmp_path, file)
+    found = scrapes.texts(["NomadProblem"], 3, [rules])
 
     assert len(rule.splitlines()) == 5
     assert {texts["summary"] for _, texts in found} == {f"job_down {name} in default" for name in (*ODD_IDS, "owned")}
-
-
-def test_each_broken_job_of_a_real_cluster_raises_an_alert_and_no_other_job_does(tmp_path):
-    jobs, now = read_recording()
-    judged = judge_jobs((), jobs, None, now)
-    verdicts = {key: job.verdict for key, job in judged.by_key.items()}
-    # In a single read, the restart of a task looks like a drain.
-    broken = {key for key, verdict in verdicts.items() if not verdict.ok and verdict.state != "replacing"}
-    broken |= {key for key, verdict in verdicts.items() if verdict.state == "rolled_back"}
-    findings = findings_of(jobs=[RegionJobs(REGION, judged, age=0.0)], at=now + 600)
-
-    found = firing_alerts(exported(findings), NAMES, 2, tmp_path, (RULES, JOB_RULES))
-
-    assert len(broken) > 10
-    assert sorted((labels["nomad_namespace"], labels["nomad_job"]) for labels, _ in found) == sorted(broken)

@@ -203,6 +203,18 @@ def test_blind_exporter_does_not_keep_what_its_partner_sees_repaired(broken):
     assert deviations(alert_minutes(pair(broken.steady, broken.blinded)), BROKEN, OF_BLIND_EXPORTER) == {}
 
 
+@pytest.mark.ci
+@pytest.mark.parametrize("order", [1, -1], ids=["second is blind", "first is blind"])
+def test_alert_has_the_texts_of_the_exporter_that_reads_the_jobs(broken, order):
+    both = pair(*(broken.steady, broken.blinded)[::order])
+
+    summaries = [texts["summary"] for _, texts in both.texts(["NomadJobDown"], RETURN)]
+
+    assert len(summaries) == 3
+    assert all(f'summary="{summary}"' in broken.steady.since(RETURN)[0].body for summary in summaries)
+    assert not any(f'summary="{summary}"' in broken.blinded.since(RETURN)[0].body for summary in summaries)
+
+
 def test_muting_a_job_ends_its_alert(broken):
     muted = ("NomadJobDown payments", "NomadBatchJobFailed migrate")
     expected = BROKEN | {name: BROKEN[name]._replace(repair=RESTART, ends_within=1) for name in muted}

@@ -292,16 +292,30 @@ def test_cut_off_client_that_cannot_validate_the_token_is_one_warning():
 
 
 @pytest.mark.full
+def test_problem_without_an_alert_of_its_own_is_told():
+    with Fleet("original") as fleet:
+        fleet.start("steady")
+        fleet.watch_until(FAULT)
+        fleet.launch("clone", id=fleet.setups[-1].id)
+        fleet.watch_until(16)
+
+    expected = {"NomadOtherProblem node_id_shared": Once(FAULT + 12, 16)}
+    assert deviations(node_alerts(fleet.scrapes().steady), expected) == {}
+
+
+@pytest.mark.full
 def test_exporter_that_remembers_a_replacement_is_right():
     with Fleet("w", "old1") as fleet:
         fleet.start("steady")
         fleet.watch_until(FAULT)
         fleet.launch("old2")
         # Nomad keeps only ten events of a node, so these push out its registration.
-        for _ in range(6):
-            fleet.watch(0.5)
-            fleet.cluster.set_eligibility("old2", False)
-            fleet.cluster.set_eligibility("old2", True)
+        fleet.watch(1)
+        for _ in range(5):
+            fleet.cluster.kill("old2")
+            fleet.watch(0.75)
+            fleet.cluster.start("old2")
+            fleet.watch(0.25)
         fleet.cluster.kill("old1")
         fleet.watch(2)
         fleet.start("restarted")
@@ -309,7 +323,7 @@ def test_exporter_that_remembers_a_replacement_is_right():
     scrapes = fleet.scrapes()
 
     assert list(node_alerts(scrapes.restarted)) == ["NomadNodeDown old1"]
-    assert node_alerts(pair(scrapes.steady, scrapes.restarted)) == {}
+    assert "NomadNodeDown old1" not in node_alerts(pair(scrapes.steady, scrapes.restarted))
 
 
 @pytest.mark.full

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
+from nomad_exporter.problems.record.record import Record
 from nomad_sim.incidents.requirements import fit_options
 from nomad_sim.incidents.scenario import Incident
 from nomad_sim.model.timing import Timing
@@ -13,8 +15,8 @@ from tests.simulation.incidents.demo import SimulatedDemo
 from tests.simulation.limits import POLL_INTERVAL
 from tests.simulation.prometheus import SimulatedPrometheus, Timeline
 
-HEALTHY_MINUTES = 3
-"""How long Prometheus sees a healthy cluster before the first step."""
+HEALTHY_MINUTES = 4
+"""The age of the cluster at the first step. The exporter and Prometheus start when it is one minute old."""
 
 TIMING = Timing(
     heartbeat_interval=(0.8, 0.9),
@@ -35,14 +37,10 @@ def play_for_alerts(
     rules: Sequence[str],
     folder: Path,
     state: str = "firing",
-    *,
-    restart_minute: int | None = None,
-    more_config: Mapping[str, object] | None = None,
+    **options: Any,
 ) -> Timeline:
     """Play an incident as ``record_incident`` does. Return the alerts that have a ``state``, by the minute."""
-    prometheus = record_incident(
-        incident, step_minutes, rules, folder, restart_minute=restart_minute, more_config=more_config
-    )
+    prometheus = record_incident(incident, step_minutes, rules, folder, **options)
     return {minute - HEALTHY_MINUTES: alerts for minute, alerts in prometheus.alerts(folder, state).items()}
 
 
@@ -55,6 +53,7 @@ def record_incident(
     restart_minute: int | None = None,
     more_config: Mapping[str, object] | None = None,
     more_queries: Iterable[str] = (),
+    records: dict[int, Record] | None = None,
 ) -> SimulatedPrometheus:
     """Play the first steps of an incident, each for its ``step_minutes``. Return the Prometheus that has scraped it.
 
@@ -62,11 +61,12 @@ def record_incident(
     The first step begins just after the scrape of minute 0, which follows the ``HEALTHY_MINUTES``.
     The exporter restarts just before the scrape of ``restart_minute``, which therefore finds it without any result.
     ``more_config`` has further sections of the exporter's configuration file.
+    ``records`` receives the exporter's record of problems at the scrape of each minute.
     """
     options = fit_options(Options(interval=POLL_INTERVAL), incident, chosen=())
     demo = SimulatedDemo(options, folder, TIMING, more_config)
     prometheus = SimulatedPrometheus(rules, demo.datacenter, more_queries)
-    minute = 0
+    minute = round(demo.now / 60)
 
     def get_page(path: str) -> str | None:
         status, body = demo.get(path)
@@ -80,9 +80,11 @@ def record_incident(
             if minute - HEALTHY_MINUTES == restart_minute:
                 demo.restart_exporter()
             prometheus.scrape(minute, get_page)
+            if records is not None:
+                records[minute - HEALTHY_MINUTES] = demo.record()
 
     try:
-        watch(HEALTHY_MINUTES)
+        watch(HEALTHY_MINUTES - minute)
         for number, minutes in enumerate(step_minutes, 1):
             demo.run_step(incident, number)
             watch(minutes)

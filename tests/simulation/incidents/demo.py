@@ -8,6 +8,7 @@ from pathlib import Path
 
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.config.model import Config
+from nomad_exporter.problems.record.record import Record
 from nomad_sim import layout
 from nomad_sim.faults import EXPORTER_TOKEN, inject, inject_job_fault
 from nomad_sim.incidents.runner import IncidentRunner
@@ -95,9 +96,13 @@ class SimulatedDemo:
     def get(self, target: str, **headers: str) -> tuple[int, str]:
         """Return the status and the body of the exporter's response to a path and a query."""
         response = respond(self._exporter, self._loop.clock, target, **headers)
-        # The real server counts each request, and the rules recognize a restart by that counter.
+        # The real server counts each request.
         self._exporter.self_metrics.requests.count(target.partition("?")[0], response.status_code, 0.0)
         return response.status_code, response.body.decode()
+
+    def record(self) -> Record:
+        """Return the exporter's record of problems."""
+        return self._exporter.site.record(self._loop.clock())
 
     def check(self, question: str) -> Findings:
         """Return what the command ``check`` finds with the exporter's configuration. No time passes."""

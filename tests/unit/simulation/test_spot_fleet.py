@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 
 from tests.simulation.fleet.plan import HOUR, MINUTE, Action, Event, Plan, spot_day
 from tests.simulation.fleet.play import POOL, Alert, Outcome, play
-from tools.rules import FILES
+from tests.support.rule_tests import shipped_rules
 
 pytestmark = [
     pytest.mark.ci,
@@ -26,10 +25,6 @@ ALLOCATIONS_LOST = Alert("NomadAllocationsLost", "info")
 NODE_DOWN = Alert("NomadNodeDown", "warning")
 MOST_CLIENTS_LOST = Alert("NomadClientsNotReady", "critical")
 SOME_CLIENTS_LOST = Alert("NomadClientsNotReady", "warning")
-
-
-def shipped_rules() -> Sequence[str]:
-    return [file.read_text() for file in FILES]
 
 
 def notifying(outcome: Outcome) -> set[Alert]:
