@@ -196,6 +196,11 @@ groups:
               # A restarted exporter may not know who a dead agent is. The earlier alert then stands for it.
               nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive", member!=""}
               or on (job, nomad_cluster, agent) nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive"}
+                # So does NomadNodeDown, if the exporter is on a client.
+                unless on (job, instance) (
+                  last_over_time(nomad_internal:only_agent:timestamp{role="client"}[3h])
+                  and on (nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
+                )
             )
             # Another exporter reaches the agent. The exporter on another node only has an agent with the same name.
             unless on (job, nomad_cluster, agent) (
@@ -518,10 +523,11 @@ groups:
       # their prefix, so `without` drops the usual labels of a target instead.
       - record: nomad_internal:job_and_node_alerts:due
         expr: |
-          # If a restarted exporter gives an alert other labels, the earlier ones stay. clamp_max makes running exporters equal.
+          # If exporters give an alert different labels, the earliest stay. clamp_min makes all old alerts equally early.
           bottomk by (job, nomad_cluster, nomad_region, alert, severity, subject) (1,
-            max without (topic, scope, instance, namespace, pod, container, service, endpoint, node, cluster, region) (
-              clamp_max(last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) > 0, time() - 120)
+            min without (topic, scope, instance, namespace, pod, container, service, endpoint, node, cluster, region) (
+              clamp_min(min_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]), time() - 170 * 60)
+              and last_over_time(nomad_alert_due_timestamp_seconds[3h]) > 0
             )
           )
           # This is the comparison of the first record.
@@ -544,15 +550,15 @@ groups:
               1 + max by (job, nomad_cluster, nomad_region) (sum without (status, eligible) (nomad_cluster_nodes{status=~"ready|initializing"}))
               / (
                 count by (job, nomad_cluster, nomad_region) (group by (job, nomad_cluster, nomad_region, agent) (
-                  nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
+                  nomad_node_condition{condition=~"lost|disconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
                 )) > 1
               )
             )
             or 0 * group by (job, nomad_cluster, nomad_region) (nomad_cluster_nodes)
           )
           and on (job, nomad_cluster, nomad_region) (
-            nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", node_pool=~"EPHEMERAL_POOLS"}
-            or nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", node_class=~"EPHEMERAL_CLASSES"}
+            nomad_node_condition{condition=~"lost|disconnected", node_pool=~"EPHEMERAL_POOLS"}
+            or nomad_node_condition{condition=~"lost|disconnected", node_class=~"EPHEMERAL_CLASSES"}
           )
           or group by (job, nomad_cluster, nomad_region) (nomad_cluster_nodes)
 
@@ -883,8 +889,10 @@ groups:
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="warning"}
               unless on (job, nomad_cluster, nomad_region, reason) last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) <= 0.1
-            or nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="critical"}
-              and on (job, nomad_cluster, nomad_region, reason) last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) > 0.1 <= 0.5
+              unless on (job, nomad_cluster, nomad_region) (
+                nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="critical", reason=""}
+                unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) <= 0.5
+              )
             or nomad_internal:only_clients_not_ready:ratio > 0.1 <= 0.5
           )
         for: 0s

@@ -196,7 +196,17 @@ def _has_sent_heartbeats_since(problem: Problem, context: Context) -> bool:
 def has_stayed_silent(problem: Problem, context: Context, seconds: float) -> bool:
     """Return whether a silence is confirmed. That of a client waits a while if the list of nodes has just expired."""
     awaits_nodes = problem.kind is Kind.CLIENT_SILENT and context.present(problem.region, Kind.NODES_UNREAD)
+    if awaits_nodes and _may_be_long_gone(problem, context):
+        return False
     return bool(problem.is_confirmed) and (not awaits_nodes or seconds >= NO_NODES_SECONDS)
+
+
+def _may_be_long_gone(problem: Problem, context: Context) -> bool:
+    """Return whether a client has never answered an exporter that started during an outage. It may be replaced."""
+    snapshot = context.snapshots.get((problem.region.cluster, problem.name))
+    if snapshot is None or snapshot[HEALTH].answered:
+        return False
+    return context.nodes_of(problem.region) is None and not context.has_leader(problem.region)
 
 
 def has_stayed_unreachable(problem: Problem, context: Context, seconds: float) -> bool:
@@ -243,8 +253,10 @@ def can_count_clients(context: Context, region: RegionKey) -> bool:
 
 
 def are_many_clients_missing(problem: Problem, context: Context) -> bool:
-    """Return whether enough clients are missing for a warning, but not for a critical alert."""
-    return MANY_SHARE < _missing_share(problem.region, context) <= OUTAGE_SHARE
+    """Return whether enough clients are missing for a warning."""
+    share = _missing_share(problem.region, context)
+    # If most nodes are missing, only the rules can choose the severity, because they know the ephemeral nodes.
+    return share > MANY_SHARE and (share <= OUTAGE_SHARE or context.can_see_nodes(problem.region))
 
 
 def are_most_clients_missing(problem: Problem, context: Context) -> bool:

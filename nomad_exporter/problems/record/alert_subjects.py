@@ -189,6 +189,12 @@ def dependency(problem: Problem, context: Context) -> Iterator[Subject]:
     yield Subject(fault, {"nomad_fault": fault})
 
 
+def unread_jobs(problem: Problem, context: Context) -> Iterator[Subject]:
+    """Yield a region whose jobs are out of date, or are not monitored because the requested reads fail."""
+    if any(each.kind in (Kind.JOBS_UNREAD, Kind.JOBS_NOT_MONITORED) for each in problem.with_causes()):
+        yield Subject()
+
+
 def job(problem: Problem, context: Context) -> Iterator[Subject]:
     """Yield the job that a problem is about, with its severity, the part that is at fault, and its meta."""
     key = problem.about.job_key

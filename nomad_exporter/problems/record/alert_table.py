@@ -204,8 +204,8 @@ ALERTS = (
     _job("NomadBatchJobFailed", Kind.BATCH_JOB_FAILED),
     _job("NomadCriticalJobStopped", Kind.CRITICAL_JOB_STOPPED),
     AlertRow(
-        "NomadJobsUnread", Topic.SERVERS, [Kind.JOBS_UNREAD],
-        only_if=when.has_leader, begins=when.has_outlasted_own_wait,
+        "NomadJobsUnread", Topic.SERVERS, [Kind.JOBS_UNREAD, Kind.POLL_FAILING], about.unread_jobs,
+        only_if=when.has_leader, begins=when.has_lasted(600),
     ),
     AlertRow("NomadJobsIncomplete", Topic.JOBS, [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN]),
 )
