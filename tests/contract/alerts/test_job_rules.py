@@ -325,7 +325,7 @@ TOKENS = {
     "jobs are switched off": (lambda of: of.switched_off, {}),
     "jobs are asked for, but never allowed": (
         lambda of: of.never_allowed,
-        {"NomadPollFailing": Once(3, 26), "NomadJobsUnread": Once(16, 26)},
+        {"NomadPollFailing": Once(6, 26), "NomadJobsUnread": Once(16, 26)},
     ),
     "rejected jobs token": (lambda of: of.rejected, DOWN | {"NomadJobsIncomplete": Once(16, 26)}),
     "lost permission": (lambda of: pair(of.demoted, of.demoted), DOWN_AND_UNREAD),
@@ -378,13 +378,22 @@ CHANGING = {
 }
 """A failed deployment beside another fault ends first, so that it never has the text of a problem that has ended."""
 
-WITH_RESTART = ("one exporter", "restart between two scrapes")
+INHIBITED = ["NomadDeploymentFailed new"]
+"""This alert pauses when the task first runs. Alertmanager inhibits it beside the other alerts of its job."""
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("name", WITH_RESTART)
-def test_tasks_that_wait_crash_or_run_for_a_moment_repeat_no_alert(changing, name):
-    assert deviations(alert_minutes(WATCHERS[name](changing)), CHANGING, ["NomadDeploymentFailed new"]) == {}
+def test_tasks_that_wait_crash_or_run_for_a_moment_repeat_no_alert(changing):
+    assert deviations(alert_minutes(changing.steady), CHANGING, INHIBITED) == {}
+
+
+@pytest.mark.ci
+def test_restart_ends_only_the_alert_about_a_former_symptom(changing):
+    expected = CHANGING | {"NomadJobNotStarting new": Once(5, 10)}
+
+    minutes = alert_minutes(restart(changing.steady, changing.restarted))
+
+    assert deviations(minutes, expected, INHIBITED) == {}
 
 
 @pytest.fixture(scope="module")
@@ -406,7 +415,7 @@ def moved():
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("name", [*WITH_RESTART, "restart at a new address"])
+@pytest.mark.parametrize("name", ["one exporter", "restart between two scrapes", "restart at a new address"])
 def test_change_of_the_cause_is_one_alert(moved, name):
     expected = {"NomadNodeDown c1": Once(4, 6), "NomadJobDown web": Once(4, 16)}
 
@@ -434,7 +443,7 @@ def unknown_checks():
 
 
 @pytest.mark.full
-@pytest.mark.parametrize(("name", "held_until"), [("one exporter", 28), ("restart between two scrapes", 22)])
+@pytest.mark.parametrize(("name", "held_until"), [("one exporter", 28), ("restart between two scrapes", 17)])
 def test_unknown_checks_are_told_and_keep_only_the_alert_about_failing_checks(unknown_checks, name, held_until):
     expected = {
         "NomadJobDown web": Once(3, held_until),

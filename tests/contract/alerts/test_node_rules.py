@@ -145,8 +145,8 @@ TEXTS = {
     "NomadNodeDown": ("Client lost is lost in default/global", "nomad node"),
     "NomadNodeDisconnected": ("Client away is disconnected in default/global", "Check the network"),
     "NomadClientsNotReady": (
-        "2 of 7 clients of default/global are down or do not reach the servers.",
-        "Among them: away, lost. Before you restart",
+        "4 of 9 clients of default/global are down or do not reach the servers.",
+        "Among them: away, lost, preemptible, spot. Before you restart",
     ),
     "NomadClientsUnreachable": (
         "2 clients of default/global cannot be polled, although the servers receive heartbeats.",
