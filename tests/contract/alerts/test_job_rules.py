@@ -255,13 +255,13 @@ def leaderless():
 LEADERLESS = {"NomadJobDown payments": Once(3, 29), "NomadSchedulingStalled": Once(5, 29)}
 
 
-@pytest.mark.ci
+@pytest.mark.full
 @pytest.mark.parametrize("name", ["one exporter", "restart with failed scrapes", "restart at a new address"])
 def test_loss_of_the_leader_resolves_nothing_and_jobs_are_not_called_unread(leaderless, name):
     assert deviations(alert_minutes(WATCHERS[name](leaderless)), LEADERLESS, [NO_LEADER]) == {}
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_blind_exporter_does_not_keep_the_alert_about_the_scheduler(leaderless):
     minutes = alert_minutes(pair(leaderless.steady, leaderless.blinded))
 
@@ -382,12 +382,12 @@ INHIBITED = ["NomadDeploymentFailed new"]
 """This alert pauses when the task first runs. Alertmanager inhibits it beside the other alerts of its job."""
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_tasks_that_wait_crash_or_run_for_a_moment_repeat_no_alert(changing):
     assert deviations(alert_minutes(changing.steady), CHANGING, INHIBITED) == {}
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_restart_ends_only_the_alert_about_a_former_symptom(changing):
     expected = CHANGING | {"NomadJobNotStarting new": Once(5, 10)}
 

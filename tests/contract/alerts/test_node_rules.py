@@ -228,6 +228,7 @@ MOST = {
 }
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("name", ["one exporter", "restart", "restart at a new address"])
 def test_loss_of_most_clients_is_critical_and_a_loss_of_the_leader_changes_no_alert(most, name):
     assert deviations(node_alerts(WATCHERS[name](most)), MOST, [NO_LEADER]) == {}
@@ -345,7 +346,7 @@ def test_maintenance_of_half_the_running_clients_is_a_warning_after_two_hours():
 
     [(_, annotations)] = scrapes.texts(["NomadClientsIneligible"], 126, WITH_EPHEMERAL)
     assert node_alerts(scrapes) == {"NomadClientsIneligible": [range(FAULT + 121, 127)]}
-    assert annotations["summary"].startswith("50% of the running clients of default/global are ineligible or draining")
+    assert annotations["summary"].startswith("At least half of the running clients of default/global are ineligible")
     assert annotations["description"].startswith("Among them: draining, ineligible. ")
 
 

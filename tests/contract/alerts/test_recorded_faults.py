@@ -1,4 +1,4 @@
-"""The alerts about faults of jobs that the simulator lacks, most of them from the recorded answers of real Nomad."""
+"""The alerts about faults that the simulator lacks, most of them from the recorded answers of real Nomad."""
 
 from dataclasses import replace
 
@@ -7,8 +7,10 @@ import pytest
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.cluster.jobs.judge.region import GapReason, RegionJobs
+from nomad_exporter.cluster.nodes.read.node import Driver
 from tests.simulation.stories import Once, alert_minutes, deviations, pair, restart
 from tests.support.job_server import read_recording
+from tests.support.node_lists import node
 from tests.support.pages import NOW
 from tests.support.profiles import share
 from tests.support.region_jobs import REGION, deploying, gap, given_up, read, service, unread
@@ -73,6 +75,17 @@ def test_stuck_deployment_is_one_alert(critical, severity):
     exporter.see(2, jobs=[replace(read(deploying(), critical=critical, ago=-later), age=0.0)])
 
     assert alert_minutes(exporter.scrapes) == {f"{severity}NomadDeploymentStuck web": [range(1, 3)]}
+
+
+@pytest.mark.ci
+def test_each_broken_driver_is_an_alert():
+    stack = Stack()
+    stack.nodes["c1"] = node("c1", drivers=(Driver("docker", False), Driver("exec", False)))
+    exporter = ReplayedExporter(stack.server.now)
+    watch(stack, exporter, 6)
+
+    expected = {"NomadDriverUnhealthy docker": [range(5, 7)], "NomadDriverUnhealthy exec": [range(5, 7)]}
+    assert alert_minutes(exporter.scrapes) == expected
 
 
 @pytest.mark.ci
