@@ -28,6 +28,9 @@ Beginning = Callable[[Problem, Context, float], bool]
 REPLACEMENT_SECONDS = 1200.0
 """How long the effects of a dead server wait for their own alerts. A replacement of the server takes less time."""
 
+REJOIN_SECONDS = 30.0
+"""How long a restarted server may lack its leader or its vote, although its earlier problem is still confirmed."""
+
 NO_NODES_SECONDS = 180.0
 """How long the alert about a silent client waits for a list of nodes, which would tell better what has happened."""
 
@@ -148,7 +151,7 @@ def lags(problem: Problem, context: Context) -> bool:
 def is_confirmed_without_outage(problem: Problem, context: Context, seconds: float) -> bool:
     """Return whether a problem is confirmed, and its region has had a working leader for a while."""
     outages = context.present(problem.region, *OUTAGES) or context.uncleared(problem.region, *OUTAGES)
-    return bool(problem.is_confirmed) and not outages
+    return bool(problem.is_confirmed) and seconds >= REJOIN_SECONDS and not outages
 
 
 def is_confirmed_without_hanging_leader(problem: Problem, context: Context, seconds: float) -> bool:
