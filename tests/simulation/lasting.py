@@ -98,7 +98,7 @@ INCIDENTS: Mapping[str, Incident] = {
             "NomadAgentNotLive s1 s1.global servers": Delays(4, 2),
             "NomadAgentNotLive s2 s2.global servers": Delays(4, 1),
             "NomadAgentNotLive s3 s3.global servers": Delays(4, 2),
-            "NomadDiscoveryFailing": Delays(11, 4),
+            "NomadDiscoveryFailing": Delays(11, 1),
         },
     ),
     "dead seed": Incident(
@@ -212,14 +212,14 @@ INCIDENTS: Mapping[str, Incident] = {
         [faults.expiring(S2, days=6)],
         {"NomadCertificateExpiring s2 s2.global": Delays(3, 1), "NomadExporterCertificateExpiring": Delays(3, 1)},
     ),
-    "revoked token": Incident(SECURED, [faults.revoked(MONITOR)], {"NomadPollFailing unauthorized": Delays(8, 1)}),
+    "revoked token": Incident(SECURED, [faults.revoked(MONITOR)], {"NomadPollFailing unauthorized": Delays(6, 1)}),
     "wrong certificate of one server": Incident(
-        LISTED, [failing(FailureReason.TLS, S2)], {"NomadPollFailing tls": Delays(8, 1)}
+        LISTED, [failing(FailureReason.TLS, S2)], {"NomadPollFailing tls": Delays(6, 1)}
     ),
     "broken proxy": Incident(
         LISTED,
         [failing(FailureReason.PROXY, *SERVERS)],
-        {"NomadAllPollsFailing critical": Delays(1, 3), "NomadPollFailing proxy": Delays(8, 1)},
+        {"NomadAllPollsFailing critical": Delays(1, 3), "NomadPollFailing proxy": Delays(6, 1)},
     ),
     "connection limit": Incident(
         DISCOVERED,

@@ -6,6 +6,7 @@ An exporter does not change its cluster. So an incident is played once, and each
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Container, Iterable, Sequence
 from pathlib import Path
@@ -53,9 +54,14 @@ class Scrapes(tuple[Scrape, ...]):
         return Scrapes(scrape._replace(target={**scrape.target, **labels}) for scrape in self)
 
     def renamed(self, label: str, old: str, new: str) -> Scrapes:
-        """Return the scrapes of exporters that know a cluster, a region or an agent by another name."""
+        """Return the scrapes of exporters that serve another value of a label, such as the name of their cluster."""
         change = (f'{label}="{old}"', f'{label}="{new}"')
         return Scrapes(scrape._replace(body=scrape.body and scrape.body.replace(*change)) for scrape in self)
+
+    def without(self, prefix: str) -> Scrapes:
+        """Return the scrapes of a Prometheus that drops the metrics with a prefix."""
+        dropped = re.compile(rf"^{prefix}.*\n", re.MULTILINE)
+        return Scrapes(scrape._replace(body=scrape.body and dropped.sub("", scrape.body)) for scrape in self)
 
     def alerts(self, until: int = 0, rules: Sequence[str] = (), state: str = "firing") -> Timeline:
         """Return the alerts that have a state, up to the last scrape or to the minute ``until``."""

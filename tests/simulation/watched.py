@@ -11,6 +11,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Self
 
 from nomad_exporter.app.exporter import Exporter
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.config.model import Config
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure
@@ -87,6 +88,8 @@ class WatchedExporter:
         self.is_target = True
         self.cut_off: set[str] = set()
         """The agents that this exporter does not reach, by their names in the simulator, such as ``s1.global``."""
+        self.clock_ahead = 0.0
+        """The seconds by which the wall clock of its machine is wrong."""
         self.scrapes = Scrapes()
         self._datacenter = watched.datacenter
         self._connections = watched.connections
@@ -102,7 +105,7 @@ class WatchedExporter:
         # With random phases, one of two equal exporters could see a fault just before a scrape, and the other after it.
         schedule = partial(SimulatedSchedule, self._loop, None)
         transport = partial(_Transport, loop=self._loop, datacenter=self._datacenter, connections=self._connections)
-        runtime = replace(runtime_on(self._loop, transport), schedule=schedule)
+        runtime = replace(runtime_on(self._loop, transport), schedule=schedule, clock=self._clock)
         self.process = Exporter(self._load_config(), self._load_config, runtime=runtime)
         self.process.start()
 
@@ -117,7 +120,7 @@ class WatchedExporter:
         """Return the page at a path, or None unless the exporter responds with the status 200."""
         if self._loop is None:
             return None
-        response = respond(self.process, self._loop.clock, path)
+        response = respond(self.process, self._clock, path)
         self.process.self_metrics.requests.count(path, response.status_code, 0.0)
         return response.body.decode() if response.status_code == 200 else None
 
@@ -137,6 +140,9 @@ class WatchedExporter:
             self._agents = self.get_page("/sd") or self._agents
             pages += scrape_agents(self._datacenter, self._agents)
         self.scrapes += Scrapes(Scrape(minute, target, body) for target, body in pages)
+
+    def _clock(self) -> Instant:
+        return Instant(monotonic=self._loop.now, wall=self._loop.now + self.clock_ahead)
 
     def _load_config(self) -> Config:
         with TemporaryDirectory() as folder:

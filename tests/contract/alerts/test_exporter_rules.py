@@ -9,10 +9,11 @@ from unittest.mock import patch
 
 import pytest
 
+from nomad_exporter import __version__
 from nomad_exporter.app.exporter import ReloadError
 from nomad_exporter.problems.record.recorder import Recorder
 from nomad_sim.api.acl import MANAGEMENT, Acl
-from tests.simulation.faults import stalled
+from tests.simulation.faults import killed, stalled
 from tests.simulation.lasting import LISTED, S2, SECURED, SERVERS, START, alerts_of, healthy, observe
 from tests.simulation.scrapes import Scrapes
 from tests.simulation.watched import WatchedCluster, discovering
@@ -103,6 +104,21 @@ def test_stalled_search_for_problems_is_a_warning():
     scrapes = observe(LISTED, END - START, lambda _: patch.object(Recorder, "step"))
 
     assert_lasting(scrapes, {"NomadExporterStalled e1:9441": 3})
+
+
+def test_exporter_that_is_too_old_for_the_rules_pages_unless_its_partner_is_new():
+    old = exporter().since(START + 1).without("nomad_alert_").renamed("version", __version__, "0.5.0")
+    warning = {"NomadExporterStalled e1:9441": 3}
+
+    assert_lasting(old, warning | {"NomadExporterStalled critical": 3})
+    assert_lasting(old + exporter("e2:9441"), warning)
+
+
+@pytest.mark.full
+def test_prometheus_that_drops_the_metrics_of_alerts_pages_once_there_is_a_problem():
+    scrapes = observe(LISTED, 18, killed(S2)).without("nomad_alert_")
+
+    assert set(alerts_of(scrapes)) == {"NomadExporterStalled critical", "NomadExporterStalled e1:9441"}
 
 
 @pytest.mark.ci

@@ -196,10 +196,23 @@ def test_lost_quorum_pages_by_the_second_scrape(name, layout):
     assert "NomadQuorumLost" in {span.labels["alertname"] for span in alerts.values()}
 
 
-def test_alert_about_a_machine_that_died_with_its_exporter_outlasts_failed_scrapes_of_the_others():
-    scrapes = scrapes_in("on each client", INCIDENTS["client without power"]).failing(range(END - 6, END - 2))
+@pytest.mark.parametrize(
+    ("name", "layout"),
+    [
+        ("client without power", "on each client"),
+        pytest.param("server without power", "on each server", marks=pytest.mark.full),
+    ],
+)
+def test_alert_about_a_machine_that_died_with_its_exporter_outlasts_failed_scrapes_of_the_others(name, layout):
+    scrapes = scrapes_in(layout, INCIDENTS[name]).failing(range(END - 6, END - 2))
 
-    assert alerts_of(scrapes)["NomadAgentNotLive c1 nodes c1 clients"].last == END
+    [span] = [
+        span
+        for alert, span in alerts_of(scrapes).items()
+        if "ExporterDown" not in alert and "ServerFailed" not in alert
+    ]
+
+    assert (span.labels["alertname"], span.last) == ("NomadAgentNotLive", END)
 
 
 COMPARISONS = {

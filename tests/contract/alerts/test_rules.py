@@ -136,7 +136,7 @@ def test_rules_use_only_metrics_of_the_exporter() -> None:
 
 def test_every_alert_has_its_texts() -> None:
     for alert in load_alerts():
-        assert {"summary", "description", "runbook_url"} == alert["annotations"].keys()
+        assert {"summary", "description", "runbook_url"} == alert["annotations"].keys() - {"exporter_url"}
 
 
 def test_every_command_about_a_region_names_that_region():

@@ -207,6 +207,24 @@ def test_exporter_that_stays_cut_off_does_not_keep_a_lost_quorum(watched, export
     assert alerts_of(exporter.scrapes + partner.scrapes)[QUORUM_LOST] == alerts_of(exporter.scrapes)[QUORUM_LOST]
 
 
+@full
+def test_partner_whose_clock_is_ahead_neither_hides_nor_keeps_an_alert(watched, exporter):
+    partner = watched.start_exporter(listing(LISTED.setups[:2]), "e2:9441")
+    partner.clock_ahead = 300.0
+    watched.watch(3)
+    with faults.expiring(S2, days=6)(watched), faults.expiring(S3, days=6)(watched):
+        watched.watch(8)
+    watched.watch(3)
+
+    alone = alerts_of(exporter.scrapes)
+    together = alerts_of(exporter.scrapes + partner.scrapes)
+
+    assert "NomadCertificateExpiring s3 s3.global" in alone
+    assert {alert: span.last for alert, span in together.items()} == {alert: span.last for alert, span in alone.items()}
+    # Only the second sample shows that an exporter whose clock is behind keeps calling an alert due.
+    assert all(together[alert].first <= span.first + 1 for alert, span in alone.items())
+
+
 # Exporters that come and go.
 
 

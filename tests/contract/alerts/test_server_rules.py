@@ -21,6 +21,7 @@ pytestmark = [
 
 OUTAGE = "two dead servers"
 QUORUM_LOST = "NomadQuorumLost servers critical"
+NO_LEADER = "NomadNoLeader servers critical"
 LEADER_HANGS = "NomadLeaderHangs servers critical"
 NO_EXPORTER = "NomadExporterDown critical"
 
@@ -48,6 +49,8 @@ def assert_on_time(name: str, alerts: Mapping[str, Span], later: int = 0) -> Non
         # The ranges of Prometheus 3 lack their oldest sample, so an alert can come a minute earlier.
         assert max(1, start - 1) <= first - START <= start + later, alert
         assert 0 <= last - incident.repair < end, alert
+    if QUORUM_LOST in alerts:
+        assert alerts[NO_LEADER].last <= alerts[QUORUM_LOST].last, "Alertmanager would page during the recovery"
 
 
 def firing_in(minute: int, alerts: Mapping[str, Span]) -> set[str]:
@@ -168,8 +171,8 @@ def test_partner_that_sees_no_fault_prevents_the_alert(name):
 
 
 @pytest.mark.ci
-def test_polls_that_fail_for_one_exporter_of_a_pair_are_a_warning():
-    assert set(beside_healthy_partner("broken proxy")) == {"NomadPollFailing proxy"}
+def test_polls_that_fail_for_one_exporter_of_a_pair_are_only_warnings():
+    assert set(beside_healthy_partner("broken proxy")) == {"NomadPollFailing proxy", "NomadExportersDisagree"}
 
 
 @pytest.mark.ci
@@ -241,7 +244,7 @@ def test_deprecated_groups_still_record():
 def test_exporter_that_starts_during_an_outage_pages():
     alerts = alerts_of(play(OUTAGE).late)
 
-    assert alerts["NomadNoLeader servers critical"].first <= INCIDENTS[OUTAGE].restart + 3
+    assert alerts[NO_LEADER].first <= INCIDENTS[OUTAGE].restart + 3
 
 
 @pytest.mark.full
@@ -282,11 +285,12 @@ def test_texts_are_complete_and_name_what_is_wrong(name):
 
 
 def texts_in_region(region: str) -> Mapping[str, str]:
-    scrapes = play(OUTAGE).steady.renamed("nomad_region", "global", region)
-    [(_, texts)] = scrapes.texts(["NomadNoLeader"], INCIDENTS[OUTAGE].all_fire)
+    scrapes = play("most clients dead").steady.renamed("nomad_region", "global", region)
+    [(_, texts)] = scrapes.texts(["NomadClientsNotReady"], INCIDENTS["most clients dead"].all_fire)
     return texts
 
 
+@pytest.mark.ci
 def test_any_region_stays_text_in_a_command():
     region = "it's $HOME"
 
@@ -295,6 +299,7 @@ def test_any_region_stays_text_in_a_command():
     assert command[command.index("-region") + 1] == region
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("region", "name"), [("default", "default"), ("west", "default/west")])
 def test_summary_has_one_name_if_cluster_and_region_are_equal(region, name):
     assert name in re.findall(r"[\w/]+", texts_in_region(region)["summary"])
