@@ -557,8 +557,8 @@ groups:
             or 0 * group by (job, nomad_cluster, nomad_region) (nomad_cluster_nodes)
           )
           and on (job, nomad_cluster, nomad_region) (
-            nomad_node_condition{condition=~"lost|disconnected", node_pool=~"EPHEMERAL_POOLS"}
-            or nomad_node_condition{condition=~"lost|disconnected", node_class=~"EPHEMERAL_CLASSES"}
+            nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", node_pool=~"EPHEMERAL_POOLS"}
+            or nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", node_class=~"EPHEMERAL_CLASSES"}
           )
           or group by (job, nomad_cluster, nomad_region) (nomad_cluster_nodes)
 
@@ -959,6 +959,16 @@ groups:
             group by (job, nomad_cluster, nomad_region, reason, agent) (
               nomad_internal:cluster_alerts:due{alert="NomadPollFailing", nomad_region!=""}
               or on (job, nomad_cluster, subject) nomad_internal:cluster_alerts:due{alert="NomadPollFailing"}
+              # One exporter takes an agent for silent that its partner reaches.
+              or last_over_time(nomad_exporter_poll_failing{source="health"}[2m])
+                * on (job, instance, nomad_cluster, agent) group_left (nomad_region) topk by (job, instance, nomad_cluster, agent) (
+                  1, nomad_internal:cluster_alerts:due{alert=~"NomadAgentNotLive|NomadClientsUnreachable", scope=~"region.+"}
+                )
+                and on (job, nomad_cluster, agent) (
+                  changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[3m]) > 0
+                  and last_over_time(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[2m] offset 3m)
+                  unless on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing{source="health"}[5m])
+                )
             )
           )
         for: 0s
