@@ -60,6 +60,9 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:cluster_alerts:due{alert="NomadQuorumLost"}
+            # With one scrape a minute, the loss of all servers does not wait for a second scrape.
+            or nomad_problem_start_timestamp_seconds{kind=~"quorum_lost|no_leader", cause!="ended"} and on (job, nomad_cluster, nomad_region)
+              max by (job, nomad_cluster, nomad_region) (max_over_time(nomad_cluster_servers{state!="not_live"}[75s])) == 0
             or nomad_internal:vanished_agent:info{nomad_fault="servers"} unless on (job, nomad_cluster, nomad_region) (
               last_over_time(nomad_cluster_has_leader[3m])
               or last_over_time(nomad_internal:only_agent:timestamp{nomad_fault="servers"}[1d])
@@ -69,6 +72,10 @@ groups:
           unless on (job, nomad_cluster, nomad_region) (
             (last_over_time(nomad_cluster_has_leader[3m]) == 1 or max_over_time(nomad_cluster_has_leader[30s]) == 1)
             unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert=~"NomadQuorumLost|NomadNoLeader"}
+            # Only an exporter that can count the voters sees that a leader commits nothing.
+            unless on (job, nomad_cluster, nomad_region) max by (job, nomad_cluster, nomad_region) (
+              last_over_time(nomad_cluster_failure_tolerance[3m]) and last_over_time(nomad_cluster_has_leader[3m]) == 1
+            ) < 0
           )
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadQuorumLost"}
         for: 0s
@@ -1227,13 +1234,13 @@ groups:
           unless on (job, nomad_cluster, agent, member) last_over_time(nomad_agent_info[3m])
           unless on (nomad_cluster, nomad_region, member) last_over_time(nomad_internal:only_agent_node_down:bool[1d])
 
-      # Whether each such client was ready in the last five minutes, if the scrape job has no list of nodes. A vanished
+      # Whether each such client was ready in the last five minutes, if no exporter lists the nodes. A vanished
       # client counts while Prometheus still tries to scrape its exporter. Otherwise it may have been drained.
       - record: nomad_internal:only_client_ready:bool
         expr: |
           group by (job, instance, nomad_cluster, nomad_region) (last_over_time(nomad_internal:only_agent:timestamp{role="client"}[1d] offset 3m))
           * on (job, instance) group_left () max by (job, instance) (max_over_time(nomad_agent_ready[5m]) or max_over_time(up[5m]) == 0)
-          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
+          unless on (nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
 
       # The share of these clients that are not ready, if there are at least two.
       - record: nomad_internal:only_clients_not_ready:ratio

@@ -57,15 +57,16 @@ def _of_row(row: AlertRow, problem: Problem, context: Context) -> Iterator[tuple
 
 
 def _left_over(
-    problems: Iterable[Problem], with_alert: Sequence[Problem], before: Mapping[AlertKey, Alert]
+    problems: Sequence[Problem], with_alert: Sequence[Problem], before: Mapping[AlertKey, Alert]
 ) -> Iterator[Problem]:
     """Yield the problems for which no alert stands, neither for them nor for a cause."""
     reported = [alert.problem for key, alert in before.items() if alert.labels and key.row is not OTHER_PROBLEM]
     implying = [problem.cause for problem in with_alert if problem.is_implied and problem.cause]
     covered = {problem.symptom_group_key for problem in (*with_alert, *implying, *reported)}
     explained_clusters = {problem.region.cluster for problem in reported if Area.SERVERS in problem.areas}
+    # The rules raise NomadExporterStalled themselves, because a stalled exporter may judge nothing.
+    explained_clusters |= {each.region.cluster for each in problems if each.reason is VerdictReason.EXPORTER_STALLED}
     for problem in problems:
-        # The rules raise NomadExporterStalled themselves, because a stalled exporter may judge nothing.
         if problem.kind not in OTHER_PROBLEM.kinds or problem.reason is VerdictReason.EXPORTER_STALLED:
             continue
         is_explained = problem.kind in VAGUE_KINDS and problem.region.cluster in explained_clusters

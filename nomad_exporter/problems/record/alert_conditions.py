@@ -134,7 +134,8 @@ def can_count_voters(context: Context, region: RegionKey) -> bool:
 def has_outlasted_replacement(problem: Problem, context: Context, seconds: float) -> bool:
     """Return whether a problem is confirmed. If a broken server explains it, wait for that server's replacement."""
     regions = context.regions_of(problem.region.cluster)
-    is_explained = problem.cause or any(context.present(region, Kind.AGENT_SILENT) for region in regions)
+    has_dead_server = any(context.present(region, Kind.AGENT_SILENT, Kind.SERVERS_FAILED) for region in regions)
+    is_explained = problem.cause or has_dead_server
     return bool(problem.is_confirmed) and (not is_explained or seconds >= REPLACEMENT_SECONDS)
 
 
