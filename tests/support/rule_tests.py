@@ -15,21 +15,13 @@ from pathlib import Path
 from typing import Any
 
 from tests.support.real_tools import require_tool
-from tools.rules import FILES, RULES, Group, load_alerts, parse_groups
+from tools.rules import FILES, RULES, Group, parse_groups
 
 DEPRECATED = "nomad-deprecated"
 """How the names of the groups begin that a user can switch off."""
 
 RULER_LABELS: Mapping[str, str] = {"ruler": "tests"}
 """What the ruler of the tests adds to the result of every rule, as ``labels`` on a group or vmalert do."""
-
-_MINUTES = {"s": 1 / 60, "m": 1, "h": 60}
-
-HOLDS = {
-    (alert["alert"], alert["labels"]["severity"]): int(alert["for"][:-1]) * _MINUTES[alert["for"][-1]]
-    for alert in load_alerts()
-}
-"""The ``for`` of each alert in minutes."""
 
 STEP = 1.0
 """Minutes between scrapes, and between evaluations: the longest interval that the rules allow."""
@@ -193,104 +185,6 @@ def _expectation(world: str, minute: float, firing: Firing) -> dict[str, object]
     }
 
 
-MINUTES = 90.0
-"""The length of a test, except for alerts that wait for longer."""
-
-
-def cluster(name: str = "prod", instance: str = "e1:9441", job: str = "nomad", minutes: float = MINUTES) -> Series:
-    """Return the series that an exporter serves about a healthy cluster of three servers and four clients."""
-    own, about = f'job="{job}",instance="{instance}"', f'job="{job}",instance="{instance}",nomad_cluster="{name}"'
-    samples = {**_exporter(own), **_cluster(about)}
-    for number in (1, 2, 3):
-        samples |= _server(about, f"s{number}", is_leader=number == 1)
-    for number in (1, 2, 3, 4):
-        samples |= _agent(about, f"c{number}", "client")
-    return {key: [(value, minutes)] for key, value in samples.items()}
-
-
-def _exporter(own: str) -> Mapping[str, float | str]:
-    return {
-        f"up{{{own}}}": 1,
-        f'nomad_exporter_build_info{{{own},version="1"}}': 1,
-        f'nomad_exporter_http_requests_total{{{own},code="200"}}': 9,
-        f"nomad_exporter_config_last_reload_successful{{{own}}}": 1,
-    }
-
-
-CLUSTER_STATES = ("conflicting", "quorum_lost", "no_leader", "unknown", "no_tolerance", "degraded", "ok")
-
-
-def _cluster(about: str) -> Mapping[str, float | str]:
-    labels = f'{about},nomad_region="global"'
-    return {
-        f"nomad_cluster_has_leader{{{labels}}}": 1,
-        f"nomad_cluster_failure_tolerance{{{labels}}}": 1,
-        f"nomad_cluster_voters_expected{{{labels}}}": 3,
-        **_by_label("nomad_cluster_state", labels, "state", {each: each == "ok" for each in CLUSTER_STATES}),
-        **_by_label("nomad_cluster_voters", labels, "health", {"healthy": 3, "unhealthy": 0, "unknown": 0}),
-        **_by_label("nomad_cluster_servers", labels, "state", {"ready": 3, "not_ready": 0, "not_live": 0}),
-        **_by_label("nomad_cluster_clients", labels, "state", {"ready": 4, "not_ready": 0, "not_live": 0}),
-        f'nomad_cluster_nodes{{{labels},status="ready",eligible="true"}}': 4,
-        **{key: value for number in (1, 2, 3, 4) for key, value in _node(f'{labels},agent="c{number}"').items()},
-    }
-
-
-def _node(labels: str) -> Mapping[str, float | str]:
-    return {
-        **_by_label("nomad_node_status", labels, "status", {"ready": 1, "down": 0}),
-        f"nomad_node_eligible{{{labels}}}": 1,
-        f'nomad_node_driver_healthy{{{labels},driver="docker"}}': 1,
-    }
-
-
-def _by_label(name: str, labels: str, label: str, values: Mapping[str, float]) -> Mapping[str, float | str]:
-    return {f'{name}{{{labels},{label}="{value}"}}': int(number) for value, number in values.items()}
-
-
-def _agent(about: str, agent: str, role: str) -> Mapping[str, float | str]:
-    labels = f'{about},agent="{agent}"'
-    return {
-        f"nomad_agent_live{{{labels}}}": 1,
-        f"nomad_agent_ready{{{labels}}}": 1,
-        f'nomad_agent_verdict_reason{{{labels},verdict="live",reason="ok"}}': 1,
-        f'nomad_agent_verdict_reason{{{labels},verdict="ready",reason="ok"}}': 1,
-        f'nomad_agent_info{{{labels},member="{agent}",nomad_region="global",role="{role}",version="2.0.5"}}': 1,
-        f"nomad_agent_acl_enabled{{{labels}}}": 1,
-        f"nomad_agent_certificate_expiry_timestamp_seconds{{{labels}}}": 90 * 86400,
-        f"nomad_exporter_client_certificate_expiry_timestamp_seconds{{{labels}}}": 90 * 86400,
-        f"nomad_exporter_token_expiry_timestamp_seconds{{{labels}}}": 90 * 86400,
-        f"nomad_exporter_token_validity_seconds{{{labels}}}": 90 * 86400,
-        f'nomad_exporter_poll_last_success_timestamp_seconds{{{labels},source="health"}}': f"0+{round(60 * STEP)}",
-    }
-
-
-def _server(about: str, agent: str, *, is_leader: bool) -> Mapping[str, float | str]:
-    labels = f'{about},agent="{agent}"'
-    members = (f"s{number}.global" for number in (1, 2, 3))
-    return {
-        **_agent(about, agent, "server"),
-        f"nomad_agent_leader{{{labels}}}": int(is_leader),
-        f"nomad_agent_leader_reachable{{{labels}}}": 1,
-        f"nomad_agent_leader_changes_total{{{labels}}}": 0,
-        f"nomad_agent_leader_losses_total{{{labels}}}": 0,
-        f"nomad_agent_serf_health_score{{{labels}}}": 0,
-        f"nomad_agent_serf_encrypted{{{labels}}}": 1,
-        f'nomad_agent_members{{{labels},nomad_region="global",status="alive"}}': 3,
-        f'nomad_agent_members{{{labels},nomad_region="global",status="failed"}}': 0,
-        f'nomad_agent_members{{{labels},nomad_region="west",status="alive"}}': 3,
-        f'nomad_agent_members{{{labels},nomad_region="west",status="failed"}}': 0,
-        **{
-            key: value
-            for member in members
-            for key, value in {
-                f'nomad_agent_member_info{{{labels},member="{member}",nomad_region="global"}}': 1,
-                f'nomad_agent_member_status{{{labels},member="{member}",status="alive"}}': 1,
-                f'nomad_agent_member_status{{{labels},member="{member}",status="failed"}}': 0,
-            }.items()
-        },
-    }
-
-
 def problem(labels: str, kind: str, *, is_confirmed: bool = True, **more: str) -> str:
     """Return the series of a problem. ``labels`` name the exporter, the region and the subject."""
     own = {"kind": kind, "confirmed": str(is_confirmed).lower(), **more}
@@ -333,11 +227,6 @@ def interrupted(series: Series, at: float) -> Series:
         key: [*_part(segments, 0, at), ("stale", 0), *_part(segments, at + STEP, float("inf"))]
         for key, segments in series.items()
     }
-
-
-def labelled(series: Series, labels: str) -> Series:
-    """Return the series with more labels, as relabelling or an operator adds them."""
-    return {key.replace("{", f"{{{labels},", 1): segments for key, segments in series.items()}
 
 
 def _part(segments: Sequence[Segment], begin: float, end: float) -> list[Segment]:

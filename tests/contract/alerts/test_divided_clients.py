@@ -155,6 +155,7 @@ def test_lost_exporter_is_one_alert_within_three_minutes(watched, divided, lost,
     assert list(timeline) == list(range(HEALTHY_MINUTES + 3, watched.minute + 1))
 
 
+@pytest.mark.full
 def test_rolling_restart_at_new_addresses_raises_nothing(watched, divided):
     watched.watch(HEALTHY_MINUTES)
 

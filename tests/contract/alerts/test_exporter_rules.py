@@ -100,10 +100,11 @@ def test_stalled_polls_of_one_agent_are_a_warning():
 
 
 @pytest.mark.full
-def test_stalled_search_for_problems_is_a_warning():
+def test_stalled_search_for_problems_pages_unless_a_partner_works():
     scrapes = observe(LISTED, END - START, lambda _: patch.object(Recorder, "step"))
 
-    assert_lasting(scrapes, {"NomadExporterStalled e1:9441": 3})
+    assert_lasting(scrapes, {"NomadExporterStalled e1:9441": 3, "NomadExporterStalled critical": 3})
+    assert_lasting(scrapes + partner(), {"NomadExporterStalled e1:9441": 3})
 
 
 def test_exporter_that_is_too_old_for_the_rules_pages_unless_its_partner_is_new():

@@ -81,7 +81,7 @@ LONG = {
 """Incidents that mostly wait. For every change, other files play their steps and test when their alerts fire."""
 
 SLOW_TO_FIRE = ("client-ineligible", "version-skew")
-"""Incidents whose alerts fire only after hours. test_node_rules.py and test_rules.py test when."""
+"""Incidents whose alerts fire only after hours. test_node_rules.py and test_server_histories.py test when."""
 
 UNDER_LOAD = {"NomadLeaderHangs", "NomadExporterStalled"}
 """Alerts that need more load than a test has: a full queue of a state machine, or an exporter without CPU time."""

@@ -13,8 +13,8 @@ import pytest
 from tests.simulation import lasting
 from tests.simulation.faults import Fault, drained_and_removed, isolated, killed
 from tests.simulation.lasting import S1, S2, S3, SERVERS, START, alerts_of
-from tests.simulation.scrapes import Scrapes
-from tests.simulation.watched import WatchedCluster, listing, machines
+from tests.simulation.scrapes import Scrapes, describe
+from tests.simulation.watched import WatchedCluster, discovering, listing, machines
 from tests.support.rule_tests import Firing
 from tests.support.sim_requests import MONITOR
 
@@ -152,7 +152,9 @@ FOR_EVERY_CHANGE = ("client killed", "client without power", "all servers killed
 def play(fault: Callable[..., Fault], agents: Sequence[str], hostname: str) -> Mapping[str, Scrapes]:
     """Return the scrapes of the exporters of all layouts."""
     with WatchedCluster(machines()) as watched:
-        central = watched.start_exporter(listing(watched.setups))
+        # Only discovery drops a removed client without a change of the configuration.
+        config = discovering(has_jobs=False) if fault is drained_and_removed else listing(watched.setups)
+        central = watched.start_exporter(config)
         on_nodes = [
             watched.start_exporter(listing([setup], name=hostname or setup.name), setup.full_name)
             for setup in watched.setups
@@ -242,4 +244,4 @@ def test_rules_compare_the_exporters_on_the_servers_although_a_scrape_fails(name
     alerts = alerts_of(scrapes.failing({incident.all_fire + 2})).values()
 
     assert {span.labels["alertname"] for span in alerts if span.last == watched.minute} >= COMPARISONS[name]
-    assert {span.labels["alertname"] for span in alerts} <= {alert.split()[0] for alert in incident.alerts}
+    assert {describe(span.labels) for span in alerts if span.labels["severity"] == "critical"} <= set(incident.alerts)

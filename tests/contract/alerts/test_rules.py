@@ -13,7 +13,7 @@ from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_sim.alerts import RULE_FILES, production_rules
 from tests.support.real_tools import require_tool
-from tests.support.rule_tests import DEPRECATED, HOLDS
+from tests.support.rule_tests import DEPRECATED
 from tools.catalogue import FAMILY_NAMES
 from tools.rules import FILES, RULES, Rule, link_runbooks, load_alerts, load_groups, load_rules
 
@@ -91,7 +91,10 @@ def test_no_group_exceeds_the_default_limit_of_mimir(file) -> None:
 
 def test_restart_of_prometheus_outlasts_no_wait() -> None:
     """Prometheus restores only waits of ten minutes or more, and Alertmanager keeps an alert for four minutes."""
-    assert {alert: minutes for alert, minutes in HOLDS.items() if 2 < minutes < 10} == {}
+    units = {"s": 1 / 60, "m": 1, "h": 60}
+    waits = [(alert["alert"], int(alert["for"][:-1]) * units[alert["for"][-1]]) for alert in load_alerts()]
+
+    assert [name for name, minutes in waits if 2 < minutes < 10] == []
 
 
 def test_causes_are_evaluated_together_with_their_effects() -> None:

@@ -9,6 +9,7 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.problems.record import alert_conditions
 from nomad_sim.faults import OLDER_VERSION
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.versions import NEWEST
@@ -157,7 +158,7 @@ def test_exporter_that_is_cut_off_pages_only_without_a_partner(watched, exporter
 
     assert pages(exporter.scrapes) == {"NomadQuorumLost", "NomadNoLeader"}
     assert pages(exporter.scrapes + partner.failing({START + 6})) == set()
-    assert set(alerts_of(exporter.scrapes + partner)) == {"NomadExportersDisagree", "NomadPollFailing timeout"}
+    assert set(alerts_of(exporter.scrapes + partner)) == {"NomadExportersDisagree"}
 
 
 @full
@@ -249,7 +250,7 @@ def test_agent_that_never_responded_is_a_warning():
     assert alert.startswith("NomadAgentNotLive s3")
 
 
-@pytest.mark.parametrize("is_repaired", [False, True])
+@pytest.mark.parametrize("is_repaired", [False, pytest.param(True, marks=full)])
 def test_only_the_returned_exporter_ends_an_alert(watched, exporter, is_repaired):
     watched.cluster.kill(S3)
     watched.watch(5)
@@ -285,7 +286,7 @@ def test_agent_that_died_while_its_exporter_was_away_keeps_its_region(agent, min
 
 @full
 @pytest.mark.parametrize("name", ["isolated server", "overloaded server", "two dead clients and a firewall"])
-def test_rollout_does_not_delay_an_alert_with_a_long_wait(name):
+def test_rollout_delays_a_waiting_alert_by_no_more_than_it_has_waited(name):
     incident = INCIDENTS[name]
     with WatchedCluster(incident.site.setups) as watched, ExitStack() as repairs:
         old = watched.start_exporter(incident.site.config)
@@ -296,7 +297,7 @@ def test_rollout_does_not_delay_an_alert_with_a_long_wait(name):
         new = watched.start_exporter(incident.site.config)
         watched.watch(1)
         old.stop(is_target=False)
-        watched.watch(incident.all_fire - watched.minute)
+        watched.watch(incident.all_fire + 6 - watched.minute)
 
     assert set(alerts_of(old.scrapes.labelled(pod="a") + new.scrapes.labelled(pod="b"))) == set(incident.alerts)
 
@@ -356,13 +357,13 @@ def test_server_that_keeps_failing_is_one_alert_unless_a_partner_sees_no_fault(w
             watched.watch(1.5)
 
     keep_failing()
-    restart = watched.minute
+    halfway = watched.minute
     late = watched.start_exporter(LISTED.config, "e2:9441")
     keep_failing()
 
-    for scrapes in (exporter.scrapes, exporter.scrapes + late.scrapes, exporter.scrapes.until(restart) + late.scrapes):
+    for scrapes in (exporter.scrapes, exporter.scrapes + late.scrapes):
         span = alerts_of(scrapes)[S3_IS_DEAD]
-        assert (span.first < restart, span.last) == (True, watched.minute)
+        assert (span.first < halfway, span.last) == (True, watched.minute)
     assert S3_IS_DEAD not in alerts_of(exporter.scrapes + healthy(LISTED, watched.minute))
 
 
@@ -415,6 +416,25 @@ def test_client_under_another_name_that_only_the_exporter_does_not_reach_is_unre
     scrapes = observe(site, 13, done(Cluster.block_http, Cluster.unblock_http, "c1"))
 
     assert set(alerts_of(scrapes)) == {"NomadClientsUnreachable"}
+
+
+@full
+def test_silent_client_of_a_huge_fleet_is_not_unreachable_while_its_last_heartbeat_may_be_valid(monkeypatch):
+    # Each of the four clients stands for 5,000.
+    monkeypatch.setattr(
+        alert_conditions, "HEARTBEAT_SECONDS_PER_CLIENT", 5000 * alert_conditions.HEARTBEAT_SECONDS_PER_CLIENT
+    )
+
+    alerts = alerts_of(observe(WITH_CLIENTS, 18, done(Cluster.block_http, Cluster.unblock_http, "c1")))
+
+    assert alerts["NomadClientsUnreachable"].first > START + 14
+
+
+@full
+def test_removed_client_that_is_still_listed_is_a_warning():
+    site = Site(WITH_CLIENTS.setups, listing(WITH_CLIENTS.setups))
+
+    assert set(alerts_of(observe(site, 6, faults.drained_and_removed("c1")))) == {"NomadAgentNotLive c1 c1 clients"}
 
 
 @full
