@@ -34,7 +34,7 @@ PROBLEMS = {
     "NomadDiscoveryFailing": [Kind.NOT_DISCOVERED, Kind.DISCOVERY_FAILING],
     "NomadSeedsDown": [Kind.DISCOVERY_FAILING],
     "NomadAgentsRefused": [Kind.AGENTS_REFUSED],
-    "NomadPollFailing": [Kind.POLL_FAILING, Kind.CLUSTER_UNKNOWN],
+    "NomadPollFailing": [Kind.POLL_FAILING, Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD],
     "NomadAllPollsFailing": [Kind.NO_LEADER, Kind.AGENT_UNKNOWN],
     "NomadAclOff": [Kind.ACL_OFF],
     "NomadCertificateExpiring": [Kind.CERTIFICATE_EXPIRING],
@@ -53,11 +53,11 @@ PROBLEMS = {
     "NomadBatchJobFailed": [Kind.BATCH_JOB_FAILED],
     "NomadPeriodicJobFailed": [Kind.PERIODIC_JOB_FAILED],
     "NomadPeriodicJobOverdue": [Kind.PERIODIC_JOB_OVERDUE],
-    "NomadJobsUnread": [Kind.JOBS_UNREAD],
+    "NomadJobsUnread": [Kind.JOBS_UNREAD, Kind.JOBS_NOT_MONITORED],
     "NomadJobsIncomplete": [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN],
     "NomadOtherProblem": OTHER_PROBLEM.kinds,
 }
-"""The kinds of which one is present while an alert fires. A worse problem of the same subject can replace the first.
+"""The kinds of which one is confirmed while an alert fires. A worse problem of the same subject can replace the first.
 
 tests/contract/alerts/test_incident_alerts.py plays many of these alerts.
 """

@@ -11,7 +11,6 @@ import pytest
 
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.record import Record
-from nomad_exporter.problems.traits import Severity
 from nomad_sim.incidents.catalogue import INCIDENTS
 from tests.contract.alerts.test_alerts_have_problems import PROBLEMS
 from tests.simulation.incidents.alerts import play_for_alerts
@@ -190,34 +189,37 @@ def confirmed_problems(record: Record) -> list[Problem]:
     return [finding.problem for finding in record.findings if finding.problem.is_confirmed]
 
 
+KEPT_MINUTES = {alert["alert"]: int(alert.get("keep_firing_for", "0m").removesuffix("m")) for alert in load_alerts()}
+"""For how long a rule delays its all-clear."""
+
+FURTHER_MINUTES = {"client-unreachable": 6}
+"""How long an alert waits after the confirmation. A silent client is called unreachable only when it cannot be dead."""
+
+
 @pytest.mark.parametrize("name", share(EXPECTED_ALERTS, full=LONG))
 def test_alert_fires_only_while_its_problem_is_confirmed(played, name):
     timeline, records = played(name)
 
-    without_problem = [
-        (minute, alert["alertname"])
-        for minute, alerts in timeline.items()
-        for alert in alerts
-        if alert["alertname"] in PROBLEMS
-        if not any(is_about(alert, problem) for problem in confirmed_problems(records[minute]))
-    ]
+    def has_problem(alert, minute):
+        recent = [record for at, record in records.items() if 0 <= minute - at <= KEPT_MINUTES[alert["alertname"]]]
+        return any(is_about(alert, problem) for record in recent for problem in confirmed_problems(record))
 
-    assert without_problem == []
+    for minute, alerts in timeline.items():
+        judged = [alert for alert in alerts if alert["alertname"] in PROBLEMS]
+        assert [alert for alert in judged if not has_problem(alert, minute)] == [], minute
 
 
 @pytest.mark.parametrize("name", share(EXPECTED_ALERTS, full=LONG))
 def test_confirmed_problem_or_its_cause_has_an_alert(played, name):
     timeline, records = played(name)
 
-    without_alert = [
-        (minute, problem.kind.label, problem.name)
-        for minute, record in records.items()
-        for problem in confirmed_problems(record)
-        if problem.severity in (Severity.WARNING, Severity.CRITICAL) and not problem.has_ended
-        if not any(is_about(alert, each) for alert in timeline.get(minute, ()) for each in problem.with_causes())
-    ]
+    def has_alert(problem, minute):
+        soon = [alerts for at, alerts in timeline.items() if 0 <= at - minute <= FURTHER_MINUTES.get(name, 0)]
+        return any(is_about(alert, each) for alerts in soon for alert in alerts for each in problem.with_causes())
 
-    assert without_alert == []
+    for minute, record in records.items():
+        present = [problem for problem in confirmed_problems(record) if not problem.has_ended]
+        assert [problem.key for problem in present if not has_alert(problem, minute)] == [], minute
 
 
 ABOUT_CLIENTS = ("client-cut-off", "client-disconnected", "driver-unhealthy")
