@@ -401,7 +401,11 @@ groups:
 
       # Autopilot removes a dead server within a minute. After that, all remaining voters are healthy.
       - alert: NomadVotersMissing
-        expr: group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadVotersMissing"})
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadVotersMissing"})
+          # An exporter that knows all voters is right.
+          unless on (job, nomad_cluster, nomad_region)
+            sum without (health) (last_over_time(nomad_cluster_voters[3m])) >= last_over_time(nomad_cluster_voters_expected[3m])
         for: 0s
         labels:
           severity: warning
