@@ -176,6 +176,8 @@ groups:
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadAllPollsFailing"})
           unless on (job, nomad_cluster, nomad_region) (
             (last_over_time(nomad_cluster_servers{state="ready"}[3m]) > 0 or last_over_time(nomad_cluster_clients{state="ready"}[3m]) > 0)
+            # A predecessor is no partner: its target is gone while the scrape job has another.
+            unless on (job, instance) (last_over_time(nomad_exporter_build_info[3m]) and on (job) up unless on (job, instance) up)
             unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadAllPollsFailing"}
           )
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadAllPollsFailing"}

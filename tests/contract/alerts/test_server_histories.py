@@ -158,7 +158,7 @@ def test_exporter_that_is_cut_off_pages_only_without_a_partner(watched, exporter
 
     assert pages(exporter.scrapes) == {"NomadQuorumLost", "NomadNoLeader"}
     assert pages(exporter.scrapes + partner.failing({START + 6})) == set()
-    assert set(alerts_of(exporter.scrapes + partner)) == {"NomadExportersDisagree"}
+    assert set(alerts_of(exporter.scrapes + partner)) == {"NomadExportersDisagree", "NomadPollFailing timeout"}
 
 
 @full

@@ -175,6 +175,19 @@ def test_polls_that_fail_for_one_exporter_of_a_pair_are_only_warnings():
     assert set(beside_healthy_partner("broken proxy")) == {"NomadPollFailing proxy", "NomadExportersDisagree"}
 
 
+@pytest.mark.full
+def test_client_that_only_one_exporter_of_a_pair_does_not_reach_is_a_warning():
+    assert "NomadPollFailing refused" in beside_healthy_partner("two dead clients and a firewall")
+
+
+@pytest.mark.ci
+def test_working_partner_prevents_the_page_about_polls_although_its_scrape_fails_or_both_vanish():
+    repair = INCIDENTS["broken proxy"].repair
+    pair = play("broken proxy").steady.until(repair) + healthy(LISTED, repair).failing({START + 4})
+
+    assert "NomadAllPollsFailing critical" not in alerts_of(pair, repair + 6)
+
+
 @pytest.mark.ci
 def test_partner_that_knows_nothing_does_not_contradict_a_hanging_leader():
     repair = INCIDENTS["hanging leader"].repair
