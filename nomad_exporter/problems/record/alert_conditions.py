@@ -12,6 +12,7 @@ from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
 from nomad_exporter.cluster.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH
+from nomad_exporter.problems.finders.agents import ELECTION_SECONDS
 from nomad_exporter.problems.finders.nodes import MAINTENANCE_SHARE, OUTAGE_SHARE, count_nodes
 from nomad_exporter.problems.kinds import MISSING_NODES, OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
@@ -19,6 +20,7 @@ from nomad_exporter.problems.record.alert_context import Context
 from nomad_exporter.problems.record.alert_subjects import find_in_gossip
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.problems.situation.silent_clients import NOTICE_SECONDS
+from nomad_exporter.problems.traits import Severity
 
 Condition = Callable[[Problem, Context], bool]
 
@@ -90,6 +92,12 @@ def until_all_clear(problem: Problem, context: Context) -> bool:
     if pending is None:
         return False
     return problem.about.job is None or pending.problem.is_urgent == problem.is_urgent
+
+
+def until_worse_symptom_is_confirmed(problem: Problem, context: Context) -> bool:
+    """Return whether a fault has become critical, and waits again. An all-clear would be false meanwhile."""
+    symptom = context.symptom_of(problem)
+    return symptom is not None and symptom.severity is Severity.CRITICAL and not symptom.is_confirmed
 
 
 # Servers.
@@ -199,6 +207,8 @@ def _has_sent_heartbeats_since(problem: Problem, context: Context) -> bool:
 
 def has_stayed_silent(problem: Problem, context: Context, seconds: float) -> bool:
     """Return whether a silence is confirmed. That of a client waits a while if the list of nodes has just expired."""
+    if problem.kind is Kind.AGENT_SILENT and not problem.returns and seconds < ELECTION_SECONDS:
+        return False  # If a hanging leader is stopped, its silence is confirmed until another server leads.
     awaits_nodes = problem.kind is Kind.CLIENT_SILENT and context.present(problem.region, Kind.NODES_UNREAD)
     if awaits_nodes and _may_be_long_gone(problem, context):
         return False

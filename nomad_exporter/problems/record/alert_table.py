@@ -223,5 +223,6 @@ OTHER_PROBLEM = AlertRow(
     [*VAGUE_KINDS, Kind.AGENT_NOT_READY, Kind.NODE_UNKNOWN, Kind.NODE_ID_SHARED],
     about.kind,
     begins=when.has_lasted(600),
+    lasts=when.until_worse_symptom_is_confirmed,
 )
 """The alert about the problems for which no other alert stands. It waits, because most of them get such an alert."""

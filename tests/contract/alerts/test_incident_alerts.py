@@ -15,6 +15,7 @@ from nomad_sim.incidents.catalogue import INCIDENTS
 from tests.contract.alerts.test_alerts_have_problems import PROBLEMS
 from tests.simulation.incidents.alerts import play_for_alerts
 from tests.simulation.prometheus import Timeline
+from tests.simulation.scrapes import spans
 from tests.support.alertmanager import Labels, running_alertmanager
 from tests.support.profiles import share
 from tests.support.rule_tests import shipped_rules
@@ -315,6 +316,17 @@ def test_restart_of_the_exporter_neither_ends_nor_repeats_an_alert(tmp_path, nam
     assert firing
     for minute in range(fire_within, last_minute + 1):
         assert [alert for alert in firing if alert not in timeline.get(minute, ())] == [], minute
+
+
+@pytest.mark.full
+def test_hanging_leader_has_no_false_all_clear_and_its_restart_raises_no_further_alert(tmp_path):
+    hang_minutes = 18
+
+    timeline = play_for_alerts(INCIDENTS["state-machine-hung"], [hang_minutes, STEP_MINUTES, 4], RULES, tmp_path)
+
+    by_name = {span.labels["alertname"]: span for span in spans(timeline)}
+    assert by_name["NomadOtherProblem"].last + 1 == by_name["NomadLeaderHangs"].first
+    assert max(span.first for span in by_name.values()) < hang_minutes
 
 
 PER_CLUSTER = "by (nomad_cluster, nomad_region)"

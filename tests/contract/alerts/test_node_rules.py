@@ -255,15 +255,17 @@ def test_reboot_of_most_clients_and_short_faults_of_one_after_the_other_raise_no
     assert node_alerts(fleet.scrapes().steady) == {}
 
 
-def test_loss_of_many_ephemeral_clients_does_not_make_another_loss_worse():
+def test_loss_and_replacement_of_many_ephemeral_clients_do_not_make_another_loss_worse():
     ephemeral = ("spot1", "spot2", "preemptible1")
     with Fleet("w", "lost", *ephemeral) as fleet:
         fleet.start("steady")
         fleet.watch_until(FAULT)
         each(fleet.cluster.kill, "lost", *ephemeral)
         fleet.watch_until(16)
+        each(fleet.launch, "spot3", "spot4", "preemptible2")
+        fleet.watch_until(21)
 
-    assert deviations(node_alerts(fleet.scrapes().steady), {"NomadNodeDown lost": Once(FAULT + 4, 16)}) == {}
+    assert deviations(node_alerts(fleet.scrapes().steady), {"NomadNodeDown lost": Once(FAULT + 4, 21)}) == {}
 
 
 @pytest.mark.full
