@@ -228,7 +228,6 @@ MOST = {
 }
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("name", ["one exporter", "restart", "restart at a new address"])
 def test_loss_of_most_clients_is_critical_and_a_loss_of_the_leader_changes_no_alert(most, name):
     assert deviations(node_alerts(WATCHERS[name](most)), MOST, [NO_LEADER]) == {}

@@ -62,6 +62,12 @@ def test_token_that_cannot_be_validated_is_no_further_problem():
     assert [problem.kind for problem in problems if not problem.repeats_its_cause] == [Kind.NODE_LOST]
 
 
+def test_loss_for_another_reason_hides_no_failed_poll():
+    failing = after_poll(client(texts={"client.node_id": "id-c1"}), SELF, SELF.read(Reply(500, b"internal error")))
+
+    assert {problem.kind for problem in problems_of(failing, down("c1"))} == {Kind.NODE_LOST, Kind.POLL_FAILING}
+
+
 def test_job_that_was_lost_with_the_client_has_its_remedy():
     trouble = Trouble(cause=Cause.NODE_LOST, group="app", origin=Origin(node_id="id-c1"), began=AT.wall)
     job = service("default/web", groups=(Group(name="app", wanted=1, running=0, queued=1, troubles=(trouble,)),))
