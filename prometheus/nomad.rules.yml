@@ -982,6 +982,8 @@ groups:
                   and last_over_time(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[2m] offset 3m)
                   unless on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing{source="health"}[5m])
                 )
+                # Polls that fail only now and then would raise the alert again and again.
+                unless on (job, instance, nomad_cluster, agent) changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[5m]) > 0
             )
           )
         for: 0s

@@ -34,7 +34,7 @@ from tests.simulation.lasting import (
     observe,
 )
 from tests.simulation.machines import OWN_NETWORK, namesake_setup, server_setup
-from tests.simulation.scrapes import Scrapes
+from tests.simulation.scrapes import Scrapes, describe
 from tests.simulation.watched import WatchedCluster, WatchedExporter, listing, machines
 from tests.support.clusters import leader
 
@@ -361,9 +361,12 @@ def test_server_that_keeps_failing_is_one_alert_unless_a_partner_sees_no_fault(w
     late = watched.start_exporter(LISTED.config, "e2:9441")
     keep_failing()
 
-    for scrapes in (exporter.scrapes, exporter.scrapes + late.scrapes):
+    for scrapes in (exporter.scrapes, exporter.scrapes + exporter.scrapes.labelled(instance="twin:9441")):
         span = alerts_of(scrapes)[S3_IS_DEAD]
         assert (span.first < halfway, span.last) == (True, watched.minute)
+    # A new exporter ends the alert, as a successor and as a partner, until it has seen the fault return itself.
+    for earlier in (exporter.scrapes.until(halfway), exporter.scrapes):
+        assert S3_IS_DEAD in map(describe, (earlier + late.scrapes).alerts()[watched.minute])
     assert S3_IS_DEAD not in alerts_of(exporter.scrapes + healthy(LISTED, watched.minute))
 
 
