@@ -109,7 +109,7 @@ def _follow_unlisted(
         symptom = symptoms.get(problem.symptom_group_key)
         if problem.about.is_muted or (pending.is_listed and problem.about.job_key and problem.region in unread):
             continue
-        if symptom is None or _ends_outage(symptom, problem):
+        if symptom is None or _ends_outage(symptom, problem) or _only_awaits_leader(symptom):
             yield pending._replace(is_listed=False, repaired_at=pending.repaired_at or _time_of_repair(problem, now))
         elif not symptom.is_confirmed and symptom.kind is not Kind.JOB_UNREAD:
             yield pending._replace(is_listed=False, repaired_at=None)
@@ -118,6 +118,11 @@ def _follow_unlisted(
 def _ends_outage(symptom: Problem, problem: Problem) -> bool:
     """Return whether a cluster works again. Whoever was paged need not wait until every server is back."""
     return problem.kind in OUTAGES and symptom.kind not in OUTAGES
+
+
+def _only_awaits_leader(symptom: Problem) -> bool:
+    """Return whether an agent is back, and is not ready only because the outage of its region goes on."""
+    return symptom.kind is Kind.AGENT_NOT_READY and symptom.cause is not None and symptom.cause.kind in OUTAGES
 
 
 def _time_of_repair(problem: Problem, now: Instant) -> Instant:

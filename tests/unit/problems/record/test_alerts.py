@@ -132,3 +132,16 @@ def test_vague_problem_is_told_only_while_no_alert_about_the_servers_explains_it
 
     assert "NomadOtherProblem" in settled().see(HEALTHY, 900, unread).due
     assert "NomadOtherProblem" not in settled().see(ONE_DEAD, 900, unread).due
+
+
+def test_server_that_returns_just_before_the_quorum_shares_the_all_clear_of_the_others():
+    def silent_agents():
+        alerts = map(dict, run.alerts.due)
+        return {labels["agent"] for labels in alerts if labels["alert"] == "NomadAgentNotLive"}
+
+    run = settled().see(situation_of(with_dead("s1", "s2", "s3")), 300).see(TWO_DEAD, STEP)
+
+    run.see(HEALTHY, SETTLE)
+    assert silent_agents() == {"s1", "s2", "s3"}
+    run.see(HEALTHY, STEP)
+    assert silent_agents() == set()
