@@ -146,7 +146,7 @@ def _find_row(rule: Rule) -> AlertRow | None:
 
 def _awaits_all_clear(rule: Rule) -> bool:
     row = _find_row(rule)
-    return row is not None and row.lasts is not alert_conditions.never
+    return row is not None and row is not OTHER_PROBLEM and row.lasts is not alert_conditions.never
 
 
 def _resolves_after(rule: Rule) -> str:

@@ -2,12 +2,13 @@
 
 from dataclasses import replace
 
+from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.metrics import render_alerts
-from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.problem import About, Problem
 from nomad_exporter.problems.record.alert_context import Context
 from nomad_exporter.problems.record.alerts import ENDED_SECONDS, SETTLE_SECONDS, Alerts, next_alerts
 from nomad_exporter.problems.record.all_clear import SETTLE
@@ -145,3 +146,18 @@ def test_server_that_returns_just_before_the_quorum_shares_the_all_clear_of_the_
     assert silent_agents() == {"s1", "s2", "s3"}
     run.see(HEALTHY, STEP)
     assert silent_agents() == set()
+
+
+def test_client_that_a_hanging_leader_calls_lost_has_no_alert():
+    lost = problem(Kind.NODE_LOST, name="c1", about=About(node=Node("1", "c1")), is_confirmed=True)
+
+    assert settled().see(HEALTHY, 300, lost).due.keys() == {"NomadNodeDown"}
+    assert settled().see(HEALTHY, 300, lost, problem(Kind.LEADER_HANGS)).due.keys() == {"NomadLeaderHangs"}
+
+
+def test_alert_keeps_its_labels_if_the_name_of_its_agent_becomes_known():
+    nameless = problem(Kind.ACL_OFF, name="c1", about=About(member="0a1b2c3d"))
+    run = settled().see(HEALTHY, 300, nameless)
+    [labels] = run.alerts.due
+
+    assert list(run.see(HEALTHY, STEP, replace(nameless, about=About(member="c1"))).alerts.due) == [labels]
