@@ -42,8 +42,8 @@ groups:
           # An exporter that keeps calling an alert due is believed, even if its clock is behind.
           or delta(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3m]) > 0
 
-      # The alerts that one exporter called due and its partner did not, until both vanished. The samples by which the
-      # rules below let a partner prevent an alert have then expired.
+      # The alerts about which a pair disagreed when both exporters vanished. The rules below believe a healthy partner
+      # for only three minutes, so without this record, such an alert would begin during the outage.
       - record: nomad_internal:disputed_alerts:info
         expr: |
           max by (job, nomad_cluster, nomad_region, alert, scope) (last_over_time(nomad_alert_due_timestamp_seconds[3h]) > 0)
