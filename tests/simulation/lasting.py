@@ -96,7 +96,7 @@ INCIDENTS: Mapping[str, Incident] = {
             "NomadQuorumLost servers critical": Delays(2, 2),
             "NomadNoLeader servers critical": Delays(3, 2),
             "NomadAgentNotLive s1 s1.global servers": Delays(4, 2),
-            "NomadAgentNotLive s2 s2.global servers": Delays(4, 1),
+            "NomadAgentNotLive s2 s2.global servers": Delays(4, 2),
             "NomadAgentNotLive s3 s3.global servers": Delays(4, 2),
             "NomadDiscoveryFailing": Delays(11, 1),
         },
