@@ -14,11 +14,9 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from tests.support.real_tools import require_tool
 from tools.rules import FILES, RULES, Group, parse_groups
-
-DEPRECATED = "nomad-deprecated"
-"""How the names of the groups begin that a user can switch off."""
 
 RULER_LABELS: Mapping[str, str] = {"ruler": "tests"}
 """What the ruler of the tests adds to the result of every rule, as ``labels`` on a group or vmalert do."""
@@ -100,7 +98,7 @@ def shipped_rules(files: Files = FILES) -> list[str]:
 @cache
 def for_tests(text: str) -> str:
     """Return a rule file without its deprecated groups, and with the ``RULER_LABELS`` on every rule."""
-    groups = [group for group in parse_groups(text) if not group["name"].startswith(DEPRECATED)]
+    groups = [group for group in parse_groups(text) if not group["name"].startswith(DEPRECATED_PREFIX)]
     for group in groups:
         for rule in group["rules"]:
             rule["labels"] = {**RULER_LABELS, **rule.get("labels", {})}

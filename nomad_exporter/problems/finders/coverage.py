@@ -9,6 +9,7 @@ from nomad_exporter.agents.judge.quorum.messages import format_names
 from nomad_exporter.agents.judge.quorum.remedies import MONITOR_WHOLE_CLUSTER
 from nomad_exporter.cluster.nodes.judge.conditions import RUNNING
 from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.problems.finders.nodes import count_nodes
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.region_nodes import NodesGap
@@ -37,6 +38,4 @@ def _is_lone_server_with_more_clients(cluster: ClusterState, situation: Situatio
     nodes = situation.nodes.get(cluster.key)
     if len(cluster.agents) != 1 or nodes is None or isinstance(nodes, NodesGap):
         return False
-    monitored_clients = sum(cluster.clients.values()) if cluster.clients else 0
-    monitored_clients += situation.left_out.get(cluster.key, 0)
-    return sum(nodes.counts[condition] for condition in RUNNING) > monitored_clients
+    return count_nodes(nodes, RUNNING) > situation.count_clients(cluster)

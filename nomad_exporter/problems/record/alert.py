@@ -7,9 +7,7 @@ from typing import NamedTuple
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.alert_table import (
-    AlertRow,
-)
+from nomad_exporter.problems.record.alert_table import AlertRow
 
 Labels = tuple[tuple[str, str], ...]
 
@@ -38,3 +36,8 @@ class Alert(NamedTuple):
 
     due_at: float = 0.0
     """The Unix time at which the exporter last saw that the alert is due."""
+
+    @property
+    def has_begun(self) -> bool:
+        """Whether the wait is over, so that the alert is due."""
+        return bool(self.labels)

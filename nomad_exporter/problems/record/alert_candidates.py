@@ -11,12 +11,7 @@ from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record import alert_subjects
 from nomad_exporter.problems.record.alert import Alert, AlertKey
 from nomad_exporter.problems.record.alert_context import Context
-from nomad_exporter.problems.record.alert_table import (
-    ALERTS,
-    OTHER_PROBLEM,
-    VAGUE_KINDS,
-    AlertRow,
-)
+from nomad_exporter.problems.record.alert_table import ALERTS, OTHER_PROBLEM, VAGUE_KINDS, AlertRow
 from nomad_exporter.problems.traits import NEVER, Area
 
 _ROWS_BY_KIND = {kind: [row for row in ALERTS if kind in row.kinds] for kind in Kind}
@@ -60,7 +55,7 @@ def _left_over(
     problems: Sequence[Problem], with_alert: Sequence[Problem], before: Mapping[AlertKey, Alert]
 ) -> Iterator[Problem]:
     """Yield the problems for which no alert stands, neither for them nor for a cause."""
-    reported = [alert.problem for key, alert in before.items() if alert.labels and key.row is not OTHER_PROBLEM]
+    reported = [alert.problem for key, alert in before.items() if alert.has_begun and key.row is not OTHER_PROBLEM]
     implying = [problem.cause for problem in with_alert if problem.is_implied and problem.cause]
     covered = {problem.symptom_group_key for problem in (*with_alert, *implying, *reported)}
     explained_clusters = {problem.region.cluster for problem in reported if Area.SERVERS in problem.areas}

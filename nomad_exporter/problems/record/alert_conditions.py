@@ -263,7 +263,7 @@ def is_in_unreadable_region(problem: Problem, context: Context) -> bool:
 
 def can_count_clients(context: Context, region: RegionKey) -> bool:
     """Return whether the exporter lists the nodes of a region, or polls several of its clients."""
-    return context.can_see_nodes(region) or _count_polled_clients(region, context) > 1
+    return context.can_see_nodes(region) or context.count_clients(region) > 1
 
 
 def are_many_clients_missing(problem: Problem, context: Context) -> bool:
@@ -302,7 +302,7 @@ def _missing_share(region: RegionKey, context: Context) -> float:
     nodes = [context.node_of(each) for each in faults if each.about.is_only_client or each.about.node_id]
     not_ready = sum(node is None or node.condition in RUNNING for node in nodes)
     known_down = len(nodes) - not_ready
-    return max(share, _share(not_ready, _count_polled_clients(region, context) - known_down))
+    return max(share, _share(not_ready, context.count_clients(region) - known_down))
 
 
 def _share_of_nodes(losses: Sequence[Problem], region: RegionKey, context: Context) -> float:
@@ -315,12 +315,6 @@ def _share_of_nodes(losses: Sequence[Problem], region: RegionKey, context: Conte
 def _share(part: int, whole: int) -> float:
     """Return a share of the clients. A single client counts for nothing, because it has an alert of its own."""
     return part / max(part, whole) if part > 1 else 0.0
-
-
-def _count_polled_clients(region: RegionKey, context: Context) -> int:
-    cluster = context.clusters.get(region)
-    inspected = sum(cluster.clients.values()) if cluster and cluster.clients else 0
-    return inspected + context.situation.left_out.get(region, 0)
 
 
 def is_half_in_maintenance(problem: Problem, context: Context) -> bool:

@@ -66,6 +66,11 @@ class Context:
         nodes = self.nodes_of(problem.region)
         return nodes.by_id.get(problem.about.node_id) if nodes else None
 
+    def count_clients(self, region: RegionKey) -> int:
+        """Return how many clients of a region are polled."""
+        cluster = self.clusters.get(region)
+        return self.situation.count_clients(cluster) if cluster else self.situation.left_out.get(region, 0)
+
     def has_leader(self, region: RegionKey) -> bool:
         """Return whether a monitored server of a region reaches its leader."""
         return region in self.clusters and self.clusters[region].has_leader

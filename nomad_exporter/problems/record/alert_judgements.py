@@ -122,9 +122,9 @@ def _find_doubts(alerts: Mapping[AlertKey, Alert], context: Context) -> Iterator
 
 def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[AlertRow]:
     problem = alert.problem
-    if not alert.labels and key.row not in JOB_ALERTS:
+    if not alert.has_begun and key.row not in JOB_ALERTS:
         yield key.row
-    elif not alert.labels and problem.severity is not Severity.NOTICE:
+    elif not alert.has_begun and problem.severity is not Severity.NOTICE:
         yield from JOB_ALERTS  # The fault of a job can take on another kind until it is confirmed.
 
     if problem.kind is Kind.POLL_FAILING and not context.has_answers_from(key.region):

@@ -20,9 +20,7 @@ from nomad_exporter.problems.record.alert_judgements import (
     places_of,
     scope_of,
 )
-from nomad_exporter.problems.record.alert_table import (
-    JOB_ALERTS,
-)
+from nomad_exporter.problems.record.alert_table import JOB_ALERTS
 
 SETTLE_SECONDS = 105.0
 """How long a new exporter needs to find the faults that are older than itself. A hanging leader takes 90 seconds."""
@@ -46,7 +44,7 @@ class Alerts:
     @property
     def due(self) -> Mapping[Labels, float]:
         """The ``due_at`` of each alert that has begun, by its labels."""
-        return {alert.labels: alert.due_at for alert in self.by_key.values() if alert.labels}
+        return {alert.labels: alert.due_at for alert in self.by_key.values() if alert.has_begun}
 
 
 def next_alerts(before: Alerts, context: Context) -> Alerts:
@@ -92,13 +90,13 @@ def _with_problem(key: AlertKey, candidate: Candidate, before: Alerts, context: 
 
 def _without_problem(key: AlertKey, alert: Alert, context: Context) -> Alert | None:
     """Return an alert that has no problem now, or None if it ends. What cannot be seen ends nothing."""
-    if not alert.labels and not alert.is_old:
+    if not alert.has_begun and not alert.is_old:
         return None
     symptom = context.symptom_of(alert.problem)
     if symptom and symptom.about.is_muted:
         return None
     is_job_unread = key.row in JOB_ALERTS and symptom is not None and symptom.kind is Kind.JOB_UNREAD
-    if alert.labels and (is_job_unread or is_blind(key, context)):
+    if alert.has_begun and (is_job_unread or is_blind(key, context)):
         return alert
     if key.row.lasts(alert.problem, context):
         return alert._replace(due_at=context.situation.now.wall)

@@ -95,6 +95,11 @@ class Situation:
         """Whether the situation covers several regions, so that texts must name the region."""
         return max(len(self.clusters), len(self.jobs)) > 1
 
+    def count_clients(self, cluster: ClusterState) -> int:
+        """Return how many clients of a cluster are polled, including those that are ``left_out``."""
+        inspected = sum(cluster.clients.values()) if cluster.clients else 0
+        return inspected + self.left_out.get(cluster.key, 0)
+
     def has_agents_in(self, cluster: str) -> bool:
         """Return whether any agent of a cluster is polled."""
         return any(evaluation.snapshot.agent.cluster == cluster for evaluation in self.agents)

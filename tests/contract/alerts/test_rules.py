@@ -9,15 +9,17 @@ from graphlib import TopologicalSorter
 import pytest
 import yaml
 
+from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_sim.alerts import RULE_FILES, production_rules
 from tests.support.real_tools import require_tool
-from tests.support.rule_tests import DEPRECATED
 from tools.catalogue import FAMILY_NAMES
 from tools.rules import FILES, RULES, Rule, link_runbooks, load_alerts, load_groups, load_rules
 
-CURRENT = [rule for group in load_groups() if not group["name"].startswith(DEPRECATED) for rule in group["rules"]]
+CURRENT = [
+    rule for group in load_groups() if not group["name"].startswith(DEPRECATED_PREFIX) for rule in group["rules"]
+]
 """The rules that remain if a user switches the deprecated groups off."""
 
 
@@ -62,7 +64,7 @@ def test_no_alert_is_in_a_deprecated_group() -> None:
 
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
 def test_deprecated_groups_come_last(file) -> None:
-    are_deprecated = [group["name"].startswith(DEPRECATED) for group in load_groups([file])]
+    are_deprecated = [group["name"].startswith(DEPRECATED_PREFIX) for group in load_groups([file])]
 
     assert are_deprecated == sorted(are_deprecated)
 

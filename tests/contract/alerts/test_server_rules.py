@@ -9,9 +9,9 @@ from collections.abc import Iterable, Mapping
 
 import pytest
 
+from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from tests.simulation.lasting import INCIDENTS, LISTED, START, alerts_of, healthy, play
 from tests.simulation.scrapes import Span, told
-from tests.support.rule_tests import DEPRECATED
 from tools.rules import FILES, RULES, load_alerts, load_groups, load_job_alerts
 
 pytestmark = [
@@ -243,7 +243,7 @@ def test_unchanged_files_raise_the_same_alerts():
 
 
 def test_deprecated_groups_still_record():
-    groups = [group for group in load_groups() if group["name"].startswith(DEPRECATED)]
+    groups = [group for group in load_groups() if group["name"].startswith(DEPRECATED_PREFIX)]
     names = {"nomad:alert:held", "nomad:agent_problem:confirmed", "nomad:exporter_settled:bool"}
     rules = [{"alert": name, "expr": f"group({name})"} for name in names]
     proof = json.dumps({"groups": [{"name": "proof", "rules": rules}]})
