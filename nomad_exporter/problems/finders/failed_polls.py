@@ -21,7 +21,7 @@ from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import SymptomGroup
 
 UNREADABLE_SECONDS = 20.0
-"""How long no agent of a region may answer. The wait is short, because verdicts expire after ``--poll.max-age``."""
+"""A region is unreadable after this time without any answer. Verdicts expire soon after, at ``--poll.max-age``."""
 
 LIMIT_SECONDS = 60.0
 """For how long a connection limit still counts. At that limit, polls succeed whenever they get a connection."""

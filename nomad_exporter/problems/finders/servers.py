@@ -156,7 +156,7 @@ def _stat(server: Snapshot, path: str, now: Instant) -> Number | None:
 
 
 def _recent_answer(state: SourceState[A], now: Instant) -> A | None:
-    """Return the newest answer. It outlasts a few time-outs, because an overloaded server has these faults together."""
+    """Return the newest answer, even after a few time-outs. An overloaded server misses both polls and gossip."""
     is_only_slow = state.has_timed_out and state.age(now) <= SLOW_SECONDS
     return state.answer if state.failure is None or is_only_slow else None
 

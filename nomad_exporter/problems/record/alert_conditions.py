@@ -173,7 +173,7 @@ def is_confirmed_without_hanging_leader(problem: Problem, context: Context, seco
 
 
 def may_be_dead(problem: Problem, context: Context) -> bool:
-    """Return whether an agent is silent, and is left neither to the alert about its node, nor called unreachable."""
+    """Return whether a silent agent raises ``NomadAgentNotLive``. Lost and unreachable clients have other alerts."""
     if _is_server(problem, context):
         return True
     node = context.node_of(problem)
@@ -245,7 +245,7 @@ def is_still_missed(problem: Problem, context: Context) -> bool:
 
 
 def is_poll_of_live_agent(problem: Problem, context: Context) -> bool:
-    """Return whether a problem is no failed poll of a dead agent, which has an alert of its own."""
+    """Return False only for a failed poll of a silent agent, because that agent has an alert of its own."""
     if problem.kind is not Kind.POLL_FAILING:
         return True
     silent = problem.as_kind(Kind.AGENT_SILENT)

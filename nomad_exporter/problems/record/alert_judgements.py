@@ -1,4 +1,4 @@
-"""Judgements: of which alerts the exporter can say that they are not due.
+"""Judgements: when the exporter knows enough to end the alerts that another exporter has raised.
 
 Prometheus remembers an alert that an exporter has called due. The alert ends when that exporter says so. If the
 exporter is gone or blind, it ends when a successor or a partner has judged such alerts, and has not called it due. So
@@ -7,8 +7,8 @@ an exporter must not judge an alert while its predecessor may have known better.
 The exporter judges the alerts of a row in a region if all of this holds:
 
 - Its first look there is over, so it has found the faults that are older than itself.
-- It is not blind there, as it is to the nodes while there is no leader.
-- None of those old faults leaves a doubt, as one does whose wait is not over.
+- It can see what the alerts are about. Without a leader, for example, it cannot see the nodes.
+- It has decided about those old faults. A fault that still waits for its alert is not decided.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ Place = tuple[AlertRow, RegionKey]
 
 
 class Judgement(NamedTuple):
-    """Says that no such alert is due but those that the exporter names. The fields are the labels of a series."""
+    """Says that the exporter lists all due alerts of this name. The fields are the labels of a series."""
 
     alert: str
     topic: Topic
@@ -78,7 +78,7 @@ def _is_switched_off(row: AlertRow, region: RegionKey, context: Context) -> bool
 
 
 def scope_of(row: AlertRow, region: RegionKey, context: Context) -> str:
-    """Return what exporters have in common that see the same, so that each may end the alerts of the others."""
+    """Return a name for what the exporter monitors. Exporters with the same scope may end each other's alerts."""
     scope = f"region {region.name}"
     if row.topic is not Topic.AGENTS:
         return scope
