@@ -12,7 +12,7 @@ MAX_SPEED = 100.0
 """At a higher speed, the shortest range would have too few samples."""
 
 SPEED_VARIABLE = "NOMAD_SIM_ALERT_SPEED"
-"""The variable that tells the exporter the speed. Most alerts wait there, and not in their rule."""
+"""The variable that tells the exporter the speed. Many alerts wait there, and not in their rule."""
 
 SCRAPE_SECONDS = 30.0
 """A usual scrape interval in production."""

@@ -145,19 +145,28 @@ groups:
   # Otherwise the rules above are silent without a word. A token that never had the capabilities raises nothing.
   - name: nomad-jobs-monitoring
     rules:
-      # No exporter reads the jobs, although the cluster works. A new exporter cannot know that they were read before.
-      # If they were read by an exporter that is missing, NomadClientsNotPolled has already said so.
+      # A new exporter cannot know that the jobs were read before. If they were read by an exporter that is missing,
+      # NomadClientsNotPolled has already said so.
+      - record: nomad_internal:jobs_no_longer_read:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster, nomad_region) (
+            max_over_time(nomad_cluster_jobs_monitored[1d]) == 1
+            and on (job, nomad_cluster, nomad_region) nomad_cluster_has_leader == 1
+            unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs_monitored == 1
+            unless on (job, instance) nomad:exporter_missed:info
+          )
+
+      # No exporter reads the jobs, although the cluster works.
       - alert: NomadJobsUnread
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:cluster_alerts:due{alert="NomadJobsUnread"}
-            or max_over_time(nomad_cluster_jobs_monitored[1d]) == 1
-              and on (job, nomad_cluster, nomad_region) min_over_time(nomad_cluster_has_leader[15m]) == 1
-              and on (job, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadJobsUnread"}[15m])
-              unless on (job, instance) nomad:exporter_missed:info
+            or last_over_time(nomad_internal:jobs_no_longer_read:timestamp[3m])
+            or last_over_time(nomad_internal:jobs_no_longer_read:timestamp[3h]) + 90 > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+              and count_over_time(nomad_internal:jobs_no_longer_read:timestamp[3h]) > 10  # more than the start of an exporter
           )
-          unless on (job, nomad_cluster, nomad_region) max_over_time(nomad_cluster_jobs_monitored[15m]) == 1
-        for: 0s
+          unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs_monitored == 1
+        for: 15m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -170,14 +179,14 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobsUnread'
 
       # A request fails, or jobs or their service checks stay unknown. The alert also fires if this file is loaded
-      # without nomad.rules.yml, and the `for` gives that file time for its first evaluation.
+      # without nomad.rules.yml.
       - alert: NomadJobsIncomplete
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:job_and_node_alerts:due{alert="NomadJobsIncomplete"}
             or nomad_cluster_jobs unless on (job) nomad_internal:exporter_clusters:timestamp
           )
-        for: 2m
+        for: 15m
         labels:
           severity: warning
           alert_source: nomad-exporter

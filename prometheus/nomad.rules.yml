@@ -3,8 +3,9 @@
 # A critical alert should wake somebody, a warning can wait for working hours, and info notifies nobody.
 # alertmanager.yml, beside this file, routes them, and lets a cause inhibit its effects.
 #
-# The exporter decides when an alert begins and ends. It has already waited, so a `for` adds to that wait.
-#   nomad_alert_due_timestamp_seconds     when it last saw that an alert is due, or 0 if the alert has ended
+# The exporter decides when an alert begins and ends. If a rule has `for: 0s`, the exporter does all the waiting.
+# Most other alerts are reported early, with pending="true", so that the `for` keeps counting through its restart.
+#   nomad_alert_due_timestamp_seconds     when it last saw that an alert is due or pending, or 0 if the alert has ended
 #   nomad_alert_judged_timestamp_seconds  when it could last tell which alerts of a name are due
 # The first record compares these two times, and most alerts only select from its result. The rules add what one
 # exporter cannot know: that its partner sees no fault, that it is gone, and what the exporters on other nodes see.
@@ -27,9 +28,9 @@ groups:
   - name: nomad-servers
     interval: 15s
     rules:
-      # The alerts about servers and agents that are due, for each exporter. `scope` is equal for exporters that see the
-      # same. The 90 seconds allow for scrapes at different moments. The label `cluster` matters only in a
-      # central ruler, where exporters of several sites can have one address.
+      # For each exporter, the alerts about servers and agents that are due or pending. `scope` is equal for
+      # exporters that see the same. The 90 seconds allow for scrapes at different moments. The label `cluster` matters
+      # only in a central ruler, where exporters of several sites can have one address.
       - record: nomad_internal:cluster_alerts:due
         expr: |
           last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) > 0
@@ -49,7 +50,8 @@ groups:
           max by (job, nomad_cluster, nomad_region, alert, scope) (last_over_time(nomad_alert_due_timestamp_seconds[3h]) > 0)
           < on (job, nomad_cluster, alert, scope) group_left () 90 + max by (job, nomad_cluster, alert, scope) (
             last_over_time(nomad_alert_judged_timestamp_seconds{scope=~"region.+"}[3h])
-            unless on (job, instance, nomad_cluster, alert, scope) last_over_time(nomad_alert_due_timestamp_seconds[3h]) > 0
+            unless last_over_time(nomad_alert_judged_timestamp_seconds[3h]) <= on (job, instance, nomad_cluster, alert, scope) group_left ()
+              max by (job, instance, nomad_cluster, alert, scope) (last_over_time(nomad_alert_due_timestamp_seconds[3h]))
           )
           unless on (job, nomad_cluster, nomad_region, alert) last_over_time(nomad_alert_due_timestamp_seconds[2m]) > 0
           unless on (job, nomad_cluster, alert) last_over_time(nomad_alert_judged_timestamp_seconds{scope=~"region.+"}[2m])
@@ -107,16 +109,20 @@ groups:
             If too many servers are lost for good, follow https://developer.hashicorp.com/nomad/docs/manage/outage-recovery
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadQuorumLost'
 
-      # An exporter that has seen a leader within the time of an election is right.
+      # An exporter that has seen a leader within the time of an election is right. A pending alert may be left
+      # from before a restart, so it is ignored while any exporter sees a leader.
       - alert: NomadNoLeader
         expr: |
-          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadNoLeader"})
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:cluster_alerts:due{alert="NomadNoLeader", pending=""}
+            or nomad_internal:cluster_alerts:due{alert="NomadNoLeader"} unless on (job, nomad_cluster, nomad_region) nomad_cluster_has_leader == 1
+          )
           unless on (job, nomad_cluster, nomad_region) (
             (last_over_time(nomad_cluster_has_leader[3m]) == 1 or max_over_time(nomad_cluster_has_leader[2m]) == 1)
             unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert=~"NomadQuorumLost|NomadNoLeader"}
           )
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadNoLeader"}
-        for: 0s
+        for: 105s
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -138,14 +144,17 @@ groups:
       # the alert only if it knows the health of all voters, and has run for long enough to notice the fault.
       - alert: NomadLeaderHangs
         expr: |
-          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs"})
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs", pending=""}
+            or nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs"} unless on (job, nomad_cluster, nomad_region) nomad_cluster_state{state=~"ok|degraded|no_tolerance"} == 1
+          )
           unless on (job, nomad_cluster, nomad_region) (
             last_over_time(nomad_cluster_state{state=~"ok|degraded|no_tolerance"}[3m]) == 1
-            and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadLeaderHangs"}[3m])
+            and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadLeaderHangs"}[75s])
             unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs"}
           )
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadLeaderHangs"}
-        for: 0s
+        for: 105s
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -216,12 +225,13 @@ groups:
               changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[3m]) > 0
               unless on (job, instance, nomad_cluster, agent) (nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive"} or nomad_internal:only_agent:timestamp)
             )
-            # Another exporter lists the nodes, so it knows whether a client is lost or was drained.
+            # Another exporter lists the nodes, so it knows whether a client is lost, drained or only unreachable.
             unless (
               nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive", reason="nodes_unknown"}
               and on (nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
-              unless on (nomad_cluster, nomad_region, member) max_over_time(nomad_internal:only_agent_node_down:bool[10m]) == 0
             )
+            or nomad_internal:vanished_namesake:timestamp
+            or last_over_time(nomad_internal:vanished_namesake:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
             # The machine has died together with its exporter, and a reboot would be over.
             or nomad_internal:vanished_agent:info unless on (job, instance) last_over_time(nomad_exporter_build_info[5m])
           )
@@ -256,11 +266,10 @@ groups:
               last_over_time(nomad_agent_ready[3m]) == 1
               unless on (job, instance, nomad_cluster, agent) (nomad_internal:cluster_alerts:due{alert="NomadLeaderContactLost"} or nomad_internal:only_agent:timestamp)
             )
-            or nomad_internal:only_agent:timestamp
-              and on (job, instance) nomad_internal:cluster_alerts:due{alert=~"NomadNoLeader|NomadQuorumLost"}
-              and on (job, instance) max_over_time(nomad_agent_leader_reachable[2m]) == 0
-              and on (job, nomad_cluster, nomad_region) min_over_time(nomad_cluster_has_leader[2m]) == 1
+            or nomad_internal:isolated_server:timestamp
+            or last_over_time(nomad_internal:isolated_server:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
+          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadLeaderContactLost"}
         for: 0s
         labels:
           severity: warning
@@ -296,6 +305,7 @@ groups:
             and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadApplyLag", scope=~"region.+"}[3m])
             unless on (job, instance, nomad_cluster, agent) nomad_internal:cluster_alerts:due{alert="NomadApplyLag"}
           )
+          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadApplyLag"}
         for: 0s
         labels:
           severity: warning
@@ -311,18 +321,29 @@ groups:
             First look: `df -h` on this server.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadApplyLag'
 
+      # Several servers claim to lead. The last claim of a dead leader does not count.
+      - record: nomad_internal:two_leaders:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster, nomad_region) (
+            count by (job, nomad_cluster, nomad_region) (
+              group by (job, nomad_cluster, nomad_region, agent, member) (
+                nomad_agent_info{role!="client"}
+                and on (job, instance, nomad_cluster, agent) (nomad_agent_leader == 1 and nomad_agent_leader_reachable == 1)
+              )
+            ) > 1
+          )
+
       # Raft has one leader in a term, and a deposed leader steps down within seconds. So two leaders are two clusters.
       # Each of them may have its own exporter.
       - alert: NomadTwoLeaders
         expr: |
-          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadTwoLeaders"})
-          or count by (job, nomad_cluster, nomad_region) (
-            group by (job, nomad_cluster, nomad_region, agent, member) (
-              nomad_agent_info{role!="client"} and on (job, instance, nomad_cluster, agent)
-                (nomad_agent_leader_reachable == 1 and min_over_time(nomad_agent_leader[2m]) == 1 and nomad_agent_leader offset 2m == 1)
-            )
-          ) > 1
-        for: 0s
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:cluster_alerts:due{alert="NomadTwoLeaders"}
+            or nomad_internal:two_leaders:timestamp
+            or last_over_time(nomad_internal:two_leaders:timestamp[3h]) + 90 > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+              and count_over_time(nomad_internal:two_leaders:timestamp[3h]) > 7  # two minutes
+          )
+        for: 2m
         # The alert lasts through a failed scrape.
         keep_firing_for: 2m
         labels:
@@ -341,13 +362,17 @@ groups:
       # Every exporter must see the conflict, because an exporter that sees only some of the servers may be wrong.
       - alert: NomadConflictingViews
         expr: |
-          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadConflictingViews"})
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:cluster_alerts:due{alert="NomadConflictingViews", pending=""}
+            or nomad_internal:cluster_alerts:due{alert="NomadConflictingViews"} unless on (job, nomad_cluster, nomad_region) nomad_cluster_state{state=~"ok|degraded|no_tolerance"} == 1
+          )
           unless on (job, nomad_cluster, nomad_region) (
             last_over_time(nomad_cluster_state{state="conflicting"}[3m]) == 0
             and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadConflictingViews"}[3m])
             unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadConflictingViews"}
           )
-        for: 0s
+          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadConflictingViews"}
+        for: 2m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -362,7 +387,7 @@ groups:
 
       - alert: NomadLeaderFlapping
         expr: group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadLeaderFlapping"})
-        for: 0s
+        for: 2m
         # The alert lasts until the next election, because this fault keeps returning.
         keep_firing_for: 10m
         labels:
@@ -383,7 +408,8 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadNoFailureTolerance"})
           unless on (job, nomad_cluster, nomad_region) min_over_time(nomad_cluster_failure_tolerance[3m]) > 0
-        for: 0s
+          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadNoFailureTolerance"}
+        for: 20m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -408,7 +434,8 @@ groups:
           # An exporter that knows all voters is right.
           unless on (job, nomad_cluster, nomad_region)
             sum without (health) (last_over_time(nomad_cluster_voters[3m])) >= last_over_time(nomad_cluster_voters_expected[3m])
-        for: 0s
+          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadVotersMissing"}
+        for: 20m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -425,7 +452,7 @@ groups:
       - alert: NomadServerFailed
         expr: |
           group by (job, nomad_cluster, nomad_region, member) (nomad_internal:cluster_alerts:due{alert="NomadServerFailed"})
-        for: 0s
+        for: 10m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -444,14 +471,13 @@ groups:
       # server has its own exporter, only Prometheus can compare them.
       - alert: NomadServersNotConverging
         expr: |
-          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadServersNotConverging"})
-          or max by (job, nomad_cluster, nomad_region) (
-            min_over_time(nomad_agent_members{status="alive"}[15m]) and on (job, instance, nomad_region) nomad_internal:only_agent:timestamp offset 15m
-          ) > min by (job, nomad_cluster, nomad_region) (
-            max_over_time(nomad_agent_members{status="alive"}[15m]) and on (job, instance, nomad_region) nomad_internal:only_agent:timestamp offset 15m
-            and last_over_time(nomad_agent_members[3m])
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:cluster_alerts:due{alert="NomadServersNotConverging"}
+            or nomad_internal:diverging_gossip:timestamp
+            or last_over_time(nomad_internal:diverging_gossip:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+              and count_over_time(nomad_internal:diverging_gossip:timestamp[3h]) > 15  # four minutes
           )
-        for: 0s
+        for: 15m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -474,7 +500,7 @@ groups:
             last_over_time(nomad_agent_members{status="alive"}[3m]) > 0
             unless on (job, instance, nomad_cluster, agent, nomad_region) last_over_time(nomad_agent_info{role!="client"}[3m])
           )
-        for: 0s
+        for: 2m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -490,7 +516,7 @@ groups:
       - alert: NomadGossipUnhealthy
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (nomad_internal:cluster_alerts:due{alert="NomadGossipUnhealthy"})
-        for: 0s
+        for: 15m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -508,11 +534,10 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (
             nomad_internal:cluster_alerts:due{alert="NomadGossipEncryptionOff"}
-            or nomad_internal:only_agent:timestamp
-              and on (job, instance) max_over_time(nomad_agent_serf_encrypted[2m]) == 0
-              and on (job, nomad_cluster) last_over_time(nomad_agent_serf_encrypted[3m]) == 1
+            or nomad_internal:server_without_key:timestamp
+            or last_over_time(nomad_internal:server_without_key:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
-        for: 0s
+        for: 2m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -541,6 +566,9 @@ groups:
             min without (topic, scope, instance, namespace, pod, container, service, endpoint, node, cluster, region) (
               clamp_min(min_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]), time() - 170 * 60)
               and last_over_time(nomad_alert_due_timestamp_seconds[3h]) > 0
+              # A judgement without a topic says when one job was last well. Older labels belong to an earlier fault.
+              unless last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (job, nomad_cluster, alert, scope, subject) group_left ()
+                max by (job, nomad_cluster, alert, scope, subject) (last_over_time(nomad_alert_judged_timestamp_seconds{topic=""}[3h]))
             )
           )
           # This is the comparison of the first record.
@@ -558,13 +586,16 @@ groups:
       - record: nomad_internal:lasting_clients_lost:ratio
         expr: |
           (
-            # This equals lost / (lost + running).
-            1 / (
-              1 + max by (job, nomad_cluster, nomad_region) (sum without (status, eligible) (nomad_cluster_nodes{status=~"ready|initializing"}))
-              / (
-                count by (job, nomad_cluster, nomad_region) (group by (job, nomad_cluster, nomad_region, agent) (
-                  nomad_node_condition{condition=~"lost|disconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
-                )) > 1
+            # Clients that have returned still count for the critical alert, so that it ends together with theirs.
+            (count by (job, nomad_cluster, nomad_region) (group by (job, nomad_cluster, nomad_region, agent) (
+              nomad_node_condition{condition=~"lost|disconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
+              or nomad_internal:job_and_node_alerts:due{alert=~"NomadNodeDown|NomadNodeDisconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
+                and on (job, nomad_cluster, nomad_region) nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="critical", reason=""}
+            )) > 1)
+            / sum by (job, nomad_cluster, nomad_region) (
+              max by (job, nomad_cluster, nomad_region) (sum without (status, eligible) (nomad_cluster_nodes{status=~"ready|initializing"}))
+              or group by (job, nomad_cluster, nomad_region, agent) (
+                nomad_node_condition{condition=~"lost|disconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
               )
             )
             or 0 * group by (job, nomad_cluster, nomad_region) (nomad_cluster_nodes)
@@ -588,7 +619,8 @@ groups:
                 and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadClientsNotReady"}[3m])
                 unless on (job, instance, nomad_cluster, nomad_region) last_over_time(nomad_alert_due_timestamp_seconds{alert="NomadClientsNotReady", severity="critical"}[3m]) > 0
               )
-            or nomad_internal:only_clients_not_ready:ratio > 0.5
+            or nomad_internal:most_clients_not_ready:timestamp
+            or last_over_time(nomad_internal:most_clients_not_ready:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadClientsNotReady"}
         for: 0s
@@ -906,9 +938,11 @@ groups:
                 nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="critical", reason=""}
                 unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) <= 0.5
               )
-            or nomad_internal:only_clients_not_ready:ratio > 0.1 <= 0.5
+            or nomad_internal:many_clients_not_ready:timestamp
+            or last_over_time(nomad_internal:many_clients_not_ready:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+              and count_over_time(nomad_internal:many_clients_not_ready:timestamp[3h]) > 31  # eight minutes
           )
-        for: 0s
+        for: 10m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -922,7 +956,7 @@ groups:
       - alert: NomadClientsIneligible
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:job_and_node_alerts:due{alert="NomadClientsIneligible"})
-        for: 0s
+        for: 2h
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -943,10 +977,18 @@ groups:
       - alert: NomadClientsUnreachable
         expr: |
           count by (job, nomad_cluster, nomad_region) (
-            group by (job, nomad_cluster, nomad_region, agent) (nomad_internal:cluster_alerts:due{alert="NomadClientsUnreachable"})
-            unless on (job, nomad_cluster, agent) changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[3m]) > 0
+            group by (job, nomad_cluster, nomad_region, agent) (
+              nomad_internal:cluster_alerts:due{alert="NomadClientsUnreachable", pending=""}
+              # Each client waits seven minutes before the `for`, because dead clients look unreachable for a while.
+              or nomad_internal:cluster_alerts:due{alert="NomadClientsUnreachable"}
+                and on (job, nomad_cluster, agent) nomad_internal:cluster_alerts:due{alert="NomadClientsUnreachable"} offset 7m
+            )
+              unless on (job, nomad_cluster, agent) changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[3m]) > 0
+              unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadClientsUnreachable"}
+            or nomad_internal:unreachable_client:timestamp
+            or last_over_time(nomad_internal:unreachable_client:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
-        for: 0s
+        for: 2m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -972,21 +1014,11 @@ groups:
             group by (job, nomad_cluster, nomad_region, reason, agent) (
               nomad_internal:cluster_alerts:due{alert="NomadPollFailing", nomad_region!=""}
               or on (job, nomad_cluster, subject) nomad_internal:cluster_alerts:due{alert="NomadPollFailing"}
-              # One exporter takes an agent for silent that its partner reaches.
-              or last_over_time(nomad_exporter_poll_failing{source="health"}[2m])
-                * on (job, instance, nomad_cluster, agent) group_left (nomad_region) topk by (job, instance, nomad_cluster, agent) (
-                  1, nomad_internal:cluster_alerts:due{alert=~"NomadAgentNotLive|NomadClientsUnreachable", scope=~"region.+"}
-                )
-                and on (job, nomad_cluster, agent) (
-                  changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[3m]) > 0
-                  and last_over_time(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[2m] offset 3m)
-                  unless on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing{source="health"}[5m])
-                )
-                # Polls that fail only now and then would raise the alert again and again.
-                unless on (job, instance, nomad_cluster, agent) changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[5m]) > 0
+              or nomad_internal:agent_silent_for_one:timestamp
+              or last_over_time(nomad_internal:agent_silent_for_one:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
             )
           )
-        for: 0s
+        for: 1m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -1009,11 +1041,10 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (
             nomad_internal:cluster_alerts:due{alert="NomadAclOff"}
-            or nomad_internal:only_agent:timestamp
-              and on (job, instance) max_over_time(nomad_agent_acl_enabled[2m]) == 0
-              and on (job, nomad_cluster) last_over_time(nomad_agent_acl_enabled[3m]) == 1
+            or nomad_internal:agent_without_acl:timestamp
+            or last_over_time(nomad_internal:agent_without_acl:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
-        for: 0s
+        for: 2m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -1031,7 +1062,7 @@ groups:
       - alert: NomadCertificateExpiring
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (nomad_internal:cluster_alerts:due{alert="NomadCertificateExpiring", severity="critical"})
-        for: 0s
+        for: 2m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -1051,7 +1082,7 @@ groups:
       - alert: NomadCertificateExpiring
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (nomad_internal:cluster_alerts:due{alert="NomadCertificateExpiring", severity="warning"})
-        for: 0s
+        for: 2m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -1063,7 +1094,7 @@ groups:
       - alert: NomadExporterCertificateExpiring
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadExporterCertificateExpiring", severity="critical"})
-        for: 0s
+        for: 2m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -1083,7 +1114,7 @@ groups:
       - alert: NomadExporterCertificateExpiring
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadExporterCertificateExpiring", severity="warning"})
-        for: 0s
+        for: 2m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -1095,7 +1126,7 @@ groups:
       - alert: NomadExporterTokenExpiring
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadExporterTokenExpiring"})
-        for: 0s
+        for: 1m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -1117,7 +1148,8 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="critical"})
           unless on (job, nomad_cluster) (last_over_time(nomad_cluster_servers[3m]) or last_over_time(nomad_cluster_clients[3m]))
-        for: 0s
+          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadDiscoveryFailing"}
+        for: 2m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -1133,7 +1165,7 @@ groups:
       - alert: NomadDiscoveryFailing
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="warning"})
-        for: 0s
+        for: 10m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -1150,7 +1182,8 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadSeedsDown"})
           unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_exporter_discovery_answering_seeds[3m]) > 0
-        for: 0s
+          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadSeedsDown"}
+        for: 20m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -1167,7 +1200,7 @@ groups:
       - alert: NomadAgentsRefused
         expr: |
           group by (job, nomad_cluster, nomad_region, reason) (nomad_internal:cluster_alerts:due{alert="NomadAgentsRefused"})
-        for: 0s
+        for: 10m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -1255,6 +1288,125 @@ groups:
         expr: |
           (count by (job, nomad_cluster, nomad_region) (nomad_internal:only_client_ready:bool == 0) > 1)
           / count by (job, nomad_cluster, nomad_region) (nomad_internal:only_client_ready:bool)
+
+      # How many such clients have one name. The offset leaves out an exporter that has just replaced another.
+      - record: nomad_internal:only_client_namesakes:count
+        expr: |
+          count by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
+            nomad_internal:only_agent:timestamp{role="client"} and nomad_internal:only_agent:timestamp offset 10m
+          ) > 1
+
+  # The faults that only show if several exporters are compared, as when each node has its own. The value of a record is
+  # the time, so that an alert can keep the last result while all exporters are away.
+  - name: nomad-comparisons
+    interval: 15s
+    rules:
+      # The clusters whose exporters are there. After an outage, the offset lets all of them return.
+      - record: nomad_internal:can_compare:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster) (
+            last_over_time(nomad_internal:exporter_clusters:timestamp[3m])
+            and on (job, instance) last_over_time(nomad_exporter_build_info[90s])
+            and on (job, instance) last_over_time(nomad_exporter_build_info[90s] offset 2m)
+          )
+
+      # While all exporters are away: a minute before the last comparison. Results after that time are held.
+      - record: nomad_internal:exporters_away:timestamp
+        expr: last_over_time(nomad_internal:can_compare:timestamp[3h]) - 60 unless nomad_internal:can_compare:timestamp
+
+      # The exporter on a server sees an outage, while another exporter sees a leader.
+      - record: nomad_internal:isolated_server:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad_internal:only_agent:timestamp
+            and on (job, instance) nomad_internal:cluster_alerts:due{alert=~"NomadNoLeader|NomadQuorumLost", pending=""}
+            and on (job, instance) max_over_time(nomad_agent_leader_reachable[105s]) == 0
+            and on (job, nomad_cluster, nomad_region) min_over_time(nomad_cluster_has_leader[105s]) == 1
+          )
+
+      # The servers of a region know different numbers of alive servers.
+      - record: nomad_internal:diverging_gossip:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster, nomad_region) (
+            stddev by (job, nomad_cluster, nomad_region) (
+              last_over_time(nomad_agent_members{status="alive"}[3m]) and on (job, instance, nomad_region) nomad_internal:only_agent:timestamp
+            ) > 0
+          )
+
+      # Only some servers have a gossip key.
+      - record: nomad_internal:server_without_key:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad_internal:only_agent:timestamp
+            and on (job, instance) last_over_time(nomad_agent_serf_encrypted[3m]) == 0
+            and on (job, nomad_cluster) last_over_time(nomad_agent_serf_encrypted[3m]) == 1
+          )
+
+      # Only some agents have ACLs.
+      - record: nomad_internal:agent_without_acl:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad_internal:only_agent:timestamp
+            and on (job, instance) last_over_time(nomad_agent_acl_enabled[3m]) == 0
+            and on (job, nomad_cluster) last_over_time(nomad_agent_acl_enabled[3m]) == 1
+          )
+
+      # A client does not answer the exporter on its machine, although its node sends heartbeats.
+      - record: nomad_internal:unreachable_client:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive", reason="nodes_unknown"}
+            and on (nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
+            and on (nomad_cluster, nomad_region, member) max_over_time(nomad_internal:only_agent_node_down:bool[10m]) == 0
+          )
+
+      # One of several clients with the same name has vanished together with its exporter.
+      - record: nomad_internal:vanished_namesake:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
+            max_over_time(nomad_internal:only_client_namesakes:count[1d])
+            > on (job, nomad_cluster, nomad_region, agent, member)
+              count by (job, nomad_cluster, nomad_region, agent, member) (last_over_time(nomad_internal:only_agent:timestamp[2m]))
+            and on (job, nomad_cluster) nomad_internal:can_compare:timestamp
+            unless on (nomad_cluster, nomad_region, member) last_over_time(nomad_internal:only_agent_node_down:bool[1d])
+          )
+
+      # One exporter takes an agent for silent that its partner reaches.
+      - record: nomad_internal:agent_silent_for_one:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster, nomad_region, reason, agent) (
+            last_over_time(nomad_exporter_poll_failing{source="health"}[2m])
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region) topk by (job, instance, nomad_cluster, agent) (
+              1, nomad_internal:cluster_alerts:due{alert=~"NomadAgentNotLive|NomadClientsUnreachable", scope=~"region.+", pending=""}
+            )
+            and on (job, nomad_cluster, agent) (
+              changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[3m]) > 0
+              and last_over_time(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[2m] offset 3m)
+              unless on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing{source="health"}[5m])
+            )
+            # Polls that fail only now and then would raise the alert again and again.
+            unless on (job, instance, nomad_cluster, agent) changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[5m]) > 0
+          )
+
+      # Most clients are not ready. If no exporter is scraped at all, that says nothing about the clients.
+      - record: nomad_internal:most_clients_not_ready:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:only_clients_not_ready:ratio > 0.5
+            and on (job, nomad_cluster) nomad_internal:can_compare:timestamp
+          )
+
+      # Many clients are not ready. The alert has a `for`, so this skips the five minutes of only_client_ready.
+      - record: nomad_internal:many_clients_not_ready:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster, nomad_region) (
+            count by (job, nomad_cluster, nomad_region) (
+              nomad_internal:only_client_ready:bool and on (job, instance) (last_over_time(nomad_agent_ready[3m]) == 0 or up == 0)
+            ) > 1
+            > 0.1 * count by (job, nomad_cluster, nomad_region) (nomad_internal:only_client_ready:bool)
+            unless on (job, nomad_cluster, nomad_region) nomad_internal:only_clients_not_ready:ratio > 0.5
+            and on (job, nomad_cluster) nomad_internal:can_compare:timestamp
+          )
 
   # Exporters that divide the clients by their filters. The rules follow the filters, because a restarted exporter may
   # have a new address, and two exporters may have the same filter. An exporter may be away for 135 seconds.

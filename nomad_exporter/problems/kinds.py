@@ -22,7 +22,7 @@ class Kind(Enum):
 
     # fmt: off
     SERVERS_CONFLICT = KindRow(
-        Severity.CRITICAL, Fault.SERVERS, _SERVERS, SymptomGroup.CLUSTER, wait=105, normal_starts=ANY_NUMBER,
+        Severity.CRITICAL, Fault.SERVERS, _SERVERS, SymptomGroup.CLUSTER, wait=120, normal_starts=ANY_NUMBER,
         of_one="servers of {regions} contradict each other", of_several="",
     )
     QUORUM_LOST = KindRow(

@@ -104,12 +104,18 @@ class ProblemsText:
 
 _DUE_LABELS = (
     *("alert", "topic", "scope", "subject", "severity", "nomad_cluster", "nomad_region", "nomad_fault", "kind"),
-    *("reason", "agent", "member", "driver", "node_pool", "node_class", "nomad_namespace", "nomad_job"),
+    *("reason", "agent", "member", "driver", "node_pool", "node_class", "nomad_namespace", "nomad_job", "pending"),
 )
 
 
 def _due_times(alerts: Alerts) -> Mapping[Labels, int]:
-    return dict.fromkeys(alerts.ended, 0) | {labels: math.ceil(time) for labels, time in alerts.due.items()}
+    times = {**dict.fromkeys(alerts.ended, 0.0), **alerts.pending, **alerts.due}
+    return {labels: math.ceil(time) for labels, time in times.items()}
+
+
+def _judged(alerts: Alerts) -> list[tuple[Judgement, int]]:
+    times = {**dict.fromkeys(alerts.judgements, alerts.at.wall), **alerts.last_clear}
+    return [(judgement, math.ceil(time)) for judgement, time in times.items()]
 
 
 def _due(alerts: Alerts) -> Samples:
@@ -119,7 +125,7 @@ def _due(alerts: Alerts) -> Samples:
 
 DUE: Family[Alerts] = Family(
     "nomad_alert_due_timestamp_seconds",
-    "When the exporter last saw that an alert is due; 0 for ten minutes after the alert's end.",
+    "When the exporter last saw an alert due or pending; 0 for ten minutes after its end.",
     "problems",
     _due,
     _DUE_LABELS,
@@ -128,9 +134,9 @@ DUE: Family[Alerts] = Family(
 
 JUDGED: Family[Alerts] = Family(
     "nomad_alert_judged_timestamp_seconds",
-    "When the exporter last judged all alerts of a name; absent while it cannot tell.",
+    "When the exporter last judged the alerts of a name or a job; absent while it cannot tell.",
     "problems",
-    lambda alerts: [(judgement, math.ceil(alerts.at.wall)) for judgement in alerts.judgements],
+    _judged,
     Judgement._fields,
 )
 

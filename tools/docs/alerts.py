@@ -5,9 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from nomad_exporter.base import durations
-from nomad_exporter.problems.finders.exporter import NO_AGENT_SECONDS
 from nomad_exporter.problems.finders.failed_polls import UNREADABLE_SECONDS
-from nomad_exporter.problems.finders.nodes import MAINTENANCE_SECONDS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.record import alert_conditions
 from nomad_exporter.problems.record.alert_table import ALERTS, OTHER_PROBLEM, AlertRow
@@ -24,15 +22,14 @@ OFFSETS = {
 
 _WAITS = {
     ("NomadQuorumLost", "critical"): Kind.QUORUM_LOST.value.wait,
-    ("NomadNoLeader", "critical"): Kind.NO_LEADER.value.wait,
-    ("NomadLeaderHangs", "critical"): Kind.LEADER_HANGS.value.wait,
     ("NomadAllPollsFailing", "critical"): UNREADABLE_SECONDS,
-    ("NomadDiscoveryFailing", "critical"): NO_AGENT_SECONDS,
-    ("NomadClientsIneligible", "warning"): MAINTENANCE_SECONDS,
-    ("NomadClientsNotReady", "warning"): 600,
+    ("NomadTwoLeaders", "critical"): 0,
+    ("NomadRegionLost", "warning"): 180,
+    ("NomadPollFailing", "warning"): 240,
+    ("NomadClientsUnreachable", "warning"): 420,
     ("NomadClientsNotPolled", "warning"): 135,
 }
-"""The seconds before the ``for`` of a rule begins, where the first kind of the alert's row does not tell them."""
+"""The seconds before the ``for`` of a rule begins, where the alert's row does not tell them."""
 
 _ALERTS_BY_NEED = {
     "servers": (
@@ -172,6 +169,8 @@ def _wait_before_for(rule: Rule) -> float | None:
     row = _find_row(rule)
     if row is None:
         return durations.seconds(OFFSETS.get(rule["alert"], "0s"))
+    if row.pending:
+        return 0.0
     # A cause and its effects share their all-clear, and are also confirmed together.
     if _awaits_all_clear(rule):
         return None

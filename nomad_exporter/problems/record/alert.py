@@ -32,12 +32,13 @@ class Alert(NamedTuple):
     """Whether the exporter's first look has found the problem, so that a predecessor may have called the alert due."""
 
     labels: Labels = ()
-    """The labels of its series. They are those of the moment when the alert began, and empty until then."""
+    """The labels of its series. They are empty until the alert is pending or begins, and stay once it has begun."""
 
     due_at: float = 0.0
-    """The Unix time at which the exporter last saw that the alert is due."""
+    """The Unix time at which the exporter last saw that the alert is due or pending."""
 
-    @property
-    def has_begun(self) -> bool:
-        """Whether the wait is over, so that the alert is due."""
-        return bool(self.labels)
+    has_begun: bool = False
+    """Whether the wait is over, so that the alert is due."""
+
+    pending_at: Instant | None = None
+    """When the alert was last pending."""

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
 from nomad_exporter.agents.judge.reasons import LEADERLESS_REASONS, VerdictReason
 from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
@@ -27,8 +28,17 @@ Condition = Callable[[Problem, Context], bool]
 Beginning = Callable[[Problem, Context, float], bool]
 """Returns whether an alert begins. The number is the seconds for which its subject has had such a problem."""
 
-REPLACEMENT_SECONDS = 1200.0
-"""How long the effects of a dead server wait for their own alerts. A replacement of the server takes less time."""
+
+class Age(NamedTuple):
+    """How long the subject of an alert has had its problem, as far as this exporter knows."""
+
+    seconds: float
+    is_from_start: bool
+    """Whether the problem was found in the exporter's first minute, so that it may be much older."""
+
+
+Pending = Callable[[Problem, Context, Age], bool]
+"""Returns whether an alert that has not begun is pending, so that the ``for`` of its rule counts."""
 
 REJOIN_SECONDS = 30.0
 """How long a restarted server may lack its leader or its vote, although its earlier problem is still confirmed."""
@@ -42,7 +52,7 @@ MANY_SHARE = 0.1
 MOST_CLIENTS_SECONDS = 300.0
 """After this time, the loss of most clients is critical, even if the single losses are not confirmed."""
 
-UNREACHABLE_SECONDS = 570.0
+UNREACHABLE_SECONDS = 540.0
 HEARTBEAT_SECONDS_PER_CLIENT = 0.05
 """A dead client looks unreachable until it misses its heartbeat, and Nomad spaces those out in a large fleet."""
 
@@ -60,6 +70,16 @@ def never(problem: Problem, context: Context) -> bool:
 def is_urgent(problem: Problem, context: Context) -> bool:
     """Return whether somebody must act now."""
     return problem.is_urgent
+
+
+def at_once(problem: Problem, context: Context, age: Age) -> bool:
+    """Return True, for an alert whose rule has the whole wait."""
+    return True
+
+
+def after(wait: float, *, at_start: float) -> Pending:
+    """Return the condition that a wait is over. It is shorter for a fault for which a predecessor may have waited."""
+    return lambda _problem, _context, age: age.seconds >= (at_start if age.is_from_start else wait)
 
 
 def is_confirmed(problem: Problem, context: Context, seconds: float) -> bool:
@@ -109,17 +129,31 @@ def has_lost_quorum(problem: Problem, context: Context, seconds: float) -> bool:
     return is_lost and has_outlasted_own_wait(problem, context, seconds)
 
 
-def has_no_leader(problem: Problem, context: Context, seconds: float) -> bool:
+def has_no_leader(problem: Problem, context: Context, age: Age) -> bool:
     """Return whether there is evidence that a region has no leader. An exporter whose polls fail sees none either."""
+    return _is_leaderless(problem, context)
+
+
+def has_stayed_leaderless(problem: Problem, context: Context, seconds: float) -> bool:
+    """Return whether a region has had no leader for longer than an election."""
+    return seconds >= (Kind.NO_LEADER.value.wait or 0.0) and _is_leaderless(problem, context)
+
+
+def _is_leaderless(problem: Problem, context: Context) -> bool:
     cluster = context.clusters[problem.region]
-    if cluster.has_leader or seconds < (Kind.NO_LEADER.value.wait or 0.0):
+    if cluster.has_leader:
         return False
     states = [server[HEALTH] for server in context.servers_of(problem.region)]
     has_witness = any(state.answer and not state.failure for state in states)
     return has_witness or problem.kind is Kind.QUORUM_LOST or cluster.has_no_live_server
 
 
-def has_hanging_leader(problem: Problem, context: Context, seconds: float) -> bool:
+def has_hanging_leader(problem: Problem, context: Context, age: Age) -> bool:
+    """Return whether the outage of a region is a leader that hangs."""
+    return problem.kind is Kind.LEADER_HANGS
+
+
+def has_kept_hanging(problem: Problem, context: Context, seconds: float) -> bool:
     """Return whether the leader has hung for longer than a busy moment."""
     return problem.kind is Kind.LEADER_HANGS and has_outlasted_own_wait(problem, context, seconds)
 
@@ -137,14 +171,6 @@ def has_leader(problem: Problem, context: Context) -> bool:
 def can_count_voters(context: Context, region: RegionKey) -> bool:
     """Return whether the health of a region's voters is known."""
     return context.can_see_servers(region) and not context.present(region, Kind.CLUSTER_UNKNOWN)
-
-
-def has_outlasted_replacement(problem: Problem, context: Context, seconds: float) -> bool:
-    """Return whether a problem is confirmed. If a broken server explains it, wait for that server's replacement."""
-    regions = context.regions_of(problem.region.cluster)
-    has_dead_server = any(context.present(region, Kind.AGENT_SILENT, Kind.SERVERS_FAILED) for region in regions)
-    is_explained = problem.cause or has_dead_server
-    return bool(problem.is_confirmed) and (not is_explained or seconds >= REPLACEMENT_SECONDS)
 
 
 def lacks_leader_or_vote(problem: Problem, context: Context) -> bool:
@@ -223,11 +249,19 @@ def _may_be_long_gone(problem: Problem, context: Context) -> bool:
     return context.nodes_of(problem.region) is None and not context.has_leader(problem.region)
 
 
+def is_heartbeat_due_soon(problem: Problem, context: Context, age: Age) -> bool:
+    """Return whether the servers would notice the death of a silent client while the rule waits."""
+    return age.seconds + UNREACHABLE_SECONDS >= _heartbeat_seconds(problem, context)
+
+
 def has_stayed_unreachable(problem: Problem, context: Context, seconds: float) -> bool:
     """Return whether a client has been silent for longer than its death could stay unnoticed."""
+    return bool(problem.is_confirmed) and seconds >= max(UNREACHABLE_SECONDS, _heartbeat_seconds(problem, context))
+
+
+def _heartbeat_seconds(problem: Problem, context: Context) -> float:
     nodes = context.nodes_of(problem.region)
-    heartbeat_seconds = HEARTBEAT_SECONDS_PER_CLIENT * len(nodes.nodes) if nodes else 0.0
-    return bool(problem.is_confirmed) and seconds >= max(UNREACHABLE_SECONDS, heartbeat_seconds)
+    return HEARTBEAT_SECONDS_PER_CLIENT * len(nodes.nodes) if nodes else 0.0
 
 
 def is_still_missed(problem: Problem, context: Context) -> bool:

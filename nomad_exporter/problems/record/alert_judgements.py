@@ -22,7 +22,7 @@ from nomad_exporter.cluster.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_O
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.alert import Alert, AlertKey
+from nomad_exporter.problems.record.alert import Alert, AlertKey, Labels
 from nomad_exporter.problems.record.alert_context import Context
 from nomad_exporter.problems.record.alert_table import (
     AGENT_NOT_LIVE,
@@ -48,9 +48,20 @@ class Judgement(NamedTuple):
     """Says that the exporter lists all due alerts of this name. The fields are the labels of a series."""
 
     alert: str
-    topic: Topic
+    topic: str
     nomad_cluster: str
     scope: str
+    subject: str = ""
+    """If this is set, the judgement is only about one job."""
+
+
+def judgement_of_job(labels: Labels) -> Judgement | None:
+    """Return the judgement about the single alert with these labels, or None unless that is about a job."""
+    values = dict(labels)
+    if "nomad_job" not in values:
+        return None
+    # Without a topic, the rules do not take it for a judgement about all jobs.
+    return Judgement(values["alert"], "", values["nomad_cluster"], values["scope"], values["subject"])
 
 
 def find_seen(before: frozenset[Place], context: Context) -> frozenset[Place]:

@@ -12,6 +12,7 @@ from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record import alert_conditions as when
 from nomad_exporter.problems.record import alert_subjects as about
 from nomad_exporter.problems.record.alert_context import Context
+from nomad_exporter.problems.situation.silent_clients import NOTICE_SECONDS
 from nomad_exporter.problems.traits import Severity
 
 CanSee = Callable[[Context, RegionKey], bool]
@@ -48,6 +49,15 @@ class AlertRow:
     """Which problems of these kinds the alert is about. The answer must be equal for all problems of one subject."""
 
     begins: when.Beginning = when.is_confirmed
+    pending: when.Pending | None = None
+    """From when the ``for`` of the rule counts, if it has one. That count survives a restart of the exporter."""
+
+    takeover: float = 105.0
+    """The seconds after which a new exporter calls a pending alert due, if the fault may be older than itself.
+
+    The rule has counted the predecessor's time, too, so it may already fire. Only a due alert outlasts a blind spell.
+    """
+
     lasts: when.Condition = when.never
     """Whether the alert lasts although it has no problem now. The condition gets the last problem."""
 
@@ -60,10 +70,12 @@ class AlertRow:
         return can_see(context, region)
 
 
-def _outage(name: str, begins: when.Beginning) -> AlertRow:
+def _outage(name: str, begins: when.Beginning, pending: when.Pending | None = None) -> AlertRow:
     """Return a row whose alert lasts as long as the outage, even if that changes its kind."""
     lasts = when.until_all_clear_of(*OUTAGES)
-    return AlertRow(name, Topic.SERVERS, OUTAGES, severity=Severity.CRITICAL, begins=begins, lasts=lasts)
+    return AlertRow(
+        name, Topic.SERVERS, OUTAGES, severity=Severity.CRITICAL, begins=begins, pending=pending, lasts=lasts
+    )
 
 
 def _missing_node(name: str, kind: Kind) -> AlertRow:
@@ -89,27 +101,27 @@ AGENT_NOT_LIVE = AlertRow(
 
 ALERTS = (
     _outage("NomadQuorumLost", when.has_lost_quorum),
-    _outage("NomadNoLeader", when.has_no_leader),
-    _outage("NomadLeaderHangs", when.has_hanging_leader),
+    _outage("NomadNoLeader", when.has_stayed_leaderless, when.has_no_leader),
+    _outage("NomadLeaderHangs", when.has_kept_hanging, when.has_hanging_leader),
     AlertRow(
         "NomadTwoLeaders", Topic.SERVERS, [Kind.SERVERS_CONFLICT],
-        severity=Severity.CRITICAL, only_if=when.has_two_leaders, begins=when.has_lasted(90),
+        severity=Severity.CRITICAL, only_if=when.has_two_leaders, begins=when.has_lasted(120),
     ),
-    AlertRow("NomadConflictingViews", Topic.SERVERS, [Kind.SERVERS_CONFLICT]),
-    AlertRow("NomadLeaderFlapping", Topic.SERVERS, [Kind.LEADER_FLAPPING]),
+    AlertRow("NomadConflictingViews", Topic.SERVERS, [Kind.SERVERS_CONFLICT], pending=when.at_once),
+    AlertRow("NomadLeaderFlapping", Topic.SERVERS, [Kind.LEADER_FLAPPING], pending=when.at_once),
     AlertRow(
         "NomadNoFailureTolerance", Topic.SERVERS, [Kind.NO_TOLERANCE],
-        begins=when.has_outlasted_replacement, needs=when.can_count_voters,
+        pending=when.at_once, begins=when.has_lasted(1200), needs=when.can_count_voters,
     ),
-    AlertRow("NomadVotersMissing", Topic.SERVERS, [Kind.VOTERS_MISSING]),
+    AlertRow("NomadVotersMissing", Topic.SERVERS, [Kind.VOTERS_MISSING], pending=when.at_once),
     AlertRow(
         "NomadServerFailed", Topic.SERVERS, [Kind.SERVERS_FAILED], about.failed_members,
-        begins=when.has_outlasted_own_wait, needs=Context.has_leader,
+        pending=when.at_once, begins=when.has_outlasted_own_wait, needs=Context.has_leader,
     ),
-    AlertRow("NomadServersNotConverging", Topic.SERVERS, [Kind.GOSSIP_DIVERGES]),
+    AlertRow("NomadServersNotConverging", Topic.SERVERS, [Kind.GOSSIP_DIVERGES], pending=when.at_once),
     AlertRow(
         "NomadRegionLost", Topic.SERVERS, [Kind.REGION_LOST], about.lost_regions,
-        begins=when.has_outlasted_own_wait, needs=Context.has_leader,
+        pending=when.after(180, at_start=0), begins=when.has_outlasted_own_wait, needs=Context.has_leader,
     ),
 
     AGENT_NOT_LIVE,
@@ -123,13 +135,18 @@ ALERTS = (
         only_if=when.lags, begins=when.is_confirmed_without_hanging_leader, lasts=when.until_all_clear,
         needs=Context.can_see_servers,
     ),
-    AlertRow("NomadGossipUnhealthy", Topic.AGENTS, [Kind.GOSSIP_UNHEALTHY], about.agent, needs=Context.can_see_servers),
     AlertRow(
-        "NomadGossipEncryptionOff", Topic.AGENTS, [Kind.GOSSIP_UNENCRYPTED], about.agent, needs=Context.can_see_servers,
+        "NomadGossipUnhealthy", Topic.AGENTS, [Kind.GOSSIP_UNHEALTHY], about.agent,
+        pending=when.at_once, needs=Context.can_see_servers,
+    ),
+    AlertRow(
+        "NomadGossipEncryptionOff", Topic.AGENTS, [Kind.GOSSIP_UNENCRYPTED], about.agent,
+        pending=when.at_once, needs=Context.can_see_servers,
     ),
     AlertRow(
         "NomadClientsUnreachable", Topic.AGENTS, [Kind.CLIENT_UNREACHABLE, *_SILENT], about.agent,
-        only_if=when.is_unreachable, begins=when.has_stayed_unreachable, needs=Context.can_see_nodes,
+        only_if=when.is_unreachable, pending=when.is_heartbeat_due_soon, begins=when.has_stayed_unreachable,
+        takeover=NOTICE_SECONDS, needs=Context.can_see_nodes,
     ),
 
     AlertRow(
@@ -138,33 +155,43 @@ ALERTS = (
     ),
     AlertRow(
         "NomadPollFailing", Topic.AGENTS, [Kind.POLL_FAILING, *_UNDISCOVERED], about.failed_polls,
-        only_if=when.is_poll_of_live_agent, begins=when.has_outlasted_own_wait,
+        only_if=when.is_poll_of_live_agent, pending=when.after(240, at_start=60), begins=when.has_outlasted_own_wait,
     ),
-    AlertRow("NomadAclOff", Topic.AGENTS, [Kind.ACL_OFF], about.agent),
-    AlertRow("NomadCertificateExpiring", Topic.AGENTS, [Kind.CERTIFICATE_EXPIRING], about.agent),
+    AlertRow("NomadAclOff", Topic.AGENTS, [Kind.ACL_OFF], about.agent, pending=when.at_once),
+    AlertRow("NomadCertificateExpiring", Topic.AGENTS, [Kind.CERTIFICATE_EXPIRING], about.agent, pending=when.at_once),
     AlertRow(
         "NomadCertificateExpiring", Topic.AGENTS, [Kind.CERTIFICATE_EXPIRING], about.agent,
-        severity=Severity.CRITICAL, only_if=when.is_urgent,
+        severity=Severity.CRITICAL, only_if=when.is_urgent, pending=when.at_once,
     ),
     AlertRow(
         "NomadExporterCertificateExpiring", Topic.AGENTS, [Kind.EXPORTER_CERTIFICATE_EXPIRING], about.known_region,
+        pending=when.at_once,
     ),
     AlertRow(
         "NomadExporterCertificateExpiring", Topic.AGENTS, [Kind.EXPORTER_CERTIFICATE_EXPIRING], about.known_region,
-        severity=Severity.CRITICAL, only_if=when.is_urgent,
+        severity=Severity.CRITICAL, only_if=when.is_urgent, pending=when.at_once,
     ),
-    AlertRow("NomadExporterTokenExpiring", Topic.AGENTS, [Kind.TOKEN_EXPIRING, Kind.JOBS_TOKEN_EXPIRING]),
+    AlertRow(
+        "NomadExporterTokenExpiring", Topic.AGENTS, [Kind.TOKEN_EXPIRING, Kind.JOBS_TOKEN_EXPIRING],
+        pending=when.at_once,
+    ),
 
     AlertRow(
         "NomadDiscoveryFailing", Topic.AGENTS, [Kind.NOT_DISCOVERED, Kind.AGENTS_REFUSED], about.empty_regions,
-        severity=Severity.CRITICAL,
+        severity=Severity.CRITICAL, pending=when.at_once,
     ),
-    AlertRow("NomadDiscoveryFailing", Topic.AGENTS, _UNDISCOVERED, about.failing_regions, begins=when.has_lasted(600)),
+    AlertRow(
+        "NomadDiscoveryFailing", Topic.AGENTS, _UNDISCOVERED, about.failing_regions,
+        pending=when.at_once, begins=when.has_lasted(600),
+    ),
     AlertRow(
         "NomadSeedsDown", Topic.AGENTS, [Kind.DISCOVERY_FAILING], about.regions_without_seed,
-        begins=when.has_outlasted_replacement,
+        pending=when.at_once, begins=when.has_lasted(1200),
     ),
-    AlertRow("NomadAgentsRefused", Topic.AGENTS, [Kind.AGENTS_REFUSED], about.refusals, begins=when.has_lasted(600)),
+    AlertRow(
+        "NomadAgentsRefused", Topic.AGENTS, [Kind.AGENTS_REFUSED], about.refusals,
+        pending=when.at_once, begins=when.has_lasted(600),
+    ),
 
     _missing_node("NomadNodeDown", Kind.NODE_LOST),
     _missing_node("NomadNodeDisconnected", Kind.NODE_DISCONNECTED),
@@ -175,11 +202,12 @@ ALERTS = (
     ),
     AlertRow(
         "NomadClientsNotReady", Topic.NODES, _MISSING_CLIENTS, about.clients,
-        only_if=when.are_many_clients_missing, begins=when.has_lasted(600), needs=when.can_count_clients,
+        only_if=when.are_many_clients_missing, pending=when.at_once, begins=when.has_lasted(600),
+        needs=when.can_count_clients,
     ),
     AlertRow(
         "NomadClientsIneligible", Topic.NODES, [Kind.NODE_INELIGIBLE, Kind.NODE_DRAINING],
-        only_if=when.is_half_in_maintenance,
+        only_if=when.is_half_in_maintenance, pending=when.at_once,
     ),
     AlertRow("NomadDriverUnhealthy", Topic.NODES, [Kind.DRIVER_UNHEALTHY], about.node, lasts=when.until_all_clear),
     AlertRow("NomadNodeFailing", Topic.JOBS, [Kind.NODE_FAILING], about.node, lasts=when.until_all_clear),
@@ -205,9 +233,12 @@ ALERTS = (
     _job("NomadCriticalJobStopped", Kind.CRITICAL_JOB_STOPPED),
     AlertRow(
         "NomadJobsUnread", Topic.SERVERS, [Kind.JOBS_UNREAD, Kind.POLL_FAILING], about.unread_jobs,
-        only_if=when.has_leader, begins=when.has_lasted(600),
+        only_if=when.has_leader, pending=when.at_once, begins=when.has_lasted(600),
     ),
-    AlertRow("NomadJobsIncomplete", Topic.JOBS, [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN]),
+    AlertRow(
+        "NomadJobsIncomplete", Topic.JOBS, [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN],
+        pending=when.at_once,
+    ),
 )
 # fmt: on
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from nomad_exporter.base.clock import Instant
@@ -10,6 +10,7 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.record import alert_subjects
 from nomad_exporter.problems.record.alert import Alert, AlertKey, Labels
 from nomad_exporter.problems.record.alert_candidates import Candidate, find_candidates
+from nomad_exporter.problems.record.alert_conditions import Age
 from nomad_exporter.problems.record.alert_context import Context
 from nomad_exporter.problems.record.alert_judgements import (
     Judgement,
@@ -17,6 +18,7 @@ from nomad_exporter.problems.record.alert_judgements import (
     find_judgements,
     find_seen,
     is_blind,
+    judgement_of_job,
     places_of,
     scope_of,
 )
@@ -24,6 +26,12 @@ from nomad_exporter.problems.record.alert_table import JOB_ALERTS
 
 SETTLE_SECONDS = 105.0
 """How long a new exporter needs to find the faults that are older than itself. A hanging leader takes 90 seconds."""
+
+FIRST_POLLS_SECONDS = 60.0
+"""A fault that a new exporter finds within this time was probably there before."""
+
+OVERLAP_SECONDS = 75.0
+"""For how long a due alert also stays pending. If the clock is behind, the rules need two samples of a series."""
 
 ENDED_SECONDS = 600.0
 """For how long the exporter says that an alert has ended, so that Prometheus hears it although scrapes fail."""
@@ -46,6 +54,21 @@ class Alerts:
         """The ``due_at`` of each alert that has begun, by its labels."""
         return {alert.labels: alert.due_at for alert in self.by_key.values() if alert.has_begun}
 
+    @property
+    def pending(self) -> Mapping[Labels, float]:
+        """The ``due_at`` of each alert for which the rule waits, by its labels."""
+        return _pending(self.by_key.values(), self.at)
+
+    @property
+    def last_clear(self) -> Mapping[Judgement, float]:
+        """The Unix time at which each recent alert about a job was last known not to be due.
+
+        What a predecessor said before that time was about another fault, whose labels may differ.
+        """
+        begun = {each.labels: each.first_seen for each in self.by_key.values() if each.has_begun and not each.is_old}
+        by_time = sorted({**self.ended, **begun}.items(), key=lambda item: item[1].wall)
+        return {judgement: at.wall for labels, at in by_time if (judgement := judgement_of_job(labels))}
+
 
 def next_alerts(before: Alerts, context: Context) -> Alerts:
     """Return the alerts after a step of the record."""
@@ -56,8 +79,9 @@ def next_alerts(before: Alerts, context: Context) -> Alerts:
         if key not in by_key and (lasting := _without_problem(key, alert, context)):
             by_key[key] = lasting
 
-    due = {alert.labels for alert in by_key.values()}
-    ended = {**before.ended, **dict.fromkeys(before.due, now)}
+    due = {alert.labels for alert in by_key.values() if alert.has_begun}
+    due.update(_pending(by_key.values(), now))
+    ended = {**before.ended, **dict.fromkeys([*before.due, *before.pending], now)}
     ended = {labels: at for labels, at in ended.items() if labels not in due and now.since(at) < ENDED_SECONDS}
 
     is_settled = now.since(before.started) >= SETTLE_SECONDS
@@ -72,6 +96,14 @@ def next_alerts(before: Alerts, context: Context) -> Alerts:
     )
 
 
+def _pending(alerts: Iterable[Alert], now: Instant) -> Mapping[Labels, float]:
+    return {
+        (*alert.labels, ("pending", "true")): alert.due_at
+        for alert in alerts
+        if alert.pending_at and now.since(alert.pending_at) < OVERLAP_SECONDS
+    }
+
+
 def _with_problem(key: AlertKey, candidate: Candidate, before: Alerts, context: Context) -> Alert:
     """Return an alert that has a problem now."""
     now = context.situation.now
@@ -81,11 +113,18 @@ def _with_problem(key: AlertKey, candidate: Candidate, before: Alerts, context: 
         places = places_of(key.row, key.region, context)
         is_old = not places or not before.seen.issuperset(places)
         alert = Alert(problem, now, is_old)
-    labels = alert.labels
-    if not labels and key.row.begins(problem, context, now.since(alert.first_seen) * context.speed):
-        labels = _labels_of(key, candidate.subject, context)
-    due_at = (alert.due_at or now.wall) if is_blind(key, context) else now.wall
-    return Alert(problem, alert.first_seen, alert.is_old, labels, due_at)
+    due_at = alert.due_at if alert.has_begun and is_blind(key, context) else now.wall
+    alert = alert._replace(problem=problem, due_at=due_at)
+    if alert.has_begun:
+        return alert
+
+    seconds = now.since(alert.first_seen) * context.speed
+    age = Age(seconds, is_from_start=alert.first_seen.since(before.started) < FIRST_POLLS_SECONDS)
+    is_pending = key.row.pending is not None and key.row.pending(problem, context, age)
+    is_taken_over = is_pending and alert.is_old and seconds >= key.row.takeover
+    begins = is_taken_over or key.row.begins(problem, context, seconds)
+    labels = _labels_of(key, candidate.subject, context) if begins or is_pending else ()
+    return alert._replace(labels=labels, has_begun=begins, pending_at=now if is_pending else None)
 
 
 def _without_problem(key: AlertKey, alert: Alert, context: Context) -> Alert | None:
@@ -99,7 +138,7 @@ def _without_problem(key: AlertKey, alert: Alert, context: Context) -> Alert | N
     if alert.has_begun and (is_job_unread or is_blind(key, context)):
         return alert
     if key.row.lasts(alert.problem, context):
-        return alert._replace(due_at=context.situation.now.wall)
+        return alert._replace(due_at=context.situation.now.wall, pending_at=None)
     return None
 
 

@@ -14,6 +14,7 @@ from nomad_sim.job_faults import behave, deploy
 from nomad_sim.model.jobs.catalogue import API, BACKUP, CART, MIGRATE, PAYMENTS, TOO_BIG
 from nomad_sim.model.jobs.specs import Behavior, Key
 from tests.simulation.machines import new_id
+from tests.simulation.scrapes import spans
 from tests.simulation.stories import (
     EXPORTER_DOWN,
     NO_LEADER,
@@ -420,6 +421,24 @@ def test_change_of_the_cause_is_one_alert(moved, name):
     expected = {"NomadNodeDown c1": Once(4, 6), "NomadJobDown web": Once(4, 16)}
 
     assert deviations(alert_minutes(WATCHERS[name](moved)), expected) == {}
+
+
+@pytest.mark.ci
+def test_new_fault_does_not_get_the_labels_that_a_predecessor_gave_to_an_earlier_fault():
+    with new_story(clients=1) as story:
+        story.start("steady", config(muted_jobs=["shop/*", "default/[!w]*"]))
+        story.watch_until(FAULT)
+        story.cluster.kill("c1")
+        story.watch_until(6)
+        story.cluster.start("c1")
+        story.exporters["steady"].start("new:9441")
+        story.watch_until(16)
+        inject(story, "crash-loop")
+        story.watch_until(20)
+
+    alerts = [span.labels for span in spans(story.scrapes().steady.alerts())]
+
+    assert [alert["nomad_fault"] for alert in alerts if alert["alertname"] == "NomadJobDown"] == ["clients", "job"]
 
 
 @pytest.fixture(scope="module")

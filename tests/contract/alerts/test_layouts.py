@@ -10,8 +10,9 @@ from functools import cache
 
 import pytest
 
+from nomad_sim.model.cluster import Cluster
 from tests.simulation import lasting
-from tests.simulation.faults import Fault, drained_and_removed, isolated, killed
+from tests.simulation.faults import Fault, done, drained_and_removed, isolated, killed
 from tests.simulation.lasting import S1, S2, S3, SERVERS, START, alerts_of
 from tests.simulation.scrapes import Scrapes, describe
 from tests.simulation.watched import WatchedCluster, discovering, listing, machines
@@ -231,7 +232,7 @@ COMPARISONS = {
 
 @pytest.mark.full
 @pytest.mark.parametrize("name", COMPARISONS)
-def test_rules_compare_the_exporters_on_the_servers_although_a_scrape_fails(name):
+def test_rules_compare_the_exporters_on_the_servers_although_a_scrape_fails_and_all_vanish(name):
     incident = lasting.INCIDENTS[name]
     with WatchedCluster(incident.site.setups) as watched, ExitStack() as repairs:
         exporters = [watched.start_exporter(listing([setup], token=MONITOR), setup.name) for setup in watched.setups]
@@ -240,8 +241,40 @@ def test_rules_compare_the_exporters_on_the_servers_although_a_scrape_fails(name
             repairs.enter_context(fault(watched))
         watched.watch(incident.all_fire + 6 - START)
     scrapes = sum((exporter.scrapes for exporter in exporters), Scrapes())
+    much_later = watched.minute + 15
 
-    alerts = alerts_of(scrapes.failing({incident.all_fire + 2})).values()
+    alerts = alerts_of(scrapes.failing({incident.all_fire + 2}), much_later).values()
 
-    assert {span.labels["alertname"] for span in alerts if span.last == watched.minute} >= COMPARISONS[name]
-    assert {describe(span.labels) for span in alerts if span.labels["severity"] == "critical"} <= set(incident.alerts)
+    assert {span.labels["alertname"] for span in alerts if span.last == much_later} >= COMPARISONS[name]
+    pages = {describe(span.labels) for span in alerts if span.labels["severity"] == "critical"}
+    assert pages - set(incident.alerts) == {"NomadExporterDown critical"}
+
+
+@pytest.mark.full
+def test_client_that_does_not_answer_its_own_exporter_but_sends_heartbeats_is_unreachable():
+    incident = Incident(lambda name: done(Cluster.block_http, Cluster.unblock_http, name), ("c1",), NOTHING)
+
+    assert set(alerts_of(scrapes_in("on each node", incident))) == {"NomadClientsUnreachable nodes"}
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(("has_successor", "expected"), [(False, ["NomadAgentNotLive"]), (True, [])])
+def test_client_that_vanishes_with_its_exporter_is_missed_although_another_has_its_name(has_successor, expected):
+    setups = machines(servers=1, clients=1)
+    first = lasting.healthy(lasting.Site(setups, listing(setups[1:])), 30)
+    scrapes = first + first.until(15).labelled(instance="second:9441")
+    if has_successor:
+        scrapes += first.since(18).labelled(instance="new:9441")
+
+    assert [span.labels["alertname"] for span in alerts_of(scrapes).values()] == expected
+
+
+@pytest.mark.full
+def test_outage_of_the_exporters_on_all_clients_says_nothing_about_the_clients():
+    setups = machines(servers=1, clients=2)
+    sites = {setup.name: lasting.Site(setups, listing([setup])) for setup in setups[1:]}
+    scrapes = sum((lasting.healthy(site, 28).labelled(instance=name) for name, site in sites.items()), Scrapes())
+
+    alerts = alerts_of(scrapes.failing(range(8, 22))).values()
+
+    assert {span.labels["alertname"] for span in alerts} == {"NomadExporterDown"}

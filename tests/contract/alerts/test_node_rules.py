@@ -268,6 +268,22 @@ def test_loss_and_replacement_of_many_ephemeral_clients_do_not_make_another_loss
 
 
 @pytest.mark.full
+def test_page_about_most_clients_ends_with_their_alerts_although_an_ephemeral_client_stays_lost():
+    lasting = ("lost1", "lost2", "lost3")
+    with Fleet("w", "spot", *lasting) as fleet:
+        fleet.start("steady")
+        fleet.watch_until(FAULT)
+        each(fleet.cluster.kill, "spot", *lasting)
+        fleet.watch_until(9)
+        each(fleet.cluster.start, *lasting)
+        fleet.watch_until(14)
+
+    minutes = node_alerts(fleet.scrapes().steady)
+
+    assert minutes["critical NomadClientsNotReady"] == minutes["NomadNodeDown lost1"]
+
+
+@pytest.mark.full
 def test_client_that_dies_together_with_the_leader_is_not_called_unreachable():
     with Fleet("c1", servers=3) as fleet:
         fleet.start("steady")

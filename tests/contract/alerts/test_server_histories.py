@@ -34,9 +34,12 @@ from tests.simulation.lasting import (
     observe,
 )
 from tests.simulation.machines import OWN_NETWORK, namesake_setup, server_setup
-from tests.simulation.scrapes import Scrapes, describe
+from tests.simulation.scrapes import Scrapes, describe, told
 from tests.simulation.watched import WatchedCluster, WatchedExporter, listing, machines
 from tests.support.clusters import leader
+from tests.support.rule_tests import for_tests
+from tests.support.sim_requests import MONITOR
+from tools.rules import RULES
 
 pytestmark = [
     pytest.mark.ci,
@@ -169,6 +172,23 @@ def test_loss_of_both_exporters_does_not_raise_what_the_partner_has_contradicted
     alerts = alerts_of(exporter.scrapes + healthy(LISTED, watched.minute), watched.minute + 8)
 
     assert {alert for alert in alerts if "servers" in alert} == set()
+    assert alerts["NomadPollFailing timeout"].last == watched.minute + 8
+
+
+@full
+def test_partner_still_contradicts_after_a_restart_that_has_left_a_pending_alert(watched, exporter):
+    partner = watched.start_exporter(LISTED.config, "e2:9441")
+    watched.watch(2.7)
+    with killed(S2, S3)(watched):
+        watched.watch(0.3)
+    partner.start()
+    watched.watch(5)
+    exporter.cut_off.update(SERVERS)
+    watched.watch(6)
+
+    alerts = alerts_of(exporter.scrapes + partner.scrapes, watched.minute + 8)
+
+    assert {alert for alert in alerts if "critical" in alert} == {"NomadExporterDown critical"}
 
 
 @full
@@ -284,22 +304,65 @@ def test_agent_that_died_while_its_exporter_was_away_keeps_its_region(agent, min
     assert [alert.get("nomad_region") for alert in alerts if "agent" in alert] == ["global"]
 
 
-@full
-@pytest.mark.parametrize("name", ["isolated server", "overloaded server", "two dead clients and a firewall"])
-def test_rollout_delays_a_waiting_alert_by_no_more_than_it_has_waited(name):
+@pytest.mark.parametrize(
+    ("name", "minutes"),
+    [
+        ("isolated server", 6),
+        pytest.param("overloaded server", 6, marks=full),
+        pytest.param("two dead clients and a firewall", 6, marks=full),
+        pytest.param("client outside the allowed networks", 6, marks=full),
+        pytest.param("lost region", 2, marks=full),
+        pytest.param("ACLs off and certificates on their last day", 1, marks=full),
+    ],
+)
+def test_restart_delays_no_pending_alert_and_a_later_outage_ends_none(name, minutes):
     incident = INCIDENTS[name]
     with WatchedCluster(incident.site.setups) as watched, ExitStack() as repairs:
-        old = watched.start_exporter(incident.site.config)
+        exporter = watched.start_exporter(incident.site.config)
         watched.watch(START)
         for fault in incident.faults:
             repairs.enter_context(fault(watched))
-        watched.watch(6)
-        new = watched.start_exporter(incident.site.config)
-        watched.watch(1)
-        old.stop(is_target=False)
-        watched.watch(incident.all_fire + 6 - watched.minute)
+        watched.watch(minutes + 0.5)
+        exporter.start("new:9441")
+        watched.watch(incident.all_fire + 3 - watched.minute)
+    much_later = watched.minute + 10
 
-    assert set(alerts_of(old.scrapes.labelled(pod="a") + new.scrapes.labelled(pod="b"))) == set(incident.alerts)
+    alerts = alerts_of(exporter.scrapes, much_later)
+
+    for alert, delays in incident.alerts.items():
+        assert alerts[alert].first <= START + delays.start, alert
+        assert alerts[alert].last == much_later, alert
+
+
+def test_alert_that_begins_just_after_the_loss_of_its_exporter_is_held():
+    scrapes = observe(LISTED, 9, killed(S3))
+
+    assert alerts_of(scrapes, 20)["NomadServerFailed s3.global servers"].last == 20
+
+
+def test_election_that_an_exporter_has_seen_just_before_its_restart_pages_nobody(watched, exporter):
+    watched.watch(0.7)
+    with killed(S2, S3)(watched):
+        watched.watch(0.3)
+    exporter.start()
+    watched.watch(5)
+
+    assert 'due_timestamp_seconds{alert="NomadNoLeader"' in exporter.scrapes[START].body
+    assert pages(exporter.scrapes) == set()
+
+
+def test_changed_for_replaces_the_whole_wait():
+    rules = [for_tests(RULES.read_text().replace("for: 20m", "for: 2m"))]
+
+    alerts = told(observe(LISTED, 4, killed(S3)).alerts(rules=rules))
+
+    assert alerts["NomadNoFailureTolerance servers"].first == START + 3
+
+
+def test_polls_that_fail_from_the_start_are_told_sooner():
+    alerts = alerts_of(observe(SECURED, 3, faults.revoked(MONITOR), start=0))
+
+    assert [span.labels["alertname"] for span in alerts.values()] == ["NomadPollFailing"]
 
 
 # Agents that come and go.

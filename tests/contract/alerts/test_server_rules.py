@@ -158,14 +158,16 @@ CONTRADICTED = {
 }
 
 
-def beside_healthy_partner(name: str) -> Mapping[str, Span]:
+def beside_healthy_partner(name: str, until: int = 0) -> Mapping[str, Span]:
     incident = INCIDENTS[name]
-    return alerts_of(play(name).steady.until(incident.repair) + healthy(incident.site, incident.repair))
+    return alerts_of(play(name).steady.until(incident.repair) + healthy(incident.site, incident.repair), until)
 
 
 @incidents(CONTRADICTED)
-def test_partner_that_sees_no_fault_prevents_the_alert(name):
-    names = {span.labels["alertname"] for span in beside_healthy_partner(name).values()}
+def test_partner_that_sees_no_fault_prevents_the_alert_even_if_both_vanish(name):
+    much_later = INCIDENTS[name].repair + 25
+
+    names = {span.labels["alertname"] for span in beside_healthy_partner(name, much_later).values()}
 
     assert names & CONTRADICTED[name] == set()
 

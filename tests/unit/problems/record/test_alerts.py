@@ -51,7 +51,7 @@ class Run:
     @property
     def due_lines(self):
         lines = render_alerts(self.alerts, Format.TEXT).decode().splitlines()
-        return [line for line in lines if line.startswith("nomad_alert_due")]
+        return [line for line in lines if line.startswith("nomad_alert_due") and "pending=" not in line]
 
 
 def settled():
@@ -99,6 +99,17 @@ def test_only_a_fault_that_is_older_than_the_exporter_leaves_a_doubt_while_it_wa
     assert "NomadAgentNotLive" in restarted.see(ONE_DEAD, STEP).judged
 
 
+def test_pending_series_outlasts_the_beginning_by_a_scrape_and_then_ends():
+    acl_off = problem(Kind.ACL_OFF, name="c1")
+    run = settled().see(HEALTHY, acl_off.wait, acl_off)
+    [labels] = run.alerts.pending
+
+    assert run.due == {}
+    assert run.see(HEALTHY, 60, acl_off).due.keys() == {"NomadAclOff"}
+    assert labels in run.alerts.pending
+    assert labels in run.see(HEALTHY, 30, acl_off).alerts.ended
+
+
 def test_blind_exporter_keeps_an_alert_with_the_time_of_its_last_look():
     run = settled().see(TWO_DEAD, 60)
     last_look = run.now.wall
@@ -133,6 +144,7 @@ def test_vague_problem_is_told_only_while_no_alert_about_the_servers_explains_it
 
     assert "NomadOtherProblem" in settled().see(HEALTHY, 900, unread).due
     assert "NomadOtherProblem" not in settled().see(ONE_DEAD, 900, unread).due
+    assert "NomadOtherProblem" in settled().see(HEALTHY, 900, unread, problem(Kind.CERTIFICATE_EXPIRING)).due
 
 
 def test_server_that_returns_just_before_the_quorum_shares_the_all_clear_of_the_others():
