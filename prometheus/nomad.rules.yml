@@ -73,7 +73,7 @@ groups:
           )
           unless on (job, nomad_cluster, nomad_region) (
             (last_over_time(nomad_cluster_has_leader[3m]) == 1 or max_over_time(nomad_cluster_has_leader[30s]) == 1)
-            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert=~"NomadQuorumLost|NomadNoLeader"}
+            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert=~"NomadQuorumLost|NomadNoLeader", pending=""}
             # Only an exporter that can count the voters sees that a leader commits nothing.
             unless on (job, nomad_cluster, nomad_region) max by (job, nomad_cluster, nomad_region) (
               last_over_time(nomad_cluster_failure_tolerance[3m]) and last_over_time(nomad_cluster_has_leader[3m]) == 1
@@ -442,8 +442,8 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has fewer voters than its
-            bootstrap_expect.
+            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has fewer voters
+            {{ with printf `max(sum without (health) (nomad_cluster_voters{job=%q, nomad_cluster=%q, nomad_region=%q}))` $labels.job $labels.nomad_cluster $labels.nomad_region | query }}({{ . | first | value }}) {{ end }}than its bootstrap_expect.
           description: >-
             A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server.
             First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
@@ -962,7 +962,8 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            At least half of the running clients of
+            {{ with printf `max(sum without (eligible) (nomad_cluster_nodes{status="ready", eligible="false", job=%q, nomad_cluster=%q, nomad_region=%q}) / sum without (eligible) (nomad_cluster_nodes{status="ready"}))` $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value | humanizePercentage }}{{ else }}At least half{{ end }}
+            of the running clients of
             {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are ineligible or draining, so they take no new
             allocations.
           description: >-
@@ -1206,7 +1207,9 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The exporter refuses to poll some of the agents of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }},
+            The exporter refuses to poll
+            {{ with printf `max(nomad_exporter_discovery_refused_agents{job=%q, nomad_cluster=%q, nomad_region=%q, reason=%q}) > 0` $labels.job $labels.nomad_cluster $labels.nomad_region $labels.reason | query }}{{ . | first | value }}{{ else }}some{{ end }}
+            of the agents of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }},
             with the reason {{ $labels.reason }}.
           description: >-
             The exporter sends these agents no token. Find out whose they are before you allow them.

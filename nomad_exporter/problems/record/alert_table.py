@@ -50,12 +50,13 @@ class AlertRow:
 
     begins: when.Beginning = when.is_confirmed
     pending: when.Pending | None = None
-    """From when the ``for`` of the rule counts, if it has one. That count survives a restart of the exporter."""
+    """When the rule starts to count its ``for``. Prometheus keeps counting while the exporter restarts."""
 
     takeover: float = 105.0
     """The seconds after which a new exporter calls a pending alert due, if the fault may be older than itself.
 
-    The rule has counted the predecessor's time, too, so it may already fire. Only a due alert outlasts a blind spell.
+    The rule has counted the predecessor's time, too, so it may already fire. A pending alert would then end as soon as
+    the exporter cannot see the fault.
     """
 
     lasts: when.Condition = when.never

@@ -31,7 +31,10 @@ FIRST_POLLS_SECONDS = 60.0
 """A fault that a new exporter finds within this time was probably there before."""
 
 OVERLAP_SECONDS = 75.0
-"""For how long a due alert also stays pending. If the clock is behind, the rules need two samples of a series."""
+"""For how long a due alert also stays pending.
+
+If the exporter's clock is behind, the rules believe a new series only at its second scrape. A gap would restart a wait.
+"""
 
 ENDED_SECONDS = 600.0
 """For how long the exporter says that an alert has ended, so that Prometheus hears it although scrapes fail."""
@@ -80,9 +83,9 @@ def next_alerts(before: Alerts, context: Context) -> Alerts:
             by_key[key] = lasting
 
     due = {alert.labels for alert in by_key.values() if alert.has_begun}
-    due.update(_pending(by_key.values(), now))
+    active = due | _pending(by_key.values(), now).keys()
     ended = {**before.ended, **dict.fromkeys([*before.due, *before.pending], now)}
-    ended = {labels: at for labels, at in ended.items() if labels not in due and now.since(at) < ENDED_SECONDS}
+    ended = {labels: at for labels, at in ended.items() if labels not in active and now.since(at) < ENDED_SECONDS}
 
     is_settled = now.since(before.started) >= SETTLE_SECONDS
     seen = find_seen(before.seen, context) if is_settled else before.seen

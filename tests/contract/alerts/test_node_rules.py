@@ -363,7 +363,7 @@ def test_maintenance_of_half_the_running_clients_is_a_warning_after_two_hours():
 
     [(_, annotations)] = scrapes.texts(["NomadClientsIneligible"], 126, WITH_EPHEMERAL)
     assert node_alerts(scrapes) == {"NomadClientsIneligible": [range(FAULT + 121, 127)]}
-    assert annotations["summary"].startswith("At least half of the running clients of default/global are ineligible")
+    assert annotations["summary"].startswith("50% of the running clients of default/global are ineligible")
     assert annotations["description"].startswith("Among them: draining, ineligible. ")
 
 

@@ -165,6 +165,21 @@ def test_exporter_that_is_cut_off_pages_only_without_a_partner(watched, exporter
 
 
 @full
+def test_election_that_the_partner_sees_does_not_confirm_an_exporter_that_is_cut_off(watched, exporter):
+    partner = watched.start_exporter(LISTED.config, "e2:9441")
+    exporter.cut_off.update(SERVERS)
+    watched.watch(4.7)
+    with killed(S2, S3)(watched):
+        watched.watch(0.3)
+    partner.start()
+    watched.watch(3)
+
+    after_election = (exporter.scrapes + partner.scrapes).alerts().get(START + 6, [])
+
+    assert QUORUM_LOST not in map(describe, after_election)
+
+
+@full
 def test_loss_of_both_exporters_does_not_raise_what_the_partner_has_contradicted(watched, exporter):
     exporter.cut_off.update(SERVERS)
     watched.watch(6)

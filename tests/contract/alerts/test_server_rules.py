@@ -277,6 +277,8 @@ TEXTS = {
         "NomadAgentNotLive": ("Server s2 does not respond", "The agent, its machine or the network"),
     },
     "most clients dead": {"NomadClientsNotReady": ("3 of 4 clients of default/global", "Among them: c")},
+    "dead server": {"NomadVotersMissing": ("has fewer voters (2) than its", "First look:")},
+    "client outside the allowed networks": {"NomadAgentsRefused": ("poll 1 of the agents", "First look:")},
     "blocked leader": {"NomadLeaderHangs": ("No follower reaches the leader", "4647")},
     "connection limit": {"NomadPollFailing": ("http_max_conns_per_client", "First look:")},
 }
