@@ -171,6 +171,7 @@ def test_election_that_the_partner_sees_does_not_confirm_an_exporter_that_is_cut
     watched.watch(4.7)
     with killed(S2, S3)(watched):
         watched.watch(0.3)
+    watched.watch(0.5)  # The next process must not see the election, or it would end the pending alert.
     partner.start()
     watched.watch(3)
 
@@ -196,6 +197,7 @@ def test_partner_still_contradicts_after_a_restart_that_has_left_a_pending_alert
     watched.watch(2.7)
     with killed(S2, S3)(watched):
         watched.watch(0.3)
+    watched.watch(0.5)  # The next process must not see the election, or it would end the pending alert.
     partner.start()
     watched.watch(5)
     exporter.cut_off.update(SERVERS)
@@ -359,6 +361,7 @@ def test_election_that_an_exporter_has_seen_just_before_its_restart_pages_nobody
     watched.watch(0.7)
     with killed(S2, S3)(watched):
         watched.watch(0.3)
+    watched.watch(0.5)  # The next process must not see the election, or it would end the pending alert.
     exporter.start()
     watched.watch(5)
 
