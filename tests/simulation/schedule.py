@@ -126,7 +126,9 @@ class SimulatedSchedule:
 
     def _alias(self, name: str) -> str:
         if self._chance is None:
-            return name
+            # The name of a discovery ends with a hash, which differs between runs of the tests.
+            is_discovery = name.startswith("discovery of ")
+            return self._aliases.setdefault(name, f"discovery {len(self._aliases)}") if is_discovery else name
         if name not in self._aliases:
             # The phases of similar names would be related, because they are a checksum.
             self._aliases[name] = str(hash((self._chance, len(self._aliases))))

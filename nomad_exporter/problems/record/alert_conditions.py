@@ -246,7 +246,9 @@ def _may_be_long_gone(problem: Problem, context: Context) -> bool:
     snapshot = context.snapshots.get((problem.region.cluster, problem.name))
     if snapshot is None or snapshot[HEALTH].answered:
         return False
-    return context.nodes_of(problem.region) is None and not context.has_leader(problem.region)
+    # After the return of the leader, the list of nodes takes until the next read.
+    is_outage = not context.has_leader(problem.region) or bool(context.uncleared(problem.region, *OUTAGES))
+    return is_outage and context.nodes_of(problem.region) is None
 
 
 def is_heartbeat_due_soon(problem: Problem, context: Context, age: Age) -> bool:

@@ -1,5 +1,6 @@
 """The alerts about clients, from real exporters: fleets that change, hide behind NAT, or share names."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -231,6 +232,23 @@ MOST = {
 @pytest.mark.parametrize("name", ["one exporter", "restart", "restart at a new address"])
 def test_loss_of_most_clients_is_critical_and_a_loss_of_the_leader_changes_no_alert(most, name):
     assert deviations(node_alerts(WATCHERS[name](most)), MOST, [NO_LEADER]) == {}
+
+
+def test_lost_client_gets_no_other_alert_between_the_return_of_the_leader_and_the_first_list_of_nodes():
+    with Fleet("w", "lost", servers=3) as fleet:
+        fleet.cluster.kill("lost")
+        fleet.watch(1)
+        fleet.separate_servers()
+        fleet.watch(1)
+        fleet.start("late")
+        fleet.watch(6)
+        fleet.reunite_servers()
+        fleet.watch(3)
+
+    # The page also has the alerts that were due only between two scrapes.
+    due = re.findall(r'due_timestamp_seconds\{alert="(\w+)".*agent="lost"', fleet.scrapes().late[-1].body)
+
+    assert due == ["NomadNodeDown"]
 
 
 def test_reboot_of_most_clients_and_short_faults_of_one_after_the_other_raise_nothing():
