@@ -83,13 +83,23 @@ def is_drain_in_doubt(job: ListedJob, groups: Iterable[Group], answers: Answers)
 
 def _counted_group(job: ListedJob, name: str, counts: GroupScale, answers: Answers) -> Group:
     group = _from_summary(job, name, answers)
-    group = replace(group, wanted=counts.desired, running=counts.running, unhealthy=counts.unhealthy)
+    starting = max(group.starting, _count_newly_pending(group, counts))
+    group = replace(group, wanted=counts.desired, running=counts.running, starting=starting, unhealthy=counts.unhealthy)
     specification = answers.facts.specifications.of(job)
     if specification:
         group = replace(group, check_providers=specification.check_providers.get(group.name, frozenset()))
     if job.kind is JobKind.SYSTEM:
         group = _of_system_job(job, group, counts, answers)
     return _with_allocations(group, job, answers)
+
+
+def _count_newly_pending(listed: Group, counts: GroupScale) -> int:
+    """Return how many allocations ran when the jobs were listed, and are pending in the newer ``counts``.
+
+    An allocation is pending for a moment between its prestart task and its main tasks.
+    """
+    connected = counts.placed - listed.disconnected
+    return max(0, min(listed.running or 0, connected) - counts.running)
 
 
 def _of_system_job(job: ListedJob, group: Group, counts: GroupScale, answers: Answers) -> Group:

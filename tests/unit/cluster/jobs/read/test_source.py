@@ -452,3 +452,10 @@ def test_negative_count_leaves_the_job_unread(server, count):
     server.put("web", scale={count: -1})
     jobs = server.read()
     assert (unread(jobs), jobs.failure.reason) == (["web"], FailureReason.DECODE)
+
+
+@pytest.mark.parametrize(("summary", "starting"), [({"Running": 1}, 1), ({"Starting": 1}, 1), ({"Unknown": 1}, 0)])
+def test_allocation_that_pauses_between_the_list_and_the_counts_is_starting(server, summary, starting):
+    server.put("web", summary=summary, scale={"Running": 0, "Placed": 1, "Healthy": 0})
+    [group] = server.read_job("web").groups
+    assert (group.running, group.starting) == (0, starting)
