@@ -351,7 +351,10 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Several servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} claim to be the leader. Each
+            {{ with printf `count(group by (agent, member) (nomad_agent_info{job=%q, nomad_cluster=%q, nomad_region=%q}
+            and on (job, instance, nomad_cluster, agent) (nomad_agent_leader == 1 and nomad_agent_leader_reachable == 1))) > 1`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}Several{{ end }}
+            servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} claim to be the leader. Each
             of them may place the same Nomad jobs.
           description: >-
             Either two clusters have this name, or the cluster was bootstrapped twice. Stop no server before you know which
@@ -396,7 +399,10 @@ groups:
         annotations:
           summary: >-
             Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has changed or lost its leader
-            at least four times in half an hour.
+            {{ with printf `max(increase(nomad_agent_leader_changes_total[30m]) + increase(nomad_agent_leader_losses_total[30m])
+            and on (job, instance, nomad_cluster, agent) nomad_agent_info{job=%q, nomad_cluster=%q, nomad_region=%q}) >= 4`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value | printf "%.0f" }}{{ else }}at least four{{ end }}
+            times in half an hour.
           description: >-
             A server or its network may be too slow for Raft. Restart no server, because that can cause another election.
             First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`,
@@ -484,8 +490,11 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            One server of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} knows more
-            alive servers than another.
+            One server of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} knows
+            {{ with printf `max(nomad_agent_members{status="alive"}
+            and on (job, instance, nomad_cluster, nomad_region, agent) nomad_agent_info{job=%q, nomad_cluster=%q, nomad_region=%q})`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}several{{ end }}
+            alive servers, but another server knows fewer.
           description: >-
             The servers may not reach each other on port 4648, or may have different gossip keys.
             First look: `nomad server members` on each server.
@@ -525,7 +534,10 @@ groups:
             Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} misses
             gossip probes, and may report healthy servers as failed.
           description: >-
-            Its gossip health score has stayed above 0. First look: `uptime` and `netstat -su` on this server,
+            Its gossip health score is
+            {{ with printf `min(last_over_time(nomad_agent_serf_health_score{job=%q, nomad_cluster=%q, agent=%q}[3m]) > 0)`
+            $labels.job $labels.nomad_cluster $labels.agent | query }}{{ . | first | value }}{{ else }}at least 1{{ end }},
+            and 0 is healthy. First look: `uptime` and `netstat -su` on this server,
             for its load and its lost UDP packets.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadGossipUnhealthy'
 
@@ -1313,7 +1325,7 @@ groups:
             and on (job, instance) last_over_time(nomad_exporter_build_info[90s] offset 2m)
           )
 
-      # While all exporters are away: a minute before the last comparison. Results after that time are held.
+      # This exists only while all exporters are away. An alert keeps a comparison that is newer than this time.
       - record: nomad_internal:exporters_away:timestamp
         expr: last_over_time(nomad_internal:can_compare:timestamp[3h]) - 60 unless nomad_internal:can_compare:timestamp
 

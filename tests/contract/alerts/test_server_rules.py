@@ -279,6 +279,10 @@ TEXTS = {
     "most clients dead": {"NomadClientsNotReady": ("3 of 4 clients of default/global", "Among them: c")},
     "dead server": {"NomadVotersMissing": ("has fewer voters (2) than its", "First look:")},
     "client outside the allowed networks": {"NomadAgentsRefused": ("poll 1 of the agents", "First look:")},
+    "isolated server": {"NomadServersNotConverging": ("knows 2 alive servers", "4648")},
+    "overloaded server": {"NomadGossipUnhealthy": ("misses gossip probes", "score is 3, and 0")},
+    "server that starts its own cluster": {"NomadTwoLeaders": ("2 servers of default/global", "Stop no server")},
+    "unstable network": {"NomadLeaderFlapping": ("its leader 10 times", "Restart no server")},
     "blocked leader": {"NomadLeaderHangs": ("No follower reaches the leader", "4647")},
     "connection limit": {"NomadPollFailing": ("http_max_conns_per_client", "First look:")},
 }
