@@ -71,6 +71,15 @@ def pages(scrapes: Scrapes) -> set[str]:
     return {span.labels["alertname"] for span in alerts_of(scrapes).values() if span.labels["severity"] == "critical"}
 
 
+def restart_after_election(watched: WatchedCluster, exporter: WatchedExporter) -> None:
+    """Let the next scrape of an exporter fall into an election, and then restart that exporter."""
+    watched.watch(0.7)
+    with killed(S2, S3)(watched):
+        watched.watch(0.3)
+    watched.watch(0.5)  # The next process must not see the election, or it would end the pending alert.
+    exporter.start()
+
+
 # No fault.
 
 
@@ -168,11 +177,8 @@ def test_exporter_that_is_cut_off_pages_only_without_a_partner(watched, exporter
 def test_election_that_the_partner_sees_does_not_confirm_an_exporter_that_is_cut_off(watched, exporter):
     partner = watched.start_exporter(LISTED.config, "e2:9441")
     exporter.cut_off.update(SERVERS)
-    watched.watch(4.7)
-    with killed(S2, S3)(watched):
-        watched.watch(0.3)
-    watched.watch(0.5)  # The next process must not see the election, or it would end the pending alert.
-    partner.start()
+    watched.watch(4)
+    restart_after_election(watched, partner)
     watched.watch(3)
 
     after_election = (exporter.scrapes + partner.scrapes).alerts().get(START + 6, [])
@@ -194,11 +200,8 @@ def test_loss_of_both_exporters_does_not_raise_what_the_partner_has_contradicted
 @full
 def test_partner_still_contradicts_after_a_restart_that_has_left_a_pending_alert(watched, exporter):
     partner = watched.start_exporter(LISTED.config, "e2:9441")
-    watched.watch(2.7)
-    with killed(S2, S3)(watched):
-        watched.watch(0.3)
-    watched.watch(0.5)  # The next process must not see the election, or it would end the pending alert.
-    partner.start()
+    watched.watch(2)
+    restart_after_election(watched, partner)
     watched.watch(5)
     exporter.cut_off.update(SERVERS)
     watched.watch(6)
@@ -358,11 +361,7 @@ def test_alert_that_begins_just_after_the_loss_of_its_exporter_is_held():
 
 
 def test_election_that_an_exporter_has_seen_just_before_its_restart_pages_nobody(watched, exporter):
-    watched.watch(0.7)
-    with killed(S2, S3)(watched):
-        watched.watch(0.3)
-    watched.watch(0.5)  # The next process must not see the election, or it would end the pending alert.
-    exporter.start()
+    restart_after_election(watched, exporter)
     watched.watch(5)
 
     assert 'due_timestamp_seconds{alert="NomadNoLeader"' in exporter.scrapes[START].body
