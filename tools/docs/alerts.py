@@ -8,12 +8,19 @@ from nomad_exporter.base import durations
 from nomad_exporter.problems.finders.failed_polls import UNREADABLE_SECONDS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.record import alert_conditions
-from nomad_exporter.problems.record.alert_table import ALERTS, OTHER_PROBLEM, AlertRow
+from nomad_exporter.problems.record.alert_table import (
+    ALERTS,
+    FAILED_POLL_SECONDS,
+    LOST_REGION_SECONDS,
+    OTHER_PROBLEM,
+    AlertRow,
+)
 from nomad_exporter.problems.record.all_clear import SETTLE
 from tools.docs.markdown import format_table
 from tools.rules import Rule, load_alerts
 
 OFFSETS = {
+    "NomadClientsUnreachable": "7m",
     "NomadAllocationsQueued": "13m",
     "NomadAllocationsPending": "13m",
     "NomadTaskRestarting": "3m",
@@ -24,9 +31,8 @@ _WAITS = {
     ("NomadQuorumLost", "critical"): Kind.QUORUM_LOST.value.wait,
     ("NomadAllPollsFailing", "critical"): UNREADABLE_SECONDS,
     ("NomadTwoLeaders", "critical"): 0,
-    ("NomadRegionLost", "warning"): 180,
-    ("NomadPollFailing", "warning"): 240,
-    ("NomadClientsUnreachable", "warning"): 420,
+    ("NomadRegionLost", "warning"): LOST_REGION_SECONDS,
+    ("NomadPollFailing", "warning"): FAILED_POLL_SECONDS,
     ("NomadClientsNotPolled", "warning"): 135,
 }
 """The seconds before the ``for`` of a rule begins, where the alert's row does not tell them."""
@@ -167,10 +173,8 @@ def _wait_before_for(rule: Rule) -> float | None:
     if key in _WAITS:
         return _WAITS[key]
     row = _find_row(rule)
-    if row is None:
+    if row is None or row.pending:
         return durations.seconds(OFFSETS.get(rule["alert"], "0s"))
-    if row.pending:
-        return 0.0
     # A cause and its effects share their all-clear, and are also confirmed together.
     if _awaits_all_clear(rule):
         return None

@@ -17,6 +17,12 @@ from nomad_exporter.problems.traits import Severity
 
 CanSee = Callable[[Context, RegionKey], bool]
 
+LOST_REGION_SECONDS = 180.0
+"""How long a region is lost before ``NomadRegionLost`` is pending."""
+
+FAILED_POLL_SECONDS = 240.0
+"""How long the polls of an agent fail before ``NomadPollFailing`` is pending."""
+
 
 class Topic(StrEnum):
     """What the exporter must see to judge an alert. The value is the label ``topic``."""
@@ -122,7 +128,8 @@ ALERTS = (
     AlertRow("NomadServersNotConverging", Topic.SERVERS, [Kind.GOSSIP_DIVERGES], pending=when.at_once),
     AlertRow(
         "NomadRegionLost", Topic.SERVERS, [Kind.REGION_LOST], about.lost_regions,
-        pending=when.after(180, at_start=0), begins=when.has_outlasted_own_wait, needs=Context.has_leader,
+        pending=when.after(LOST_REGION_SECONDS, at_start=0), begins=when.has_outlasted_own_wait,
+        needs=Context.has_leader,
     ),
 
     AGENT_NOT_LIVE,
@@ -156,7 +163,8 @@ ALERTS = (
     ),
     AlertRow(
         "NomadPollFailing", Topic.AGENTS, [Kind.POLL_FAILING, *_UNDISCOVERED], about.failed_polls,
-        only_if=when.is_poll_of_live_agent, pending=when.after(240, at_start=60), begins=when.has_outlasted_own_wait,
+        only_if=when.is_poll_of_live_agent, pending=when.after(FAILED_POLL_SECONDS, at_start=60),
+        begins=when.has_outlasted_own_wait,
     ),
     AlertRow("NomadAclOff", Topic.AGENTS, [Kind.ACL_OFF], about.agent, pending=when.at_once),
     AlertRow("NomadCertificateExpiring", Topic.AGENTS, [Kind.CERTIFICATE_EXPIRING], about.agent, pending=when.at_once),
