@@ -305,18 +305,6 @@ groups:
             unless ignoring (exported_job, status) last_over_time(nomad_internal:job_retrying:switch[1d]) == 1
           )
 
-      # 1 when a job has been failing at every evaluation for ten minutes, and 0 when it has not been failing for four.
-      - record: nomad_internal:job_failing:switch
-        expr: |
-          group without (task_group) (
-            nomad:job_failing:count and nomad:job_failing:count offset 10m
-            unless count_over_time(nomad:job_failing:count[10m])
-              < ignoring (nomad_namespace, nomad_job, task_group) group_left ()
-                sum without (agent) (count_over_time(nomad:telemetry_leader:info[10m]))
-          )
-          or 0 * group without (task_group) (last_over_time(nomad:job_failing:count[1h]))
-            unless ignoring (task_group) last_over_time(nomad:job_failing:count[4m])
-
       # Allocations that have a client and do not start. In a rolling update or a drain, others end meanwhile.
       - record: nomad:job_pending:count
         expr: |
@@ -384,12 +372,14 @@ groups:
 
       # Telemetry cannot tell a job that somebody has stopped from a job that Nomad has given up, but the exporter can.
       # Once the alert fires, a replacement that runs for less than four minutes does not end it.
+      # This is the only alert that reads ALERTS. A record cannot tell whether the alert fires or still waits, and
+      # `keep_firing_for` would also keep it after a stop or a repair.
       - alert: NomadAllocationsFailing
         expr: |
           sum without (task_group) (
             nomad:job_failing:count
             or last_over_time(nomad:job_failing:count[4m])
-              and ignoring (task_group) last_over_time(nomad_internal:job_failing:switch[1d]) == 1
+              and on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) ALERTS{alertname="NomadAllocationsFailing", alertstate="firing"}
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])

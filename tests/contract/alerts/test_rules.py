@@ -32,8 +32,10 @@ def queries_of(rule: Rule) -> str:
     return "\n".join([rule["expr"], *rule.get("annotations", {}).values()])
 
 
-def test_no_rule_reads_alerts() -> None:
-    assert [rule.get("alert") or rule["record"] for rule in CURRENT if "ALERTS" in rule["expr"]] == []
+def test_only_one_rule_reads_alerts() -> None:
+    readers = [rule.get("alert") or rule["record"] for rule in CURRENT if "ALERTS" in rule["expr"]]
+
+    assert readers == ["NomadAllocationsFailing"]  # Its comment says why.
 
 
 def test_no_record_reads_its_own_past() -> None:

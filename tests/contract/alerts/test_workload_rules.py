@@ -381,6 +381,11 @@ TIMELINES = [
         CALM | counter([(1, 1), *GONE, (None, 18), *ONCE], "oom_killed") | confirmed_problem("web", until=10),
         {9: KILLED, **always({}, 10, 24), **always(KILLED, 25)},
     ),
+    case(
+        "failure that ends during a second wait raises nothing",
+        ended(CRASHED, 20, "crashes") | ended(stopped("crashes", 10), 12),
+        always({}),
+    ),
     case("purged jobs end", ended(TOO_BIG | CRASHED, 25, "too-big|crashes"), {24: QUEUED | FAILING, 31: {}}),
     case("removed cluster ends", ended(TOO_BIG | CRASHED, 25), {24: QUEUED | FAILING, 95: {}}),
     case("repaired job ends", web(failed=steps(3), running=steps(0, 3, every=15)), {19: FAILING, 26: {}}),
