@@ -246,7 +246,7 @@ def _may_be_long_gone(problem: Problem, context: Context) -> bool:
     snapshot = context.snapshots.get((problem.region.cluster, problem.name))
     if snapshot is None or snapshot[HEALTH].answered:
         return False
-    # After the return of the leader, the list of nodes takes until the next read.
+    # When the leader returns, the list of nodes is still missing until the exporter reads it again.
     is_outage = not context.has_leader(problem.region) or bool(context.uncleared(problem.region, *OUTAGES))
     return is_outage and context.nodes_of(problem.region) is None
 
