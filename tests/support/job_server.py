@@ -80,6 +80,8 @@ class JobServer:
         self.schedules = {}
         self.tasks = {}
         """The tasks in the specification of a job, by its ID."""
+        self.specifications = {}
+        """Fields that replace those in the specification of a job, by its ID."""
         self.versions = {}
         """The versions of a job by its ID, the newest first."""
         self.allocations = {}
@@ -273,6 +275,7 @@ class JobServer:
             return json_reply({"TaskGroups": {"app": self.scales[key]}})
         groups = [{"Name": "app", "Count": self.scales[key]["Desired"], "Tasks": self.tasks.get(key[1])}]
         specification = {"ID": key[1], "Periodic": self.schedules.get(key), "TaskGroups": groups}
+        specification |= self.specifications.get(key[1], {})
         return json_reply({**specification, "Meta": {"password": "hunter2"}})
 
 

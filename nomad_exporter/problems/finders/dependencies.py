@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list, truncate
-from nomad_exporter.cluster.jobs.judge.causes import ERRORS
+from nomad_exporter.cluster.jobs.judge.errors import ERRORS
 from nomad_exporter.cluster.jobs.read.client_symptoms import SEVERAL_JOBS
 from nomad_exporter.cluster.jobs.read.troubles import REGISTRY_ERRORS, VAULT_ERRORS, TaskError, Trouble
 from nomad_exporter.nomad.agent import RegionKey
@@ -30,9 +30,9 @@ class _AffectedJob(NamedTuple):
     error: TaskError
 
     @property
-    def reason(self) -> tuple[RegionKey, TaskError, int]:
-        """What the jobs have in common that fail for the same outside reason."""
-        return self.problem.region, self.error, self.trouble.registry
+    def dependency(self) -> tuple[RegionKey, Kind, int | None]:
+        """What tells one dependency from another. One outage can have several errors."""
+        return self.problem.region, _KINDS[self.error], self.trouble.registry
 
 
 def with_dependencies(problems: Sequence[Problem]) -> list[Problem]:
@@ -44,10 +44,10 @@ def with_dependencies(problems: Sequence[Problem]) -> list[Problem]:
     affected_jobs = list(_find_affected_jobs(problems))
     if not affected_jobs:
         return list(problems)
-    jobs_by_reason = Counter(affected.reason for affected in affected_jobs)
+    jobs_by_dependency = Counter(affected.dependency for affected in affected_jobs)
     by_fault: dict[tuple[RegionKey, Kind], list[_AffectedJob]] = defaultdict(list)
     for affected in affected_jobs:
-        if affected.error in VAULT_ERRORS or jobs_by_reason[affected.reason] >= SEVERAL_JOBS:
+        if affected.error in VAULT_ERRORS or jobs_by_dependency[affected.dependency] >= SEVERAL_JOBS:
             by_fault[affected.problem.region, _KINDS[affected.error]].append(affected)
 
     faults = []
@@ -66,7 +66,10 @@ def _with_cause(problem: Problem, cause: Problem | None) -> Problem:
 def _find_affected_jobs(problems: Sequence[Problem]) -> Iterator[_AffectedJob]:
     for problem in problems:
         trouble = problem.about.job.trouble if problem.about.job else None
-        if trouble and trouble.error and trouble.error in _KINDS:
+        if trouble is None or trouble.error is None or trouble.error not in _KINDS:
+            continue
+        is_of_docker_itself = trouble.error in REGISTRY_ERRORS and trouble.registry is None
+        if not is_of_docker_itself:
             yield _AffectedJob(problem, trouble, trouble.error)
 
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import NamedTuple
 
 from nomad_exporter.base.text import printable
+from nomad_exporter.cluster.jobs.judge.errors import ERRORS
 from nomad_exporter.cluster.jobs.read.model import Group, PlacementReason
-from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, TaskError, Trouble
+from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, Trouble
 
 
 class WhereToLook(Enum):
@@ -189,69 +189,6 @@ CAUSES: Mapping[Cause, CauseRow] = {
 }
 """The row of every cause. The documentation's table of causes is generated from it."""
 
-
-class ErrorRow(NamedTuple):
-    """How an error is told, and what to do about it."""
-
-    text: str
-    """A clause in the past tense. The error may be repaired already, while the job still waits for its next attempt."""
-    advice: str
-    """Replaces the advice of the cause."""
-
-
-_RETRY = "After the repair, you can retry each job at once (nomad job eval -force-reschedule JOB)."
-
-_OTHER_JOBS = "Tasks that still run can fail within minutes, when their templates give up."
-
-ERRORS: Mapping[TaskError, ErrorRow] = {
-    TaskError.IMAGE_MISSING: ErrorRow(
-        "the registry did not have it", "Correct the name or the tag of the image, or push the image."
-    ),
-    TaskError.LOGIN_REFUSED: ErrorRow(
-        "the registry refused the login",
-        "Correct or renew the credentials for the registry, in the task's auth block or in the client's Docker "
-        f"configuration. {_RETRY}",
-    ),
-    TaskError.PULLS_LIMITED: ErrorRow(
-        "the registry's rate limit was reached",
-        f"Log in to the registry or use a mirror, or wait until the limit is reset. {_RETRY}",
-    ),
-    TaskError.REGISTRY_UNREACHABLE: ErrorRow(
-        "the registry could not be reached",
-        "Check that the registry runs, and that the client can resolve its address, reach it and trust its "
-        f"certificate. {_RETRY}",
-    ),
-    TaskError.SECRET_MISSING: ErrorRow(
-        "the secret did not exist in Vault", "Create the secret in Vault, or correct its path in the template."
-    ),
-    TaskError.ROLE_MISSING: ErrorRow(
-        "its role did not exist in Vault", "Create the role in Vault, or correct the role in the task's vault block."
-    ),
-    TaskError.VAULT_DENIED: ErrorRow(
-        "Vault denied the request",
-        "Let the task's role in Vault accept the job and read its secrets, or correct the role or the path in the job.",
-    ),
-    TaskError.VAULT_SEALED: ErrorRow(
-        "Vault was sealed",
-        f"Unseal Vault if it is still sealed (vault status, vault operator unseal). {_OTHER_JOBS} {_RETRY}",
-    ),
-    TaskError.VAULT_UNREACHABLE: ErrorRow(
-        "Vault could not be reached",
-        f"Check that Vault runs (vault status), and that the client can reach it. {_OTHER_JOBS} {_RETRY}",
-    ),
-    TaskError.DISK_FULL: ErrorRow(
-        "the client's disk was full",
-        "Free space on the client's disks for Nomad's data_dir and for Docker (df -h, df -i).",
-    ),
-    TaskError.CNI_PLUGIN_MISSING: ErrorRow(
-        "a CNI plugin was missing", "Install the CNI plugins again in the client's cni_path, by default /opt/cni/bin."
-    ),
-    TaskError.STATE_NOT_SAVED: ErrorRow(
-        "the client could not save its state",
-        "Check whether the disk with the client's data_dir is full or read-only (df -h), and read the client's log.",
-    ),
-}
-"""The row of every error. The documentation's table of errors is generated from it."""
 
 PLACEMENT_CAUSES: Mapping[PlacementReason, Cause] = {
     PlacementReason.CPU: Cause.NO_CPU,

@@ -7,15 +7,13 @@ from typing import NamedTuple
 
 from nomad_exporter.cluster.jobs.read.client_symptoms import SEVERAL_JOBS, ClientSymptom, LastStarts, Wait
 from nomad_exporter.cluster.jobs.read.model import JobKey
-from nomad_exporter.cluster.jobs.read.troubles import Origin, TaskError
+from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, Origin, TaskError
 
 LEAST_WAIT = 75.0
 """The seconds after which a wait counts against a client. A job that waits for the same reason is confirmed later."""
 
 LONG_WAIT = 240.0
 """After how long a start that makes no step shows that the client hangs. A busy client can need minutes."""
-
-_CLEAREST_FIRST = (TaskError.DISK_FULL, TaskError.CNI_PLUGIN_MISSING, TaskError.STATE_NOT_SAVED)
 
 ClientSymptoms = Sequence[tuple[JobKey, ClientSymptom]]
 """The symptoms on one client, each with its job."""
@@ -48,7 +46,7 @@ def _by_failures(failures: ClientSymptoms, starts: LastStarts) -> ClientFault | 
     is_over = all(each.time < _last_start(each, starts) for _, each in failures)
     if len(jobs) < SEVERAL_JOBS or is_over:
         return None
-    error = next(error for error in _CLEAREST_FIRST if any(each.kind is error for _, each in failures))
+    error = next(error for error in CLIENT_ERRORS if any(each.kind is error for _, each in failures))
     key, newest = max((pair for pair in failures if pair[1].kind is error), key=lambda pair: pair[1].time)
     return ClientFault(error, jobs, (key, newest.origin))
 

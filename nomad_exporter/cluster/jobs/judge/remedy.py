@@ -27,7 +27,16 @@ _LOGS_REMOVED = (
     "If Nomad has removed the allocation or its logs, take a newer one (nomad job status), or run the job again."
 )
 
-_OUTSIDE_THE_JOB = frozenset({*CLIENT_ERRORS, *VAULT_ERRORS, TaskError.REGISTRY_UNREACHABLE, TaskError.PULLS_LIMITED})
+_OUTSIDE_THE_JOB = frozenset(
+    {
+        *CLIENT_ERRORS,
+        *VAULT_ERRORS,
+        TaskError.REGISTRY_UNREACHABLE,
+        TaskError.PULLS_LIMITED,
+        TaskError.IMAGE_REMOVED,
+        TaskError.KNOWN_IMAGE_FAILED,
+    }
+)
 
 SHORT_ID = 8
 """How many characters of an allocation's or a node's ID Nomad's own output shows."""

@@ -23,6 +23,7 @@ from nomad_exporter.cluster.jobs.read.groups import (
     missing_nodes,
     uncounted_groups,
 )
+from nomad_exporter.cluster.jobs.read.known_images import with_images_of_earlier_runs
 from nomad_exporter.cluster.jobs.read.model import Job, JobKey, JobKind, Runs
 from nomad_exporter.cluster.jobs.read.run_lists import KINDS_WITH_RUNS
 from nomad_exporter.cluster.jobs.read.runs import Earlier, ending_by_facts, sum_up_runs
@@ -134,13 +135,14 @@ def _with_scheduled_runs(job: Job, listed: ListedJob, answers: Answers, earlier:
     lacks_schedule = job.has_details and not job.is_stopped and schedule is None
     allocations = answers.facts.allocations if job.has_details else None
     blocks_launches = schedule is not None and schedule.prohibits_overlap
-    return replace(
+    job = replace(
         job,
         groups=batch_groups((run for run in runs if not run.has_ended), answers),
         runs=sum_up_runs(listed, runs, allocations, earlier, now, blocks_launches=blocks_launches),
         schedule=schedule,
         is_read=job.is_read and not lacks_schedule,
     )
+    return with_images_of_earlier_runs(job)
 
 
 def _with_dispatched_runs(job: Job, listed: ListedJob, answers: Answers, earlier: Earlier | None) -> Job:

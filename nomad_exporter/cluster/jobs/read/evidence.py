@@ -11,6 +11,7 @@ from nomad_exporter.cluster.jobs.read.client_symptoms import ClientSymptom, Wait
 from nomad_exporter.cluster.jobs.read.endpoints.allocations import Allocation, Allocations, Task
 from nomad_exporter.cluster.jobs.read.endpoints.specification import Specification
 from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Lifecycle
+from nomad_exporter.cluster.jobs.read.known_images import with_known_image
 from nomad_exporter.cluster.jobs.read.model import Deployment, DeploymentStatus, Group, PlacementReason
 from nomad_exporter.cluster.jobs.read.troubles import PLANNING_GRACE, Cause, Phase, TaskError, Trouble
 
@@ -39,6 +40,12 @@ def has_silent_wait(allocations: Allocations) -> bool:
     """Return whether an allocation waits for its start or its end, and only the specification can explain that."""
     client_symptoms = (symptom for allocation in allocations for symptom in allocation.client_symptoms)
     return any(symptom.kind in _SILENT_WAITS for symptom in client_symptoms)
+
+
+def has_failed_pull(allocations: Allocations) -> bool:
+    """Return whether a pull has failed, and only the specification can show that the image has run before."""
+    tasks = (task for allocation in allocations for task in allocation.tasks if not task.has_known_image)
+    return any(task.streak and task.streak.registry is not None for task in tasks)
 
 
 def client_symptoms_of(allocations: Allocations, specification: Specification | None) -> Iterator[ClientSymptom]:
@@ -77,6 +84,10 @@ def with_evidence(group: Group, allocations: Sequence[Allocation], specification
         stalled += is_stalled and not allocation.is_canary
         canaries += allocation.is_canary and not is_stalled
         recovered += allocation.is_unhealthy and not allocation.is_canary and not is_stalled
+    if specification:
+        # Unlike the allocations that have run, this sign outlasts garbage collection.
+        stable = specification.stable_version
+        troubles = [with_known_image(trouble) if trouble.version == stable else trouble for trouble in troubles]
     if specification and group.name in specification.judged_by_tasks:
         group = replace(group, recovered=recovered)
     if group.placement_reason is PlacementReason.NO_NODES:
@@ -285,7 +296,7 @@ def _with_failures(
     if allocation.is_unhealthy:
         # Nomad may have dropped the first failures. An allocation that never became healthy has failed from its start.
         began = min(began, allocation.origin.created)
-    return replace(
+    failure = replace(
         trouble,
         cause=task.streak.cause,
         task=task.name,
@@ -299,3 +310,4 @@ def _with_failures(
         loop_until=loop_until,
         postponed_until=task.postponed_until if trouble.phase is Phase.STARTING and is_vital(task) else 0.0,
     )
+    return with_known_image(failure) if task.has_known_image else failure

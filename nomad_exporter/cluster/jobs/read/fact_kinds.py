@@ -11,7 +11,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.allocations import Allocations, 
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import JobList, ListedJob
 from nomad_exporter.cluster.jobs.read.endpoints.scale import Scale, scale_request
 from nomad_exporter.cluster.jobs.read.endpoints.specification import Specification, specification_request
-from nomad_exporter.cluster.jobs.read.evidence import has_silent_wait, needs_specification
+from nomad_exporter.cluster.jobs.read.evidence import has_failed_pull, has_silent_wait, needs_specification
 from nomad_exporter.cluster.jobs.read.facts import NO_FACTS, FactKind, Facts, read_missing_facts, refresh_facts
 from nomad_exporter.cluster.jobs.read.model import JobKind, PlacementReason
 from nomad_exporter.cluster.jobs.read.outcomes import has_mixed_results, launch_time
@@ -162,12 +162,13 @@ def read_job_facts(
 
 
 def _needs_more(job: ListedJob, scales: Facts[Scale], allocations: Facts[Allocations]) -> bool:
-    """Return whether the specification must show if a job works, what it waits for, or if it has checks to pass."""
+    """Return whether the specification must show if a job works, why it does not, or if it has checks to pass."""
     known = allocations.last_known(job)
     if not known:
         return False
     scale = scales.of(job)
-    return (scale is not None and scale.has_outage) or needs_specification(known) or has_silent_wait(known)
+    has_outage = scale is not None and scale.has_outage
+    return has_outage or needs_specification(known) or has_silent_wait(known) or has_failed_pull(known)
 
 
 def _has_begun_to_run(job: ListedJob, scales: Facts[Scale], previous: Facts[Scale], previous_list: JobList) -> bool:

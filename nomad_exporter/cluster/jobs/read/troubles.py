@@ -66,6 +66,10 @@ class TaskError(StrEnum):
     """What Nomad's error adds to a cause. Errors that need different remedies are different values."""
 
     IMAGE_MISSING = auto()
+    WRONG_PLATFORM = auto()
+    IMAGE_REMOVED = auto()
+    KNOWN_IMAGE_FAILED = auto()
+    PULL_TIMED_OUT = auto()
     LOGIN_REFUSED = auto()
     PULLS_LIMITED = auto()
     REGISTRY_UNREACHABLE = auto()
@@ -77,18 +81,28 @@ class TaskError(StrEnum):
     VAULT_UNREACHABLE = auto()
 
     DISK_FULL = auto()
+    OUT_OF_FILES = auto()
     CNI_PLUGIN_MISSING = auto()
     STATE_NOT_SAVED = auto()
 
 
-REGISTRY_ERRORS = frozenset({TaskError.LOGIN_REFUSED, TaskError.PULLS_LIMITED, TaskError.REGISTRY_UNREACHABLE})
-"""The errors that point to a registry if several jobs have them. In a single job, a typo can look the same."""
+REGISTRY_ERRORS = frozenset(
+    {
+        TaskError.IMAGE_REMOVED,
+        TaskError.KNOWN_IMAGE_FAILED,
+        TaskError.PULL_TIMED_OUT,
+        TaskError.LOGIN_REFUSED,
+        TaskError.PULLS_LIMITED,
+        TaskError.REGISTRY_UNREACHABLE,
+    }
+)
+"""The errors that point to a registry if several jobs have them. A single job may be at fault itself."""
 
 VAULT_ERRORS = frozenset({TaskError.VAULT_SEALED, TaskError.VAULT_UNREACHABLE})
 """The errors that no job can cause."""
 
-CLIENT_ERRORS = frozenset({TaskError.DISK_FULL, TaskError.CNI_PLUGIN_MISSING, TaskError.STATE_NOT_SAVED})
-"""The errors that point to the machine on which they happen."""
+CLIENT_ERRORS = (TaskError.DISK_FULL, TaskError.OUT_OF_FILES, TaskError.CNI_PLUGIN_MISSING, TaskError.STATE_NOT_SAVED)
+"""The errors that point to the machine on which they happen, beginning with the clearest."""
 
 
 class Origin(Struct, frozen=True, kw_only=True, gc=False):
@@ -124,8 +138,8 @@ class Trouble(Struct, frozen=True, kw_only=True, gc=False):
     detail: str = ""
     """The exit code, the signal, or the kind of thing for which a template waits."""
     error: TaskError | None = None
-    registry: int = 0
-    """After a failed pull, a checksum that only tells one registry from another."""
+    registry: int | None = None
+    """After a pull that a registry may have failed, a checksum that only tells one registry from another."""
     origin: Origin = Origin()
     """After a failure and a replacement, this is the allocation that has failed, because it has the logs."""
     version: int = 0

@@ -103,6 +103,7 @@ def test_constraint_that_nomad_has_added_is_not_blamed_on_the_job(attribute):
 
 
 DAEMON = "Failed to pull `registry.example.com/app:2`: Error response from daemon: "
+STATUS = DAEMON + "unexpected status from HEAD request to https://registry.example.com:5000/v2/app/manifests/2: "
 LOGIN = "Vault: failed to derive vault token: "
 
 
@@ -114,6 +115,21 @@ LOGIN = "Vault: failed to derive vault token: "
         (DAEMON + "received unexpected HTTP status: 503 Service Unavailable", TaskError.REGISTRY_UNREACHABLE),
         (DAEMON + "pull access denied for app, repository does not exist or may require 'docker login'", None),
         (DAEMON + "denied: requested access to the resource is denied, unauthorized: authentication required", None),
+        (DAEMON + "error from registry: You have reached your pull rate limit.", TaskError.PULLS_LIMITED),
+        (DAEMON + "error from registry: Rate exceeded", TaskError.PULLS_LIMITED),
+        (DAEMON + "error from registry: denied", None),
+        (STATUS + "503 Service Unavailable", TaskError.REGISTRY_UNREACHABLE),
+        (STATUS + "403 Forbidden", None),
+        (DAEMON + 'failed to do request: Head "https://r/v2/app/manifests/2": EOF', TaskError.REGISTRY_UNREACHABLE),
+        (DAEMON + "repository does not exist or may require login: no basic auth credentials", TaskError.LOGIN_REFUSED),
+        (DAEMON + "unauthorized: personal access token is expired", TaskError.LOGIN_REFUSED),
+        (DAEMON + "denied: Unauthenticated request.", TaskError.LOGIN_REFUSED),
+        (DAEMON + "no matching manifest for linux/amd64 in the manifest list entries", TaskError.WRONG_PLATFORM),
+        (DAEMON + "no match for platform in manifest: not found", TaskError.WRONG_PLATFORM),
+        ("Failed to pull `app:2`: context deadline exceeded", TaskError.PULL_TIMED_OUT),
+        (LOGIN + "Code: 500. local node not active but active cluster node not found", TaskError.VAULT_UNREACHABLE),
+        (LOGIN + "dial tcp 192.0.2.1:8200: socket: too many open files", TaskError.OUT_OF_FILES),
+        (LOGIN + "Code: 500. Errors: open /vault/data: too many open files", None),
         ("Failed to pull `app:2`: dial unix /var/run/docker.sock: connect: connection refused", None),
         ('pre-run hook "network" failed: Failed to pull `pause:3`: dial tcp: timeout', TaskError.REGISTRY_UNREACHABLE),
         (LOGIN + "dial tcp 192.0.2.1:8200: connect: connection refused", TaskError.VAULT_UNREACHABLE),

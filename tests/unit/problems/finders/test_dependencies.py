@@ -3,7 +3,9 @@
 import pytest
 
 from nomad_exporter.problems.kinds import Kind
+from tests.support.job_server import START, allocation
 from tests.support.stack import Stack
+from tests.support.task_events import event, task
 
 
 def with_jobs(*names, **options):
@@ -69,3 +71,61 @@ def test_short_outage_that_confirms_no_job_is_not_confirmed():
     stack = with_jobs("vault-hangs")
 
     assert {each.name: each.is_confirmed for each in stack.look()} == {"default/a": False, "": False}
+
+
+SHARED = {"registry_failing": ["a", "b"]}
+DENIED = "error from registry: denied"
+
+
+def pull(tag):
+    return event("Driver", -60, Details={"image": f"r.example.com/app:{tag}"})
+
+
+def ran(*events):
+    state = {**task("dead", *events), "StartedAt": "2027-01-01T00:00:00Z"}
+    return allocation("complete", desired="stop", TaskStates={"app": state})
+
+
+def cannot_pull(tag, *, version=0, text=DENIED):
+    failure = event("Driver Failure", -50, DisplayMessage=f"Failed to pull `r.example.com/app:{tag}`: {text}")
+    state = task("dead", pull(tag), failure, event("Not Restarting", -50, FailsTask=True), failed=True)
+    state["StartedAt"] = "0001-01-01T00:00:00Z"
+    return allocation("failed", created=2, version=version, TaskStates={"app": state})
+
+
+PULLS = {
+    "same version has run": ([ran(), cannot_pull("1")], {}, SHARED),
+    "new version has the same image": ([ran(pull("1")), cannot_pull("1", version=1)], {}, SHARED),
+    "old allocations are collected": ([cannot_pull("1")], {"Stable": True}, SHARED),
+    "registry has lost the images": ([ran(), cannot_pull("1", text="manifest unknown")], {}, SHARED),
+    "typos in new jobs": ([cannot_pull("typo")], {}, {}),
+    "typos in new versions": ([ran(pull("1")), cannot_pull("typo", version=1)], {}, {}),
+    "other architecture": ([ran(), cannot_pull("1", text="no matching manifest for linux/arm64")], {}, {}),
+    "Docker is down": ([ran(), cannot_pull("1", text="Cannot connect to the Docker daemon")], {}, {}),
+    "Docker hangs": ([ran(), cannot_pull("1", text='Post "http://docker.sock/": context deadline exceeded')], {}, {}),
+}
+
+
+@pytest.mark.parametrize(("allocations", "specification", "causes"), PULLS.values(), ids=PULLS)
+def test_doubtful_error_points_to_the_registry_if_the_images_have_run_before(allocations, specification, causes):
+    stack = Stack()
+    for job_id in "ab":
+        stack.server.put(job_id, summary={"Failed": 1})
+        stack.server.stir(job_id, *allocations)
+        stack.server.specifications[job_id] = specification
+
+    assert stack.causes() == causes
+    assert [each.verdict.cause for each in stack.judged_jobs.not_ok] == ["image", "image"]
+    assert "example.com" not in repr(stack.server.previous.memory.answers.facts)
+
+
+@pytest.mark.parametrize(("submitted", "causes"), [(START - 7200, SHARED), (START - 1800, {})])
+def test_image_of_a_periodic_job_has_run_before_if_its_newest_version_has_succeeded(submitted, causes):
+    stack = Stack()
+    server = stack.server
+    for job_id in "ab":
+        server.put_periodic(job_id, launches=2, JobModifyIndex=999, SubmitTime=submitted * 10**9)
+        server.allocations[server.put_run(job_id, START - 3600, Complete=1)] = [allocation("complete")]
+        server.allocations[server.put_run(job_id, START, Failed=1)] = [cannot_pull("1")]
+
+    assert stack.causes() == causes

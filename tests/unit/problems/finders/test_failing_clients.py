@@ -267,3 +267,12 @@ def test_driver_that_was_never_healthy_is_not_missed():
 
 def test_gone_driver_explains_a_job_whose_evaluation_is_from_the_reboot():
     assert after_reboot_without_docker("docker-absent-service").causes() == {"driver_unhealthy c1": ["a"]}
+
+
+def test_client_that_is_out_of_open_files_is_failing():
+    stack = Stack()
+    for job_id in "ab":
+        stack.add(job_id, "disk-full-nomad", on="c1", replacing=("no space left on device", "too many open files"))
+
+    assert stack.causes() == BOTH
+    assert "LimitNOFILE" in stack.finding(Kind.NODE_FAILING).remedy.advice

@@ -36,6 +36,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.task_events import (
     read_history,
     was_killed,
 )
+from nomad_exporter.cluster.jobs.read.known_images import TaskVersion, tasks_with_known_images
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, Origin, TaskError
@@ -59,6 +60,8 @@ class Task(Struct, frozen=True, kw_only=True, gc=False):
     """The kind of thing for which a template waits."""
     postponed_until: float = 0.0
     """When Nomad will restart the task, if its restart policy makes it wait long. Otherwise 0."""
+    has_known_image: bool = False
+    """Whether the allocations of the job show that the task's image has run."""
 
 
 class Blocker(NamedTuple):
@@ -179,6 +182,8 @@ class _Context(NamedTuple):
     is_batch: bool
     has_tasks: bool
     """Whether the tasks were requested. If not, their absence says nothing."""
+    known_images: frozenset[TaskVersion]
+    """The tasks whose images have run."""
 
 
 _BODY = Decoder(list[_EntryWithTasks])
@@ -195,8 +200,22 @@ def _decode(job: ListedJob, reply: Reply) -> Allocations:
         # A replacement has the name of the allocation that it replaces, such as "web.app[0]". So does a canary.
         slot = entry.node_id if is_on_each_node else entry.name
         by_place.setdefault((entry.task_group, slot, entry.is_canary), []).append(entry)
-    context = _Context(newest_version, is_batch=job.type in ("batch", "sysbatch"), has_tasks=_has_tasks(job))
+    context = _Context(
+        newest_version,
+        is_batch=job.type in ("batch", "sysbatch"),
+        has_tasks=_has_tasks(job),
+        known_images=_find_known_images(entries),
+    )
     return tuple(allocation for chain in by_place.values() for allocation in _current(chain, context))
+
+
+def _find_known_images(entries: Sequence[_EntryWithTasks]) -> frozenset[TaskVersion]:
+    states = [
+        (TaskVersion(entry.task_group, shown(name), entry.job_version), state)
+        for entry in entries
+        for name, state in (entry.task_states or {}).items()
+    ]
+    return tasks_with_known_images(states)
 
 
 def _current(chain: Sequence[_EntryWithTasks], context: _Context) -> Iterator[Allocation]:
@@ -286,7 +305,7 @@ def _allocation(entry: _EntryWithTasks, inherited: Mapping[str, FailureStreak], 
     for name, state in sorted(states.items(), key=lambda item: item[0]):
         waits_since = changed if state.state == "pending" else None
         past = Past(origin, inherited.get(name), state.restarts, context.is_batch, waits_since)
-        tasks.append(_task(name, state, past, entry))
+        tasks.append(_task(name, state, past, entry, context))
     return Allocation(
         origin=origin,
         group=shown(entry.task_group),
@@ -318,7 +337,7 @@ def _has_finished(entry: _EntryWithTasks) -> bool:
     return has_terminated or entry.desired_status == "run"
 
 
-def _task(name: str, state: TaskState, past: Past, entry: _EntryWithTasks) -> Task:
+def _task(name: str, state: TaskState, past: Past, entry: _EntryWithTasks, context: _Context) -> Task:
     events = state.events or ()
     streak, last_step = read_history(events, past)
     # Such a task has finished its work, or was killed together with the task that has failed.
@@ -337,4 +356,5 @@ def _task(name: str, state: TaskState, past: Past, entry: _EntryWithTasks) -> Ta
         last_step=last_step,
         waits_for=waits_for,
         postponed_until=postponed_restart(events),
+        has_known_image=TaskVersion(entry.task_group, name, entry.job_version) in context.known_images,
     )

@@ -12,7 +12,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.text import printable
 from nomad_exporter.cluster.jobs.read.check_results import Provider
-from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, job_path, shown, to_seconds
+from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Name, job_path, shown, to_seconds
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.cluster.jobs.read.endpoints.task_groups import GroupBlock, Lifecycle
 from nomad_exporter.cluster.jobs.read.model import Capability, Schedule
@@ -40,6 +40,8 @@ class Specification(Struct, frozen=True, gc=False):
     longest_shutdown_delay: float = 0.0
     """The longest ``shutdown_delay`` of its tasks, in seconds. A task runs for so long after the event ``Killing``."""
     is_scaled_to_zero: bool = False
+    stable_version: int | None = None
+    """The job's version, if its deployment has succeeded."""
 
 
 _UNKNOWN_SCHEDULE = Schedule(crons=())
@@ -57,6 +59,8 @@ class _Periodic(Struct, rename="pascal"):
 
 class _SpecificationBody(Struct, rename="pascal"):
     id: Name = msgspec.field(name="ID", default="")
+    version: Count = 0
+    stable: bool = False
     periodic: _Periodic | None = None
     task_groups: list[GroupBlock] | None = None
 
@@ -90,6 +94,7 @@ def _decode(job_id: str, reply: Reply) -> Specification:
         self_contained=frozenset(name for name, group in groups.items() if not group.needs_other_machines),
         longest_shutdown_delay=to_seconds(max(shutdown_delays, default=0)),
         is_scaled_to_zero={group.count for group in groups.values()} == {0},
+        stable_version=body.version if body.stable else None,
     )
 
 

@@ -17,8 +17,8 @@ class Classified(NamedTuple):
     """What an error says."""
 
     error: TaskError | None = None
-    registry: int = 0
-    """For a failed pull, a checksum that only tells one registry from another."""
+    registry: int | None = None
+    """For a pull that a registry may have failed, a checksum that only tells one registry from another."""
 
 
 _Phrases = Sequence[tuple[TaskError | None, Sequence[str]]]
@@ -29,32 +29,51 @@ _NO_CONNECTION = ("dial tcp", "read tcp", "tls handshake timeout", "client.timeo
 _NO_GREETING = ('/v2/": eof', '/v2/": context deadline exceeded', '/v2/": net/http: ')
 """Failures of the first request to a registry. Without its path, they could be about Docker's own socket."""
 
+_SERVER_ERRORS = ("unexpected http status: 5", ": 500 ", ": 502 ", ": 503 ", ": 504 ")
+
 _OF_CLIENTS: _Phrases = (
     # The folder for secrets is a small file system of its own, which the job's templates can fill.
     (None, ("/secrets/",)),
     (TaskError.DISK_FULL, ("no space left on device", "there is not enough space on the disk")),
+    (TaskError.OUT_OF_FILES, ("too many open files",)),
     (TaskError.CNI_PLUGIN_MISSING, ("failed to find plugin",)),
     (TaskError.STATE_NOT_SAVED, ("unable to add allocation due to error: write ",)),
 )
 
+_OF_DOCKER_ITSELF = (".sock/", ".sock:", "docker daemon", "error during connect", "register layer", "extract layer")
+"""Phrases of a pull that has failed on the client, so that it says nothing about the registry."""
+
 _OF_PULLS: _Phrases = (
-    (TaskError.PULLS_LIMITED, ("toomanyrequests: ", "too many requests")),
-    (TaskError.LOGIN_REFUSED, ("authorization token has expired", '/v2/": unauthorized', '/v2/": denied')),
+    # Docker's containerd image store drops the registry's error code, and passes on only its message.
+    (TaskError.PULLS_LIMITED, ("toomanyrequests: ", "too many requests", "pull rate limit", "rate exceeded")),
+    (
+        TaskError.LOGIN_REFUSED,
+        (
+            "authorization token has expired",
+            "token is expired",
+            "no basic auth credentials",
+            "unauthenticated request",
+            '/v2/": unauthorized',
+            '/v2/": denied',
+        ),
+    ),
     # Some registries give these answers both to a wrong name and to a missing login.
     (None, ("repository does not exist or may require", "requested access to the resource is ")),
     (
         TaskError.LOGIN_REFUSED,
         (
             "authentication required",
-            "no basic auth credentials",
             "incorrect username or password",
             "invalid username/password",
             "http basic: access denied",
             "401 unauthorized",
         ),
     ),
+    (TaskError.WRONG_PLATFORM, ("no matching manifest for ", "no match for platform", " for architecture ")),
     (TaskError.IMAGE_MISSING, ("manifest unknown", "manifest for ", "name unknown", ": not found")),
-    (TaskError.REGISTRY_UNREACHABLE, (*_NO_CONNECTION, "unexpected http status: 5", *_NO_GREETING)),
+    (TaskError.REGISTRY_UNREACHABLE, (*_NO_CONNECTION, *_NO_GREETING, *_SERVER_ERRORS, "failed to do request")),
+    # Nomad ends a pull at the image_pull_timeout, and cancels one that makes no progress.
+    (TaskError.PULL_TIMED_OUT, ("context deadline exceeded", "context canceled")),
 )
 
 _OF_VAULT: _Phrases = (
@@ -62,8 +81,10 @@ _OF_VAULT: _Phrases = (
     (TaskError.SECRET_MISSING, ("no secret exists",)),
     (TaskError.ROLE_MISSING, ('" could not be found',)),
     (TaskError.VAULT_DENIED, ("code: 403", "error validating ")),
+    (TaskError.VAULT_UNREACHABLE, ("active cluster node not found",)),
     # Vault has answered. Its answer can quote a connection that Vault itself could not make.
     (None, ("code: 4", "code: 500")),
+    (TaskError.OUT_OF_FILES, ("too many open files",)),
     (TaskError.VAULT_UNREACHABLE, (*_NO_CONNECTION, "code: 5", "context deadline exceeded", ": eof")),
 )
 
@@ -84,9 +105,10 @@ def classify_error(text: str) -> Classified:
     if of_client:
         return Classified(of_client)
     pull = _PULL.search(text)
-    if pull:
-        return Classified(_first_match(_OF_PULLS, text), _registry_of(pull["image"]))
-    return Classified()
+    if not pull:
+        return Classified()
+    is_local = any(phrase in text for phrase in _OF_DOCKER_ITSELF)
+    return Classified(_first_match(_OF_PULLS, text), None if is_local else _registry_of(pull["image"]))
 
 
 def _first_match(rows: _Phrases, text: str) -> TaskError | None:

@@ -40,6 +40,7 @@ LONG_DELAY = 60.0
 
 class _Details(Struct, gc=False):
     oom_killed: str = ""
+    image: str = ""
 
 
 class TaskEvent(Struct, gc=False, kw_only=True, rename="pascal"):
@@ -66,7 +67,18 @@ class TaskState(Struct, gc=False, rename="pascal"):
     state: Name = ""
     failed: bool = False
     restarts: int = 0
+    started_at: str | None = None
     events: Annotated[list[TaskEvent], Meta(max_length=EVENTS_LIMIT)] | None = None
+
+    @property
+    def has_started(self) -> bool:
+        """Whether the task has ever started, even if Nomad has dropped that event."""
+        return self.started_at not in (None, "0001-01-01T00:00:00Z")
+
+    @property
+    def images(self) -> set[str]:
+        """The images that the task has begun to download. An image that the client already had leaves no event."""
+        return {event.details.image for event in self.events or () if event.details and event.details.image}
 
 
 class FailureStreak(Struct, frozen=True, kw_only=True, gc=False):
@@ -75,7 +87,7 @@ class FailureStreak(Struct, frozen=True, kw_only=True, gc=False):
     cause: Cause
     detail: str
     error: TaskError | None
-    registry: int
+    registry: int | None
     origin: Origin
     failures: int
     """0 if the task has exited with code 0 after a real run. The streak then only says why the task has ended."""
