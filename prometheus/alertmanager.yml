@@ -45,7 +45,7 @@ route:
           group_interval: 5m
 
         # A fault that many jobs can share, such as a dead client, is one group together with all jobs that it hits.
-        - matchers: [nomad_fault=~"servers|clients|drivers|capacity|scheduler|registry|vault"]
+        - matchers: [nomad_fault=~"servers|clients|drivers|capacity|scheduler|registry|vault|csi"]
           routes: &nomad_receivers
             - matchers: [severity="critical"]
               receiver: pager

@@ -786,7 +786,7 @@ groups:
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "remedy" }}{{ end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadSchedulingStalled'
 
-      # Jobs fail because of Vault or of a registry. The label nomad_fault says which.
+      # Jobs fail because of Vault, a registry or a CSI plugin. The label nomad_fault says which.
       - alert: NomadDependencyFailing
         expr: |
           group by (job, nomad_cluster, nomad_region, nomad_fault) (nomad_internal:job_and_node_alerts:due{alert="NomadDependencyFailing"})
@@ -796,7 +796,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"vault_failing|registry_failing", nomad_fault=%q`
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"vault_failing|registry_failing|csi_failing", nomad_fault=%q`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_fault -}}
             {{ with printf `{%[1]s, cause!="ended"} or on () {%[1]s}` $about | query -}}
             {{ . | first | label "summary" }}
@@ -805,7 +805,7 @@ groups:
             ({{ $labels.nomad_fault }}) when they were last read.
             {{- end }}
           description: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"vault_failing|registry_failing", nomad_fault=%q, cause!="ended"}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"vault_failing|registry_failing|csi_failing", nomad_fault=%q, cause!="ended"}`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_fault | query }}{{ . | first | label "remedy" }}{{ end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDependencyFailing'
 

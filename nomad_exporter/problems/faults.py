@@ -4,20 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from nomad_exporter.cluster.jobs.judge.causes import placement_cause
-from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
 from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Fault
 
-_OF_CAUSES: Mapping[Cause | None, Fault] = {
+_OF_CAUSES: Mapping[Cause, Fault] = {
     Cause.NODE_LOST: Fault.CLIENTS,
     Cause.NODE_DISCONNECTED: Fault.CLIENTS,
     Cause.NO_DRIVER: Fault.DRIVERS,
     Cause.NO_CPU: Fault.CAPACITY,
     Cause.NO_MEMORY: Fault.CAPACITY,
     Cause.NO_DISK: Fault.CAPACITY,
+    Cause.MAX_ALLOCS: Fault.CAPACITY,
     Cause.PREEMPTED: Fault.CAPACITY,
 }
 """The causes of broken jobs that lie outside the job."""
@@ -37,8 +36,5 @@ def fault_of(problem: Problem) -> Fault:
 
 def _of_job(judged: JudgedJob) -> Fault:
     """Return what the job's own evidence shows. That holds even if the nodes are not monitored."""
-    cause = judged.verdict.cause
-    if cause is Cause.STOPPED and judged.verdict.state is JobState.UNPLACEABLE:
-        # A drain is normal work, so the fault is whatever keeps Nomad from placing the allocations elsewhere.
-        cause = next((placement_cause(group) for group in judged.job.groups if group.queued), cause)
-    return _OF_CAUSES.get(cause, Fault.JOB)
+    trouble = judged.verdict.trouble
+    return _OF_CAUSES.get(trouble.to_repair.cause, Fault.JOB) if trouble else Fault.JOB

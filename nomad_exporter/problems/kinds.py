@@ -120,6 +120,10 @@ class Kind(Enum):
         Severity.WARNING, Fault.REGISTRY, _JOBS, SymptomGroup.ALONE, wait=BY_EVIDENCE, normal_starts=2,
         of_one="jobs{place} have failed because of their registry", of_several="",
     )
+    CSI_FAILING = KindRow(
+        Severity.WARNING, Fault.CSI, _JOBS, SymptomGroup.ALONE, wait=BY_EVIDENCE, normal_starts=2,
+        of_one="jobs{place} cannot get their volumes", of_several="",
+    )
 
     CRITICAL_JOB_STOPPED = KindRow(
         Severity.CRITICAL, Fault.JOB, _JOBS, SymptomGroup.JOB, wait=55, normal_starts=ANY_NUMBER,
@@ -331,7 +335,7 @@ OUTAGES = (Kind.QUORUM_LOST, Kind.LEADER_HANGS, Kind.NO_LEADER)
 MISSING_NODES = (Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
 """The kinds in which a node that should work sends no heartbeats."""
 
-DEPENDENCIES = (Kind.VAULT_FAILING, Kind.REGISTRY_FAILING)
+DEPENDENCIES = (Kind.VAULT_FAILING, Kind.REGISTRY_FAILING, Kind.CSI_FAILING)
 """The kinds about a service outside Nomad, of which only the errors of jobs are known."""
 
 BLIND = (Kind.PROBLEMS_UNKNOWN, Kind.NOT_DISCOVERED, Kind.NODES_UNREAD, Kind.JOBS_UNREAD)

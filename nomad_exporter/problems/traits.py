@@ -33,6 +33,7 @@ class Fault(StrEnum):
     SCHEDULER = auto()
     REGISTRY = auto()
     VAULT = auto()
+    CSI = auto()
     JOB = auto()
     """Nothing shows a fault outside the job."""
     MONITORING = auto()

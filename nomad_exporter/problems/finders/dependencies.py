@@ -1,4 +1,4 @@
-"""The problems of registries and of Vault. The exporter contacts neither, and knows them by the errors of jobs."""
+"""The problems of registries, Vault and CSI plugins. The exporter knows them only by the errors of jobs."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from nomad_exporter.base.text import format_list, truncate
-from nomad_exporter.cluster.jobs.judge.errors import ERRORS
+from nomad_exporter.base.text import format_list, printable, truncate
+from nomad_exporter.cluster.jobs.judge.errors import ERRORS, describe_error
 from nomad_exporter.cluster.jobs.read.client_symptoms import SEVERAL_JOBS
 from nomad_exporter.cluster.jobs.read.troubles import REGISTRY_ERRORS, VAULT_ERRORS, TaskError, Trouble
 from nomad_exporter.nomad.agent import RegionKey
@@ -16,10 +16,18 @@ from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import MAX_NAME_LENGTH, Problem, ProblemKey
 
+MAX_REASONS = 6
+"""The maximum number of errors that a problem names. Each CSI plugin counts as one."""
+
 _KINDS: Mapping[TaskError | None, Kind] = {
     **dict.fromkeys(VAULT_ERRORS, Kind.VAULT_FAILING),
     **dict.fromkeys(REGISTRY_ERRORS, Kind.REGISTRY_FAILING),
+    TaskError.CSI_PLUGIN_UNHEALTHY: Kind.CSI_FAILING,
+    TaskError.CSI_PLUGIN_MISSING: Kind.CSI_FAILING,
+    TaskError.VOLUME_UNSCHEDULABLE: Kind.CSI_FAILING,
 }
+
+_PROVEN_BY_ONE_JOB = frozenset({*VAULT_ERRORS, TaskError.CSI_PLUGIN_UNHEALTHY})
 
 
 class _AffectedJob(NamedTuple):
@@ -30,13 +38,13 @@ class _AffectedJob(NamedTuple):
     error: TaskError
 
     @property
-    def dependency(self) -> tuple[RegionKey, Kind, int | None]:
+    def dependency(self) -> tuple[RegionKey, Kind, int | None, str]:
         """What tells one dependency from another. One outage can have several errors."""
-        return self.problem.region, _KINDS[self.error], self.trouble.registry
+        return self.problem.region, _KINDS[self.error], self.trouble.registry, self.trouble.detail
 
 
 def with_dependencies(problems: Sequence[Problem]) -> list[Problem]:
-    """Return the ``problems``, together with a problem for Vault or for a registry if jobs have failed because of it.
+    """Return the ``problems``, together with a problem for each dependency because of which jobs have failed.
 
     A region gets at most one problem of each kind, which becomes the cause of these jobs' problems.
     That problem lasts as long as its effects, because only the next attempt of a job can show a repair.
@@ -47,7 +55,7 @@ def with_dependencies(problems: Sequence[Problem]) -> list[Problem]:
     jobs_by_dependency = Counter(affected.dependency for affected in affected_jobs)
     by_fault: dict[tuple[RegionKey, Kind], list[_AffectedJob]] = defaultdict(list)
     for affected in affected_jobs:
-        if affected.error in VAULT_ERRORS or jobs_by_dependency[affected.dependency] >= SEVERAL_JOBS:
+        if affected.error in _PROVEN_BY_ONE_JOB or jobs_by_dependency[affected.dependency] >= SEVERAL_JOBS:
             by_fault[affected.problem.region, _KINDS[affected.error]].append(affected)
 
     faults = []
@@ -65,7 +73,8 @@ def _with_cause(problem: Problem, cause: Problem | None) -> Problem:
 
 def _find_affected_jobs(problems: Sequence[Problem]) -> Iterator[_AffectedJob]:
     for problem in problems:
-        trouble = problem.about.job.trouble if problem.about.job else None
+        judged = problem.about.job
+        trouble = judged.trouble.to_repair if judged and judged.trouble else None
         if trouble is None or trouble.error is None or trouble.error not in _KINDS:
             continue
         is_of_docker_itself = trouble.error in REGISTRY_ERRORS and trouble.registry is None
@@ -74,8 +83,8 @@ def _find_affected_jobs(problems: Sequence[Problem]) -> Iterator[_AffectedJob]:
 
 
 def _problem(region: RegionKey, kind: Kind, affected_jobs: Sequence[_AffectedJob]) -> Problem:
-    errors = [error for error in TaskError if any(affected.error is error for affected in affected_jobs)]
-    reasons = ", or ".join(ERRORS[error].text for error in errors)
+    clauses = {describe_error(affected.error, affected.trouble.detail) for affected in affected_jobs}
+    reasons = printable(", or ".join(sorted(clauses)[:MAX_REASONS]))
     names = sorted(truncate(affected.problem.name, MAX_NAME_LENGTH) for affected in affected_jobs)
     # Vault is first unreachable and then sealed when it restarts, so the newest error has the right advice.
     newest = max(affected_jobs, key=lambda affected: affected.trouble.last_failure)

@@ -62,7 +62,14 @@ _DEPLOYMENTS: Mapping[JobState, Kind] = {
 }
 """The states that get a notice although the job is ok."""
 
-_CAUSES_IN_NORMAL_WORK = (None, Cause.UNKNOWN, Cause.STOPPED, Cause.PRESTART_WAITING, Cause.PREVIOUS_ALLOCATION)
+_CAUSES_IN_NORMAL_WORK = (
+    None,
+    Cause.UNKNOWN,
+    Cause.STOPPED,
+    Cause.PRESTART_WAITING,
+    Cause.VOLUME_WAITING,
+    Cause.PREVIOUS_ALLOCATION,
+)
 
 _UNDER_WAY = (DeploymentStatus.RUNNING, DeploymentStatus.AWAITING_PROMOTION)
 

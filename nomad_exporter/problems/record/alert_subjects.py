@@ -184,7 +184,7 @@ def clients(problem: Problem, context: Context) -> Iterator[Subject]:
 
 
 def dependency(problem: Problem, context: Context) -> Iterator[Subject]:
-    """Yield Vault or the registry."""
+    """Yield Vault, the registry or CSI."""
     fault = problem.kind.value.fault
     yield Subject(fault, {"nomad_fault": fault})
 

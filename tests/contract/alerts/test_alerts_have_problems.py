@@ -41,7 +41,7 @@ PROBLEMS = {
     "NomadExporterCertificateExpiring": [Kind.EXPORTER_CERTIFICATE_EXPIRING],
     "NomadExporterTokenExpiring": [Kind.TOKEN_EXPIRING, Kind.JOBS_TOKEN_EXPIRING],
     "NomadSchedulingStalled": [Kind.SCHEDULING_STALLED],
-    "NomadDependencyFailing": [Kind.VAULT_FAILING, Kind.REGISTRY_FAILING],
+    "NomadDependencyFailing": [Kind.VAULT_FAILING, Kind.REGISTRY_FAILING, Kind.CSI_FAILING],
     "NomadCriticalJobStopped": [Kind.CRITICAL_JOB_STOPPED],
     "NomadJobDown": [Kind.JOB_DOWN],
     "NomadJobNotStarting": [Kind.JOB_STARTING, Kind.JOB_FAULTY],

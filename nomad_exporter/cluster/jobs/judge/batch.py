@@ -11,6 +11,7 @@ from nomad_exporter.cluster.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.texts import describe_disconnected, describe_queued, join_fragments
 from nomad_exporter.cluster.jobs.judge.troubles import (
+    OUTSIDE_WAITS,
     crash_loops,
     diagnose_loops,
     failed_starts,
@@ -105,7 +106,7 @@ def find_failing_task(job: Job, now: float) -> Diagnosis | None:
     if loops:
         return diagnose_loops(loops)
     # A prestart task or a download may be a part of the work, and take as long as it needs.
-    trouble = most_telling(trouble for trouble in failed_starts(job, now) if trouble.cause is Cause.TEMPLATE_WAITING)
+    trouble = most_telling(trouble for trouble in failed_starts(job, now) if trouble.cause in OUTSIDE_WAITS)
     return Diagnosis(JobState.NOT_STARTING, describe_trouble(trouble), trouble) if trouble else None
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from nomad_exporter.cluster.jobs.judge.causes import CAUSES, describe_trouble
+from nomad_exporter.cluster.jobs.judge.causes import CAUSES, describe_cause, describe_trouble
 from nomad_exporter.cluster.jobs.judge.deployments import describe_deployment
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.texts import join_fragments, split_fragments
@@ -28,9 +28,10 @@ def _name_cause(verdict: JobVerdict) -> str:
     trouble = verdict.trouble
     if trouble is None or trouble.cause is Cause.UNKNOWN:
         return ""
-    text = CAUSES[trouble.cause].text
-    needs_allocation = "{" in text
-    return describe_trouble(trouble) if needs_allocation else text
+    if trouble.to_repair.cause is not Cause.UNKNOWN:
+        trouble = trouble.to_repair
+    needs_allocation = "{" in CAUSES[trouble.cause].text
+    return describe_trouble(trouble) if needs_allocation else describe_cause(trouble)
 
 
 def _mention_loop(verdict: JobVerdict) -> str:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from nomad_exporter.base.text import printable
-from nomad_exporter.cluster.jobs.judge.errors import ERRORS
+from nomad_exporter.cluster.jobs.judge.errors import ERRORS, describe_error
 from nomad_exporter.cluster.jobs.read.model import Group, PlacementReason
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, Trouble
 
@@ -111,6 +111,11 @@ CAUSES: Mapping[Cause, CauseRow] = {
         "The main tasks start when the prestart task has ended. Read its log to see what it waits for.",
         WhereToLook.LOGS,
     ),
+    Cause.VOLUME_WAITING: CauseRow(
+        "an allocation on {node} seems to wait for a CSI volume",
+        "Nomad shows no event while it claims and mounts a volume, so read the logs of the client and of the CSI "
+        "plugin there. Also check whether another client still holds the volume (nomad volume status).",
+    ),
     Cause.PREVIOUS_ALLOCATION: CauseRow(
         "{task} of the previous allocation on {node} has not ended",
         "The new allocation starts when the previous one has ended. Look there for a poststop task or a Docker that "
@@ -148,6 +153,10 @@ CAUSES: Mapping[Cause, CauseRow] = {
     Cause.NO_DISK: CauseRow(
         "no suitable client has enough free disk space",
         "Add or free a suitable client, or lower the ephemeral_disk of the job.",
+    ),
+    Cause.MAX_ALLOCS: CauseRow(
+        "the suitable clients have reached their node_max_allocs",
+        "Add or free a suitable client, or raise the node_max_allocs in the configuration of the clients.",
     ),
     Cause.NO_NETWORK: CauseRow(
         "no suitable client has the network or the free ports",
@@ -194,6 +203,7 @@ PLACEMENT_CAUSES: Mapping[PlacementReason, Cause] = {
     PlacementReason.CPU: Cause.NO_CPU,
     PlacementReason.MEMORY: Cause.NO_MEMORY,
     PlacementReason.DISK: Cause.NO_DISK,
+    PlacementReason.MAX_ALLOCS: Cause.MAX_ALLOCS,
     PlacementReason.NETWORK: Cause.NO_NETWORK,
     PlacementReason.DEVICE: Cause.NO_DEVICE,
     PlacementReason.QUOTA: Cause.NO_QUOTA,
@@ -206,19 +216,25 @@ PLACEMENT_CAUSES: Mapping[PlacementReason, Cause] = {
 }
 
 
-def placement_cause(group: Group) -> Cause:
+def placement_trouble(group: Group) -> Trouble:
     """Return why Nomad finds no client for the queued allocations of a group."""
-    return PLACEMENT_CAUSES[group.placement_reason or PlacementReason.UNKNOWN]
+    cause = PLACEMENT_CAUSES[group.placement_reason or PlacementReason.UNKNOWN]
+    return Trouble(cause=cause, group=group.name, error=group.placement_error, detail=group.csi_plugin)
 
 
 def describe_trouble(trouble: Trouble | None) -> str:
     """Return a fragment such as ``task app exited with code 1``, or an empty text if no allocation shows a cause."""
     if trouble is None or trouble.cause is Cause.UNKNOWN or trouble.origin == Origin():
         return ""
+    return describe_cause(trouble)
+
+
+def describe_cause(trouble: Trouble) -> str:
+    """Return the text of a trouble's cause, together with its error."""
     task = f"task {trouble.task}" if trouble.task else "an allocation"
     text = CAUSES[trouble.cause].text.format(task=task, detail=trouble.detail, node=trouble.origin.node_name)
     if trouble.error:
-        text += f", because {ERRORS[trouble.error].text}"
+        text += f", because {describe_error(trouble.error, trouble.detail)}"
     return printable(text)
 
 

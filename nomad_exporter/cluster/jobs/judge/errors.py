@@ -93,5 +93,63 @@ ERRORS: Mapping[TaskError, ErrorRow] = {
         "the client could not save its state",
         "Check whether the disk with the client's data_dir is full or read-only (df -h), and read the client's log.",
     ),
+    TaskError.CSI_PLUGIN_UNHEALTHY: ErrorRow(
+        "the CSI plugin {detail} was unhealthy",
+        "Find the plugin's allocations (nomad plugin status -verbose PLUGIN), and read their logs. Repair the plugin's "
+        "access to its storage, or restart the plugin.",
+    ),
+    TaskError.CSI_PLUGIN_MISSING: ErrorRow(
+        "the CSI plugin {detail} did not run on a suitable client",
+        "Check where the plugin runs (nomad plugin status -verbose PLUGIN). Run it on a client that suits the job, or "
+        "make a client with the plugin ready and eligible.",
+    ),
+    TaskError.CSI_PLUGIN_FULL: ErrorRow(
+        "the CSI plugin {detail} had reached its limit of volumes for each client",
+        "Add a client with the plugin, or raise the plugin's limit if the storage allows that.",
+    ),
+    TaskError.VOLUME_UNSCHEDULABLE: ErrorRow(
+        "a CSI volume was unschedulable, as when its plugin has no healthy controller",
+        "Check the controllers of the plugin (nomad plugin status). If they are healthy, compare the job with the "
+        "volume's access mode (nomad volume status).",
+    ),
+    TaskError.VOLUME_CLAIMED: ErrorRow(
+        "another allocation had claimed a volume",
+        "Find that allocation (nomad volume status VOLUME), and stop it or use another volume. If it no longer exists, "
+        "release the claim (nomad volume detach).",
+    ),
+    TaskError.VOLUME_OUT_OF_REACH: ErrorRow(
+        "the clients were outside the topology of a CSI volume",
+        "Look up the volume's topology, such as its zone (nomad volume status VOLUME). Make a client there ready and "
+        "eligible, and check that the plugin runs on it.",
+    ),
+    TaskError.VOLUME_NOT_MOUNTED: ErrorRow(
+        "a CSI volume could not be claimed or mounted",
+        "Read the error in the events of the allocation, and then the log of the CSI plugin on that client.",
+    ),
+    TaskError.STATIC_PORT_TAKEN: ErrorRow(
+        "a static port was taken", "Free the port, add a suitable client, or use a dynamic port."
+    ),
+    TaskError.DYNAMIC_PORTS_TAKEN: ErrorRow(
+        "all dynamic ports were taken",
+        "Widen the range from min_dynamic_port to max_dynamic_port on the clients, or add a suitable client.",
+    ),
+    TaskError.HOST_NETWORK_MISSING: ErrorRow(
+        "the host network of a port was missing",
+        "Correct the host_network of the port, or give a client a host_network of that name that matches one of its "
+        "addresses.",
+    ),
+    TaskError.BANDWIDTH_TAKEN: ErrorRow(
+        "the bandwidth was used up", "Remove the deprecated mbits from the network of the task."
+    ),
+    TaskError.NOT_DISTINCT: ErrorRow(
+        "distinct_hosts or distinct_property allowed no further allocation",
+        "Make another suitable client ready and eligible, lower the count, or replace the constraint with a spread. "
+        "A canary counts as a further allocation.",
+    ),
 }
 """The row of every error."""
+
+
+def describe_error(error: TaskError, detail: str) -> str:
+    """Return the clause about an error. ``detail`` is that of its ``Trouble``."""
+    return ERRORS[error].text.format(detail=detail)

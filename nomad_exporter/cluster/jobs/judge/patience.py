@@ -46,7 +46,11 @@ _BY_STATE: Mapping[JobState, float] = {
 }
 """The waits that depend only on the state. A state that has no wait, such as ``replacing``, is never confirmed."""
 
-WHILE_NOT_STARTING: Mapping[Cause | None, float] = {Cause.TEMPLATE_WAITING: 0.0, Cause.PRESTART_WAITING: 145.0}
+WHILE_NOT_STARTING: Mapping[Cause | None, float] = {
+    Cause.TEMPLATE_WAITING: 0.0,
+    Cause.VOLUME_WAITING: 85.0,
+    Cause.PRESTART_WAITING: 145.0,
+}
 """What is added to ``START_PATIENCE``. A prestart task may migrate a database, so it gets about five minutes in all."""
 
 

@@ -67,7 +67,7 @@ class JobRemedy(NamedTuple):
         return Remedy(advice, self._first_look(region))
 
     def _first_look(self, region: str) -> str:
-        trouble = self.trouble
+        trouble = self.trouble.to_repair if self.trouble else None
         options = {"namespace": self.key.namespace}
         if trouble is None or not trouble.origin.allocation_id:
             return nomad_command("job status", self.key.id, region=region, options=options)
@@ -89,7 +89,7 @@ class JobRemedy(NamedTuple):
 def advice_for(state: JobState, trouble: Trouble | None) -> str:
     """Return the advice about a cause and what the state adds to it, or else the general advice of the state."""
     row = JOB_STATES[state]
-    about_cause = _about_cause(trouble) if trouble else ""
+    about_cause = _about_cause(trouble.to_repair) if trouble else ""
     if not about_cause:
         return row.advice
     # A new version that meets a dead registry or a full disk is not to blame.

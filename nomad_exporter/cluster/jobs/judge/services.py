@@ -18,6 +18,7 @@ from nomad_exporter.cluster.jobs.judge.shortage import Shortage, has_counts, mea
 from nomad_exporter.cluster.jobs.judge.states import JOB_STATES, RUNS_NOWHERE, SYSTEM_JOB_SEQUEL, Condition, JobState
 from nomad_exporter.cluster.jobs.judge.texts import describe_disconnected, describe_queued, join_fragments, name_groups
 from nomad_exporter.cluster.jobs.judge.troubles import (
+    OUTSIDE_WAITS,
     crash_loops,
     diagnose_loops,
     failed_starts,
@@ -161,9 +162,8 @@ def _broken_deployment(inputs: _RuleInputs) -> Diagnosis | None:
 def _not_starting(inputs: _RuleInputs) -> Diagnosis | None:
     troubles = inputs.failed_starts
     if inputs.shortage.condition not in RUNS_NOWHERE and _is_rolling_update(inputs):
-        # In a rolling update, the job's own deadlines say how long a new allocation may take. A template that lacks a
-        # secret is reported anyway, because waiting longer does not help.
-        troubles = [trouble for trouble in troubles if trouble.cause is Cause.TEMPLATE_WAITING]
+        # In a rolling update, the job's own deadlines say how long a new allocation may take.
+        troubles = [trouble for trouble in troubles if trouble.cause in OUTSIDE_WAITS]
     trouble = most_telling(troubles)
     if trouble is None:
         return None

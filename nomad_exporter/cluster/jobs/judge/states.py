@@ -170,9 +170,9 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.NOT_STARTING: StateRow(
         _BY_COUNTS,
-        "An allocation has waited too long for its start: one minute for a template, two minutes for a prestart task "
-        "or for the end of the previous allocation, or five minutes for anything else. The state begins at once if a "
-        "restart policy delays the start by more than a minute.",
+        "An allocation has waited too long for its start: one minute for a template, two minutes for a prestart task, "
+        "a CSI volume or the end of the previous allocation, or five minutes for anything else. The state begins at "
+        "once if a restart policy delays the start by more than a minute.",
         "Read the events of the allocation. A download may be slow, a volume may be in use, or Docker may hang.",
     ),
     JobState.NOT_RUNNING: StateRow(

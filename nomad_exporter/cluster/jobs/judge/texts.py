@@ -6,7 +6,7 @@ import time
 from collections.abc import Sequence
 
 from nomad_exporter.base.text import MAX_KNOWN, format_count, format_list, printable
-from nomad_exporter.cluster.jobs.judge.causes import CAUSES, placement_cause
+from nomad_exporter.cluster.jobs.judge.causes import describe_cause, placement_trouble
 from nomad_exporter.cluster.jobs.read.model import Group, Job
 
 
@@ -49,7 +49,7 @@ def describe_queued(job: Job, groups: Sequence[Group]) -> str:
 def _describe_lack(job: Job, group: Group) -> str:
     if group.placement_reason is None and not job.has_details:
         return "the reason needs the capability read-job"
-    return CAUSES[placement_cause(group)].text
+    return describe_cause(placement_trouble(group))
 
 
 def describe_disconnected(job: Job, groups: Sequence[Group]) -> str:

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable, Mapping
 from itertools import chain
 
-from nomad_exporter.cluster.jobs.judge.causes import describe_trouble, placement_cause
+from nomad_exporter.cluster.jobs.judge.causes import describe_trouble, placement_trouble
 from nomad_exporter.cluster.jobs.judge.diagnosis import Diagnosis
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.texts import format_time
@@ -23,9 +23,13 @@ from nomad_exporter.cluster.jobs.read.troubles import (
 START_PATIENCE: Mapping[Cause, float] = {
     Cause.TEMPLATE_WAITING: 60.0,
     Cause.PRESTART_WAITING: 120.0,
+    Cause.VOLUME_WAITING: 120.0,
     Cause.PREVIOUS_ALLOCATION: 120.0,
 }
 """For how many seconds an allocation may wait for one of these causes before it counts as not starting."""
+
+OUTSIDE_WAITS = (Cause.TEMPLATE_WAITING, Cause.VOLUME_WAITING)
+"""The waits that are no part of a job's own work, so that neither a rolling update nor a batch job excuses them."""
 
 DEFAULT_START_PATIENCE = DEFAULT_HEALTHY_DEADLINE
 """For how many seconds an allocation may wait for anything else."""
@@ -125,10 +129,11 @@ def why_queued(job: Job, queued: list[Group]) -> Trouble:
     # node cannot be the reason why an allocation is queued on another node.
     evictions = {Cause.PREEMPTED} if job.type in ("system", "sysbatch") else EVICTIONS
     eviction = most_telling(trouble for trouble in troubles_of(job, queued) if trouble.cause in evictions)
-    if eviction:
-        return eviction
     group = next((group for group in queued if group.placement_reason), queued[0])
-    return Trouble(cause=placement_cause(group), group=group.name)
+    placement = placement_trouble(group)
+    if eviction and eviction.cause is Cause.STOPPED:
+        return eviction.with_placement(placement)
+    return eviction or placement
 
 
 def why_disconnected(disconnected: list[Group]) -> Trouble:

@@ -225,6 +225,8 @@ def _of_live_allocation(allocation: Allocation, specification: Specification | N
     )
     if blocker := allocation.blocker:
         return replace(trouble, cause=Cause.PREVIOUS_ALLOCATION, task=blocker.task, origin=blocker.origin)
+    if since := _waits_for_volume_since(allocation, specification):
+        return replace(trouble, cause=Cause.VOLUME_WAITING, last_change=since)
     for task in allocation.tasks:
         if task.waits_for and is_stalled:
             return _with_template(trouble, task)
@@ -242,6 +244,14 @@ def _of_live_allocation(allocation: Allocation, specification: Specification | N
         if task.state == "running" and lifecycles.get(task.name) is Lifecycle.PRESTART:
             return replace(trouble, cause=Cause.PRESTART_WAITING, task=task.name)
     return trouble
+
+
+def _waits_for_volume_since(allocation: Allocation, specification: Specification | None) -> float | None:
+    """Return since when an allocation seems to wait for a mount, which is the last step before its tasks."""
+    if specification is None or allocation.group not in specification.with_csi_volumes:
+        return None
+    # Each replacement in a crash loop mounts the volume again, which must not interrupt that loop.
+    return None if any(map(_is_looping, allocation.tasks)) else allocation.unprepared_since
 
 
 def _is_missed(task: Task, lifecycles: Mapping[str, Lifecycle]) -> bool:

@@ -142,7 +142,9 @@ def read_job_facts(
     )
     allocations = read_missing_facts(session, allocations_kind, examined, previous.allocations)
 
-    without_driver = {key for (key, _), reason in details.placement_reasons.items() if reason is PlacementReason.DRIVER}
+    without_driver = {
+        key for (key, _), failure in details.placement_reasons.items() if failure.reason is PlacementReason.DRIVER
+    }
     specified = [job for job in examined if job.key in without_driver or _needs_more(job, scales, allocations)]
     specified += filter(_may_be_scaled_to_zero, detailed)
     if previous_list and scales.has_changed:

@@ -168,15 +168,22 @@ def _of_group(allocations: Iterable[Allocation], group: Group) -> list[Allocatio
 def _from_summary(owner: ListedJob, name: str, answers: Answers) -> Group:
     summary = owner.summaries.get(name, _NO_ALLOCATIONS)
     queued = 0 if owner.is_stopped else max(0, summary.queued)
-    reason = answers.details.placement_reasons.get((owner.key, name)) if queued else None
-    return Group(
+    group = Group(
         name=shown(name),
         running=max(0, summary.running),
         starting=max(0, summary.starting),
         queued=queued,
         disconnected=max(0, summary.unknown),
-        placement_reason=reason,
-        drivers=_drivers(owner, name, answers) if reason is PlacementReason.DRIVER else (),
+    )
+    failure = answers.details.placement_reasons.get((owner.key, name)) if queued else None
+    if failure is None:
+        return group
+    return replace(
+        group,
+        placement_reason=failure.reason,
+        placement_error=failure.error,
+        csi_plugin=failure.csi_plugin,
+        drivers=_drivers(owner, name, answers) if failure.reason is PlacementReason.DRIVER else (),
     )
 
 
@@ -188,14 +195,16 @@ def _drivers(owner: ListedJob, name: str, answers: Answers) -> tuple[str, ...]:
 
 
 def _sum(groups: Sequence[Group]) -> Group:
-    unplaced = [group for group in groups if group.placement_reason]
+    unplaced = next((group for group in reversed(groups) if group.placement_reason), groups[0])
     return Group(
         name=groups[0].name,
         running=sum(group.running or 0 for group in groups),
         starting=sum(group.starting for group in groups),
         queued=sum(group.queued for group in groups),
         disconnected=sum(group.disconnected for group in groups),
-        placement_reason=unplaced[-1].placement_reason if unplaced else None,
-        drivers=unplaced[-1].drivers if unplaced else (),
+        placement_reason=unplaced.placement_reason,
+        placement_error=unplaced.placement_error,
+        csi_plugin=unplaced.csi_plugin,
+        drivers=unplaced.drivers,
         troubles=tuple(trouble for group in groups for trouble in group.troubles),
     )

@@ -5,12 +5,10 @@ Some registries answer a wrong name just as they answer an expired login. A know
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import NamedTuple
+from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from nomad_exporter.cluster.jobs.read.endpoints.task_events import TaskState
 from nomad_exporter.cluster.jobs.read.model import Job
 from nomad_exporter.cluster.jobs.read.troubles import TaskError, Trouble
 
@@ -18,20 +16,6 @@ _IF_KNOWN: Mapping[TaskError | None, TaskError] = {
     None: TaskError.KNOWN_IMAGE_FAILED,
     TaskError.IMAGE_MISSING: TaskError.IMAGE_REMOVED,
 }
-
-
-class TaskVersion(NamedTuple):
-    """A task in one version of its job."""
-
-    group: str
-    task: str
-    version: int
-
-
-def tasks_with_known_images(states: Sequence[tuple[TaskVersion, TaskState]]) -> frozenset[TaskVersion]:
-    """Return the tasks that have started in any allocation, or that download the image of a task that has started."""
-    images = {image for _, state in states if state.has_started for image in state.images}
-    return frozenset(task for task, state in states if state.has_started or not images.isdisjoint(state.images))
 
 
 def with_known_image(trouble: Trouble) -> Trouble:

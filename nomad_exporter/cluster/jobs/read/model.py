@@ -16,7 +16,7 @@ from msgspec import Struct
 
 from nomad_exporter.cluster.jobs.read.check_results import Provider, RegionChecks
 from nomad_exporter.cluster.jobs.read.client_symptoms import ClientSymptom, StartsByNode
-from nomad_exporter.cluster.jobs.read.troubles import Trouble
+from nomad_exporter.cluster.jobs.read.troubles import TaskError, Trouble
 from nomad_exporter.nomad.failures import Failure
 
 
@@ -57,6 +57,7 @@ class PlacementReason(StrEnum):
     CPU = "cpu"
     MEMORY = "memory"
     DISK = "disk"
+    MAX_ALLOCS = "max_allocs"
     NETWORK = "network"
     DEVICE = "device"
     QUOTA = "quota"
@@ -92,6 +93,10 @@ class Group(Struct, frozen=True, kw_only=True, gc=False):
     """Who runs the checks of the job's newest version. This is read while the group runs nowhere, or begins to run."""
     placement_reason: PlacementReason | None = None
     """Why allocations are queued. None if none are queued, or if the reason was not read."""
+    placement_error: TaskError | None = None
+    """What Nomad's text adds to that reason."""
+    csi_plugin: str = ""
+    """The ID of the plugin that the ``placement_error`` is about."""
     drivers: tuple[str, ...] = ()
     """The drivers of the group's tasks. They are read only while allocations are queued for lack of a driver."""
     former_nodes: tuple[str, ...] = ()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import Enum, StrEnum, auto
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 DEFAULT_HEALTHY_DEADLINE = 300.0
 """The seconds that Nomad gives an allocation to become healthy, unless the job sets a ``healthy_deadline``."""
@@ -33,6 +34,7 @@ class Cause(StrEnum):
     TEMPLATE_ERROR = "template_error"
     TEMPLATE_WAITING = "template_waiting"
     PRESTART_WAITING = "prestart_waiting"
+    VOLUME_WAITING = "volume_waiting"
     PREVIOUS_ALLOCATION = "previous_allocation"
 
     TIMED_OUT = "timed_out"
@@ -44,6 +46,7 @@ class Cause(StrEnum):
     NO_CPU = "no_cpu"
     NO_MEMORY = "no_memory"
     NO_DISK = "no_disk"
+    MAX_ALLOCS = "max_allocs"
     NO_NETWORK = "no_network"
     NO_DEVICE = "no_device"
     NO_QUOTA = "no_quota"
@@ -63,7 +66,7 @@ EVICTIONS = frozenset({Cause.PREEMPTED, Cause.STOPPED, Cause.NODE_LOST})
 
 
 class TaskError(StrEnum):
-    """What Nomad's error adds to a cause. Errors that need different remedies are different values."""
+    """What Nomad's error adds to the cause of a failed start or placement. Each value needs a different remedy."""
 
     IMAGE_MISSING = auto()
     WRONG_PLATFORM = auto()
@@ -84,6 +87,20 @@ class TaskError(StrEnum):
     OUT_OF_FILES = auto()
     CNI_PLUGIN_MISSING = auto()
     STATE_NOT_SAVED = auto()
+
+    CSI_PLUGIN_UNHEALTHY = auto()
+    CSI_PLUGIN_MISSING = auto()
+    CSI_PLUGIN_FULL = auto()
+    VOLUME_UNSCHEDULABLE = auto()
+    VOLUME_CLAIMED = auto()
+    VOLUME_OUT_OF_REACH = auto()
+    VOLUME_NOT_MOUNTED = auto()
+
+    STATIC_PORT_TAKEN = auto()
+    DYNAMIC_PORTS_TAKEN = auto()
+    HOST_NETWORK_MISSING = auto()
+    BANDWIDTH_TAKEN = auto()
+    NOT_DISTINCT = auto()
 
 
 REGISTRY_ERRORS = frozenset(
@@ -136,7 +153,7 @@ class Trouble(Struct, frozen=True, kw_only=True, gc=False):
     task: str = ""
     """Empty if the cause concerns the whole allocation."""
     detail: str = ""
-    """The exit code, the signal, or the kind of thing for which a template waits."""
+    """The exit code, the signal, the kind of thing for which a template waits, or the ID of a CSI plugin."""
     error: TaskError | None = None
     registry: int | None = None
     """After a pull that a registry may have failed, a checksum that only tells one registry from another."""
@@ -158,6 +175,16 @@ class Trouble(Struct, frozen=True, kw_only=True, gc=False):
     """Until when the task counts as crash-looping: infinity while it does not run, and 0 if there is no loop."""
     postponed_until: float = 0.0
     """When Nomad will restart the task, if its restart policy makes it wait long. Otherwise 0."""
+    placement: Trouble | None = None
+    """If the allocation was stopped and its replacement finds no client, the reason for that."""
+
+    def with_placement(self, placement: Trouble) -> Trouble:
+        return replace(self, placement=placement)
+
+    @property
+    def to_repair(self) -> Trouble:
+        """What is wrong now. Stopping an allocation is normal work, so the fault lies with its failed placement."""
+        return self.placement or self
 
     @property
     def is_held_back(self) -> bool:

@@ -135,6 +135,7 @@ LOGIN = "Vault: failed to derive vault token: "
         (LOGIN + "dial tcp 192.0.2.1:8200: connect: connection refused", TaskError.VAULT_UNREACHABLE),
         (LOGIN + "Code: 400. Errors: fetching keys: dial tcp 192.0.2.1:4646: i/o timeout", None),
         (LOGIN + "Code: 500. Errors: write /vault/audit.log: no space left on device", None),
+        ('pre-run hook "csi_hook" failed: mounting volumes: exit status 32', TaskError.VOLUME_NOT_MOUNTED),
         ("Template failed: kv.block(app): dial tcp 127.0.0.1:8500: connect: connection refused", None),
         ("Template failed: write /data/alloc/1/app/secrets/big: no space left on device", None),
     ],

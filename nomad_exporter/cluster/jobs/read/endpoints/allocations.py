@@ -36,7 +36,6 @@ from nomad_exporter.cluster.jobs.read.endpoints.task_events import (
     read_history,
     was_killed,
 )
-from nomad_exporter.cluster.jobs.read.known_images import TaskVersion, tasks_with_known_images
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, Origin, TaskError
@@ -105,6 +104,8 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     """The newest earlier allocation in the same place that did not become healthy. It can explain a rollback."""
     blocker: Blocker | None = None
     """The earlier allocation in the same place for whose end this allocation waits."""
+    unprepared_since: float | None = None
+    """Since when no earlier allocation is in the way, if the client has not begun to prepare any task."""
     client_symptoms: tuple[ClientSymptom, ...] = ()
     """The client symptoms of this allocation and of the earlier allocations in the same place."""
 
@@ -175,6 +176,14 @@ class _EntryWithTasks(AllocationEntry, kw_only=True):
         return self.client_description == "allocation exceeded max_run_duration"
 
 
+class _TaskVersion(NamedTuple):
+    """A task in one version of its job."""
+
+    group: str
+    task: str
+    version: int
+
+
 class _Context(NamedTuple):
     """What is known about the job of an allocation."""
 
@@ -182,7 +191,7 @@ class _Context(NamedTuple):
     is_batch: bool
     has_tasks: bool
     """Whether the tasks were requested. If not, their absence says nothing."""
-    known_images: frozenset[TaskVersion]
+    known_images: frozenset[_TaskVersion]
     """The tasks whose images have run."""
 
 
@@ -209,13 +218,15 @@ def _decode(job: ListedJob, reply: Reply) -> Allocations:
     return tuple(allocation for chain in by_place.values() for allocation in _current(chain, context))
 
 
-def _find_known_images(entries: Sequence[_EntryWithTasks]) -> frozenset[TaskVersion]:
+def _find_known_images(entries: Sequence[_EntryWithTasks]) -> frozenset[_TaskVersion]:
+    """Return the tasks that have started in any allocation, or that download the image of a task that has started."""
     states = [
-        (TaskVersion(entry.task_group, shown(name), entry.job_version), state)
+        (_TaskVersion(entry.task_group, shown(name), entry.job_version), state)
         for entry in entries
         for name, state in (entry.task_states or {}).items()
     ]
-    return tasks_with_known_images(states)
+    images = {image for _, state in states if state.has_started for image in state.images}
+    return frozenset(task for task, state in states if state.has_started or not images.isdisjoint(state.images))
 
 
 def _current(chain: Sequence[_EntryWithTasks], context: _Context) -> Iterator[Allocation]:
@@ -233,7 +244,8 @@ def _current(chain: Sequence[_EntryWithTasks], context: _Context) -> Iterator[Al
         allocation = _allocation(entry, inherited, context)
         own_client_symptoms = list(_failures(allocation, is_last=entry is last))
         if context.has_tasks:
-            own_client_symptoms += _waits(entry, free_since)
+            allocation = replace(allocation, unprepared_since=_unprepared_since(entry, free_since))
+            own_client_symptoms += _waits(entry, allocation.unprepared_since)
         if own_client_symptoms:
             client_symptoms = newest_client_symptoms([*client_symptoms, *own_client_symptoms])
         if allocation.is_live or entry is last:
@@ -264,14 +276,21 @@ def _failures(allocation: Allocation, *, is_last: bool) -> Iterator[ClientSympto
             yield ClientSymptom(kind=error, group=allocation.group, origin=origin, time=time, is_retried=is_retried)
 
 
-def _waits(entry: _EntryWithTasks, free_since: float) -> Iterator[ClientSymptom]:
-    """Yield what an allocation waits for. ``free_since`` is when the earlier allocations in its place had all ended."""
+def _unprepared_since(entry: _EntryWithTasks, free_since: float) -> float | None:
+    """Return the field of that name. ``free_since`` is when the earlier allocations in the same place had all ended."""
+    if entry.is_unprepared and entry.desired_status == "run" and free_since < math.inf:
+        return max(free_since, entry.origin.created)
+    return None
+
+
+def _waits(entry: _EntryWithTasks, unprepared_since: float | None) -> Iterator[ClientSymptom]:
+    """Yield what an allocation waits for."""
     if entry.client_status not in ("pending", "running"):
         return
     origin = entry.origin
     waits = list(filter(None, map(present_wait, (entry.task_states or {}).values())))
-    if entry.is_unprepared and entry.desired_status == "run" and free_since < math.inf:
-        waits.append((Wait.START, free_since))
+    if unprepared_since is not None:
+        waits.append((Wait.START, unprepared_since))
     for wait, since in waits:
         # The client's clock may be behind. The servers' clock dates the allocation, and the order to stop it.
         earliest = to_seconds(entry.modify_time) if wait is Wait.STOP else origin.created
@@ -356,5 +375,5 @@ def _task(name: str, state: TaskState, past: Past, entry: _EntryWithTasks, conte
         last_step=last_step,
         waits_for=waits_for,
         postponed_until=postponed_restart(events),
-        has_known_image=TaskVersion(entry.task_group, name, entry.job_version) in context.known_images,
+        has_known_image=_TaskVersion(entry.task_group, name, entry.job_version) in context.known_images,
     )

@@ -37,6 +37,8 @@ class Specification(Struct, frozen=True, gc=False):
     """The task groups whose health depends on nothing but their tasks: on no check, and on no operator."""
     self_contained: frozenset[str] = frozenset()
     """The task groups that need neither Vault, nor a CSI volume, nor migrated data in order to start."""
+    with_csi_volumes: frozenset[str] = frozenset()
+    """The task groups that mount a CSI volume, except those whose start may also wait for migrated data."""
     longest_shutdown_delay: float = 0.0
     """The longest ``shutdown_delay`` of its tasks, in seconds. A task runs for so long after the event ``Killing``."""
     is_scaled_to_zero: bool = False
@@ -92,6 +94,9 @@ def _decode(job_id: str, reply: Reply) -> Specification:
         check_providers={name: group.check_providers for name, group in groups.items()},
         judged_by_tasks=frozenset(name for name, group in groups.items() if _is_judged_by_tasks(group)),
         self_contained=frozenset(name for name, group in groups.items() if not group.needs_other_machines),
+        with_csi_volumes=frozenset(
+            name for name, group in groups.items() if group.has_csi_volume and not group.migrates_data
+        ),
         longest_shutdown_delay=to_seconds(max(shutdown_delays, default=0)),
         is_scaled_to_zero={group.count for group in groups.values()} == {0},
         stable_version=body.version if body.stable else None,

@@ -1,4 +1,4 @@
-"""The errors of Docker, registries, Vault and the client's own machine, classified. No result contains Nomad's text."""
+"""The errors of Docker, registries, Vault, mounts and the client, classified. No result contains Nomad's text."""
 
 from __future__ import annotations
 
@@ -38,6 +38,7 @@ _OF_CLIENTS: _Phrases = (
     (TaskError.OUT_OF_FILES, ("too many open files",)),
     (TaskError.CNI_PLUGIN_MISSING, ("failed to find plugin",)),
     (TaskError.STATE_NOT_SAVED, ("unable to add allocation due to error: write ",)),
+    (TaskError.VOLUME_NOT_MOUNTED, ('hook "csi_hook" failed',)),
 )
 
 _OF_DOCKER_ITSELF = (".sock/", ".sock:", "docker daemon", "error during connect", "register layer", "extract layer")

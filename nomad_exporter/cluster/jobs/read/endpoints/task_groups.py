@@ -113,11 +113,17 @@ class GroupBlock(Struct, gc=False, rename="pascal"):
     ephemeral_disk: _DiskBlock | None = None
 
     @property
+    def has_csi_volume(self) -> bool:
+        return any(volume.type == "csi" for volume in (self.volumes or {}).values())
+
+    @property
+    def migrates_data(self) -> bool:
+        return self.ephemeral_disk is not None and self.ephemeral_disk.migrate
+
+    @property
     def needs_other_machines(self) -> bool:
         """Whether an allocation can wait without any event for Vault, for a CSI volume, or for its migrated data."""
-        has_csi_volume = any(volume.type == "csi" for volume in (self.volumes or {}).values())
-        migrates_data = self.ephemeral_disk is not None and self.ephemeral_disk.migrate
-        return has_csi_volume or migrates_data or any(task.vault is not None for task in self.tasks or ())
+        return self.has_csi_volume or self.migrates_data or any(task.vault is not None for task in self.tasks or ())
 
     @property
     def strategies(self) -> list[StrategyBlock]:

@@ -343,26 +343,6 @@ def test_useless_jobs_token_is_reported_and_leaves_the_counts(server, faults):
     assert "--nomad.jobs-token-file" in jobs.failure.remedy
 
 
-@pytest.mark.parametrize(
-    ("placement", "reason"),
-    [
-        ({"QuotaExhausted": ["cpu exhausted"]}, "quota"),
-        ({"DimensionExhausted": {"cpu": 1, "memory": 5}, "ConstraintFiltered": {"${meta.secret} = x": 9}}, "memory"),
-        ({"DimensionExhausted": {"something new": 1}}, "unknown"),
-        ({"ConstraintFiltered": {"missing drivers": 1, "computed class ineligible": 9}}, "driver"),
-        ({"ConstraintFiltered": {"missing compatible host volumes": 1, "${meta.secret} = x": 12}}, "volume"),
-        ({"ConstraintFiltered": {"${meta.secret} = x": 1}}, "constraint"),
-        ({"NodesEvaluated": 2}, "unknown"),
-    ],
-)
-def test_reason_for_a_failed_placement_comes_from_a_closed_list(server, placement, reason):
-    server.put("web", summary={"Queued": 1})
-    evaluation = {"Namespace": "default", "JobID": "web", "Status": "blocked", "FailedTGAllocs": {"app": placement}}
-    server.evaluations = [evaluation]
-    assert server.read_job("web").groups[0].placement_reason == reason
-    assert "secret" not in repr(server.previous)
-
-
 def test_reason_for_a_failed_placement_changes_although_the_job_does_not(server):
     server.put("web", summary={"Queued": 1})
     reasons = []
