@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import list_known
+from nomad_exporter.cli.check.jobs.hints import Place, mention_region, other_places, read_hint, report_doubt
 from nomad_exporter.cli.check.jobs.reads import READ_SECONDS, JobsRead
 from nomad_exporter.cli.check.jobs.run import JOBS_TOKEN_REMEDY, JobsCheck
 from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.cluster.jobs.judge.region import failure_gap
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.cluster.jobs.read.check_results import RegionChecks
+from nomad_exporter.cluster.jobs.read.endpoints.copies import find_copy
 from nomad_exporter.cluster.jobs.read.endpoints.versions import Version
 from nomad_exporter.cluster.jobs.read.model import JobKey, JobKind
 from nomad_exporter.cluster.jobs.read.rollout import Rollout, read_rollout, without_old_troubles
@@ -44,6 +46,7 @@ class DeploymentCheck:
         self,
         jobs: JobsCheck,
         selection: JobSelection,
+        environment: Mapping[str, str],
         *,
         connect: Callable[[Agent], Wire],
         clock: Clock,
@@ -51,6 +54,9 @@ class DeploymentCheck:
     ) -> None:
         self._jobs = jobs
         self._selection = selection
+        self._hint = read_hint(environment, selection)
+        self._only_copy: Place | None = None
+        """The place of the job, once the hint is known to point to no other copy."""
         self._connect = connect
         self._clock = clock
         self._show = show
@@ -70,17 +76,19 @@ class DeploymentCheck:
 
     def _answer(self, seconds: float) -> DeploymentAnswer:
         began = self._clock()
-        regions = self._jobs.read(seconds * (1 - ROLLOUT_SHARE))
+        regions = self._jobs.read(seconds * (1 - ROLLOUT_SHARE), names_regions=True)
         overview = report_jobs(regions, self._selection)
         selected = [region for region in regions if region.region in overview.survey.read]
         found = find_job(selected, self._selection.job, self._selection.namespace)
         # The list of jobs comes from the leader, so it has every job that was submitted before the check began.
         is_wrong_name = overview.answer.reason in (SelectionReason.AMBIGUOUS_JOB, SelectionReason.UNKNOWN_JOB)
         if is_wrong_name or not found:
-            return DeploymentAnswer(overview.answer, is_final=is_wrong_name)
+            report = mention_region(overview.answer, self._hint, [region.name for region in overview.survey.read])
+            return DeploymentAnswer(report, is_final=is_wrong_name)
         if len(found) > 1:
             return DeploymentAnswer(self._in_several_regions(found), is_final=True)
-        answer = self._follow(found[0], began, seconds_left=seconds - self._clock().since(began))
+        deadline = began + seconds
+        answer = self._find_doubt(found[0], deadline) or self._follow(found[0], began, deadline)
         # What was not read may be a failing check, or the same job in another region.
         if answer.report.ok and overview.survey.gaps:
             return DeploymentAnswer(gap_report(*overview.survey.gaps[0]))
@@ -92,10 +100,32 @@ class DeploymentCheck:
         remedy = Remedy("Each region has its own versions, so select one region with --region NAME.")
         return Report(str(self._selection), CheckState.UNKNOWN, SelectionReason.AMBIGUOUS_JOB, message, remedy)
 
-    def _follow(self, placed: PlacedJob, began: Instant, *, seconds_left: float) -> DeploymentAnswer:
+    def _find_doubt(self, placed: PlacedJob, deadline: Instant) -> DeploymentAnswer | None:
+        """Return why the pipeline may have submitted another copy of the job, or None if nothing points to one."""
+        found = Place(placed.judged.job.key.namespace, placed.region.name)
+        if found == self._only_copy:
+            return None
+        home = self._jobs.read_of(placed.region, placed.judged.job.key)
+        for place in other_places(found, self._hint, self._selection):
+            # A region with configured agents may have its own token, so forward a request only to other regions.
+            direct = home if place.region == found.region else self._jobs.read_in(place.region)
+            read = direct or home
+            session = JobSession(self._session(read, deadline), read.options)
+            forward_to = "" if direct else place.region
+            copy = find_copy(session, home.selected[0].id, namespace=place.namespace, region=forward_to)
+            if copy:
+                return report_doubt(self._selection, self._hint, found, place, copy)
+        self._only_copy = found
+        return None
+
+    def _session(self, read: JobsRead, deadline: Instant) -> Session:
+        seconds = min(READ_SECONDS, deadline.since(self._clock()))
+        return Session(self._connect(read.agent.agent).get, self._clock, seconds)
+
+    def _follow(self, placed: PlacedJob, began: Instant, deadline: Instant) -> DeploymentAnswer:
         key = placed.judged.job.key
         read = self._jobs.read_of(placed.region, key)
-        session = Session(self._connect(read.agent.agent).get, self._clock, min(READ_SECONDS, seconds_left))
+        session = self._session(read, deadline)
         rollout = read_rollout(JobSession(session, read.options), read.jobs, key, self._followed)
         if isinstance(rollout, Failure):
             return DeploymentAnswer(_unread(placed, rollout))

@@ -10,8 +10,11 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.regions import Access, is_server
 from nomad_exporter.cluster.jobs.checks.source import Checks
+from nomad_exporter.cluster.jobs.read.endpoints.copies import region_request
+from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.cluster.jobs.read.model import Job, JobKind, Jobs
 from nomad_exporter.cluster.jobs.read.options import JobOptions
+from nomad_exporter.cluster.jobs.read.session import JobSession, is_token_at_fault
 from nomad_exporter.cluster.jobs.read.source import read_jobs
 from nomad_exporter.cluster.jobs.report.selection import JobSelection
 from nomad_exporter.cluster.nodes.read.source import read_node_list
@@ -50,6 +53,12 @@ class JobsRead:
     checks: Checks | None = None
     """The newest read of service checks, if it has succeeded."""
 
+    @property
+    def selected(self) -> list[ListedJob]:
+        """The selected jobs, as Nomad lists them."""
+        keys = filter(self.options.selects, self.jobs.by_key)
+        return [self.jobs.memory.answers.job_list.jobs[key] for key in keys]
+
 
 @dataclass(frozen=True, slots=True)
 class JobReader:
@@ -73,6 +82,15 @@ class JobReader:
             if deadline.since(self.clock()) < MIN_READ_SECONDS:
                 break
         return failures[0]
+
+    def read_region_name(self, read: JobsRead, deadline: Instant) -> str | Failure:
+        """Return the name of the region as a selected job has it. It is empty if the token may read no such job."""
+        if not read.selected:
+            return ""
+        send = self.connect(read.agent.agent).get
+        session = Session(send, self.clock, min(READ_SECONDS, deadline.since(self.clock())))
+        name = JobSession(session, read.options).get(region_request(read.selected[0]))
+        return "" if is_token_at_fault(name) else name
 
     def _with_nodes(self, agent: Snapshot, jobs: Jobs, deadline: Instant) -> Jobs:
         """Read the nodes and then the jobs again, if the verdict about a job depends on which nodes are eligible."""

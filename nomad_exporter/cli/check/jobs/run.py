@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 
@@ -22,7 +22,7 @@ from nomad_exporter.cluster.jobs.read.model import JobKey, Obstacle
 from nomad_exporter.cluster.jobs.report.answer import JobsReport, report_jobs
 from nomad_exporter.cluster.jobs.report.selection import JobSelection
 from nomad_exporter.cluster.regions.skew import find_skew
-from nomad_exporter.nomad.agent import Agent, RegionKey
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, Agent, RegionKey
 from nomad_exporter.nomad.client.credentials import Warn
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import RUN_INIT
@@ -73,7 +73,7 @@ class JobsCheck:
         self._connect = connect
         self._clock = clock
         self._warn = warn
-        self._regions: Sequence[Access] = ()
+        self._regions: list[Access] = []
         self._reads: dict[int, JobsRead | Failure] = {}
         """The outcome of the newest read of each selected region, by the region's position in ``_regions``."""
 
@@ -81,13 +81,18 @@ class JobsCheck:
         """Return the report on the jobs as they are now, within ``seconds``."""
         return report_jobs(self.read(seconds), self._jobs)
 
-    def read(self, seconds: float) -> list[RegionJobs]:
-        """Return the verdicts about the jobs of each region as they are now, within ``seconds``."""
+    def read(self, seconds: float, *, names_regions: bool = False) -> list[RegionJobs]:
+        """Return the verdicts about the jobs of each region as they are now, within ``seconds``.
+
+        With ``names_regions``, a region whose agents do not tell its name gets that name from a selected job.
+        """
         deadline = self._clock() + seconds * (1 - JUDGING_SHARE)
         if not self._can_reuse_agents():
-            self._regions = self._finder.find(seconds)
+            self._regions = list(self._finder.find(seconds))
             self._reads = {}
         self._reads = self._read_regions(deadline)
+        if names_regions:
+            self._name_regions(deadline)
         now = self._clock()
         return [self._judge(access, self._reads.get(position), now) for position, access in enumerate(self._regions)]
 
@@ -96,6 +101,23 @@ class JobsCheck:
         # Several regions can be called "unknown", so the name of the region alone does not identify the read.
         reads = (read for position, read in self._reads.items() if self._regions[position].region == region)
         return next(read for read in reads if isinstance(read, JobsRead) and key in read.jobs.by_key)
+
+    def read_in(self, region_name: str) -> JobsRead | None:
+        """Return the newest read of a region with this name, if there is one."""
+        reads = (read for position, read in self._reads.items() if self._regions[position].region.name == region_name)
+        return next((read for read in reads if isinstance(read, JobsRead)), None)
+
+    def _name_regions(self, deadline: Instant) -> None:
+        reader = JobReader(self._jobs, self._connect, self._clock)
+        for position, access in enumerate(self._regions):
+            read = self._reads.get(position)
+            if access.region.name != UNKNOWN_REGION or not isinstance(read, JobsRead):
+                continue
+            name = reader.read_region_name(read, deadline)
+            if isinstance(name, Failure):
+                self._reads[position] = name
+            elif name:
+                self._regions[position] = replace(access, region=access.region._replace(name=name))
 
     def _can_reuse_agents(self) -> bool:
         selected = [position for position, access in enumerate(self._regions) if self._jobs.includes(access.region)]

@@ -5,6 +5,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping
 from functools import cache, partial
 
 from nomad_exporter.agents.judge.reasons import DEPLOYMENT_QUESTION
@@ -51,13 +52,15 @@ class Starter:
         report = ask(self._jobs_check(jobs).attempt, self._attempt_seconds, self._wait_seconds)
         return self._output.show(report, format_jobs_lines, format_jobs_json)
 
-    def check_deployment(self, job: JobSelection) -> int:
+    def check_deployment(self, job: JobSelection, environment: Mapping[str, str]) -> int:
         """Ask whether the newest version of a ``job`` works. While waiting, print the progress."""
         from nomad_exporter.cli.check.jobs.deployment import DeploymentCheck
         from nomad_exporter.cli.check.result import Result, format_json, format_text
 
         show = None if self._wait_seconds is None else print_line
-        check = DeploymentCheck(self._jobs_check(job), job, connect=self._connect, clock=clock.now, show=show)
+        check = DeploymentCheck(
+            self._jobs_check(job), job, environment, connect=self._connect, clock=clock.now, show=show
+        )
         report = ask(check.attempt, self._attempt_seconds, self._wait_seconds, is_final=lambda: check.is_final)
         as_lines = partial(format_text, DEPLOYMENT_QUESTION)
         return self._output.show(Result([report]), as_lines, partial(format_json, DEPLOYMENT_QUESTION))

@@ -139,7 +139,7 @@ def _not_launched(progress: Progress) -> _Finding | None:
 
 def _works(progress: Progress) -> _Finding | None:
     judged = progress.judged
-    place = f"cluster {progress.region.place}"
+    place = f"namespace {judged.job.key.namespace} of region {progress.region.name} (cluster {progress.region.cluster})"
     if judged.job.kind in LASTING_KINDS:
         if judged.verdict.state is not JobState.RUNNING or what_is_missing(progress):
             return None

@@ -26,7 +26,7 @@ LONG_AGO = START - 3600
 class Pipeline:
     """A check of the job ``api``. Its version 0 has long been running, with one allocation."""
 
-    def __init__(self, api=None, agents=(S1,), *, reads_checks=False, job="api"):
+    def __init__(self, api=None, agents=(S1,), *, reads_checks=False, job="api", environment=None, **selected):
         self.nomad = Nomad(api or NomadApi(with_clients()))
         self.nomad.checks = ChecksConfig(nomad=reads_checks)
         self.server = self.nomad.jobs
@@ -34,8 +34,9 @@ class Pipeline:
         self.run(running(0, ended=LONG_AGO, **HEALTHY))
         self.progress = []
         self.check = DeploymentCheck(
-            self.nomad.check(*agents, job=job),
-            select_jobs(job=job),
+            self.nomad.check(*agents, job=job, **selected),
+            select_jobs(job=job, **selected),
+            environment or {},
             connect=self.nomad.connect,
             clock=lambda: self.server.now,
             show=self.progress.append,
@@ -102,7 +103,8 @@ def test_unchanged_job_is_a_yes_that_shows_its_age(pipeline):
     assert (report.state, seconds) == (CheckState.OK, 0)
     assert (
         report.message
-        == "version 0, submitted at 2027-01-15 07:00 UTC, runs in full in cluster default/global: 1 of 1 running."
+        == "version 0, submitted at 2027-01-15 07:00 UTC, runs in full in namespace default of region global "
+        "(cluster default): 1 of 1 running."
     )
 
 
