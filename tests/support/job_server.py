@@ -55,7 +55,7 @@ def _unrecorded(responses, path):
     """Return the answer about allocations that the recording has under another path, or else an empty answer."""
     if path.startswith("/v1/job/") and "/allocations" not in path:
         return {"status": 200, "body": {}, "index": 1}
-    assert "/allocations" in path or "&prefix=" in path or "&status=pending" in path
+    assert "/allocations" in path or "&prefix=" in path or "&status=pending" in path or "&status=failed" in path
     if path.startswith("/v1/job/"):
         job_id = unquote(path.split("/")[3])
         for recorded_path, response in responses.items():
@@ -183,12 +183,13 @@ class JobServer:
         """Add a pending evaluation at a Unix time, and return it."""
         self.evaluations_index += 1
         evaluation = {"ID": str(self.evaluations_index), "Namespace": "default", "JobID": job_id, "Status": "pending"}
-        self.evaluations.append({**evaluation, "CreateTime": created * 10**9, **fields})
+        indexes = dict.fromkeys(("CreateIndex", "ModifyIndex"), self.evaluations_index)
+        self.evaluations.append({**evaluation, **indexes, "CreateTime": created * 10**9, **fields})
         return self.evaluations[-1]
 
     def complete(self, evaluation, completed):
         self.evaluations_index += 1
-        evaluation.update(Status="complete", ModifyTime=completed * 10**9)
+        evaluation.update(Status="complete", ModifyTime=completed * 10**9, ModifyIndex=self.evaluations_index)
 
     def read(self, after=30.0, **options):
         """Let ``after`` seconds pass, read the jobs, and return the outcome."""

@@ -136,7 +136,7 @@ class JobsAPI:
         return b"[]"
 
     def _evaluations(self, query: Query) -> list[object]:
-        if "prefix" in query or query.get("status") == "pending":
+        if "prefix" in query or query.get("status") in ("pending", "failed"):
             return []  # The scheduler keeps up.
         queued = [job for job in self._jobs.values() if job.queued]
         if "filter" in query:

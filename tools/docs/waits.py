@@ -11,10 +11,10 @@ from nomad_exporter.cluster.jobs.checks.summary import LASTING_SECONDS
 from nomad_exporter.cluster.jobs.judge import clients, patience
 from nomad_exporter.cluster.jobs.judge.periodic import LAUNCH_GRACE
 from nomad_exporter.cluster.jobs.judge.troubles import START_PATIENCE
+from nomad_exporter.cluster.jobs.read.backlog_model import STALL_SECONDS
 from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.problems.finders import jobs as of_jobs
 from nomad_exporter.problems.finders import nodes as of_nodes
-from nomad_exporter.problems.finders import scheduler as of_scheduler
 from nomad_exporter.problems.kinds import DEPENDENCIES, Kind
 from nomad_exporter.problems.traits import BY_EVIDENCE, NEVER
 from tools.docs.markdown import code_list, format_table
@@ -52,7 +52,7 @@ EVIDENCE = (
         [Kind.JOB_DEGRADED, Kind.JOB_UNPLACEABLE],
         "An allocation or a new version of a running job fits on no client.",
     ),
-    Evidence(of_scheduler.STALL_SECONDS, [Kind.SCHEDULING_STALLED], "Work waits for the scheduler."),
+    Evidence(STALL_SECONDS, [Kind.SCHEDULING_STALLED], "Work waits for the scheduler."),
     Evidence(_not_starting(Cause.TEMPLATE_WAITING), _WAITS, "A template waits."),
     Evidence(
         patience.REPLACEMENT,

@@ -10,13 +10,11 @@ from typing import NamedTuple
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.quorum.evidence import NO_RESPONSE_YET
 from nomad_exporter.agents.judge.reasons import LEADERLESS_REASONS, VerdictReason
-from nomad_exporter.cluster.jobs.judge.states import JobState
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
 from nomad_exporter.cluster.jobs.read.model import Backlog, PlacementReason
 from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, Cause
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import LOCKED_OUT, FailureReason
-from nomad_exporter.problems.finders.scheduler import last_backlog
+from nomad_exporter.problems.finders.scheduler import is_held_up, last_backlog
 from nomad_exporter.problems.kinds import MISSING_NODES, OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
@@ -264,22 +262,9 @@ def _stalled_scheduler(problem: Problem, index: _ProblemIndex) -> Problem | None
     """Return the problem of the scheduler for which a job waits, if that job has no other fault."""
     judged = problem.about.job
     backlog = index.backlogs.get(problem.region)
-    if judged is None or backlog is None or judged.job.key not in backlog.jobs or not _only_lacks_allocations(judged):
-        return None
-    # A job that was broken long before the stall stays its own fault, although its repair now waits, too.
-    trouble = judged.verdict.trouble
-    if trouble and 0 < trouble.began < backlog.since - NOTICE_SECONDS:
+    if judged is None or backlog is None or not is_held_up(judged, backlog):
         return None
     return index.find([Kind.SCHEDULING_STALLED], problem.region)
-
-
-def _only_lacks_allocations(judged: JudgedJob) -> bool:
-    verdict = judged.verdict
-    if verdict.state in (JobState.UNPLACEABLE, JobState.DEPLOYMENT_STUCK):
-        return verdict.cause is Cause.UNKNOWN
-    if verdict.state is JobState.RUN_HANGS:
-        return not any(group.running or group.starting for group in judged.job.groups)
-    return verdict.state in (JobState.NOT_RUNNING, JobState.PARTLY_RUNNING)
 
 
 _BROKEN_JOBS = frozenset(

@@ -1,4 +1,4 @@
-"""Finds the *backlog*: work that waits for Nomad's scheduler in a queue that does not move.
+"""Finds the *backlog*: work that waits for Nomad's scheduler in a queue that does not move, or that fails there.
 
 A paused evaluation broker, servers with ``num_schedulers = 0`` and paused workers all look the same. Nomad accepts
 jobs and notices failures, but the evaluations stay pending.
@@ -7,16 +7,34 @@ jobs and notices failures, but the evaluations stay pending.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
+from typing import TypeVar
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.read.access import RECHECK_SECONDS
-from nomad_exporter.cluster.jobs.read.endpoints.queue import PROGRESS, Pending, read_pending
+from nomad_exporter.cluster.jobs.read.backlog_model import STALL_SECONDS, FailingBacklog
+from nomad_exporter.cluster.jobs.read.endpoints.queue import (
+    COMPLETIONS,
+    FAILED,
+    PROGRESS,
+    Completions,
+    FailedEvaluation,
+    Pending,
+    read_pending,
+)
 from nomad_exporter.cluster.jobs.read.endpoints.scheduler import IS_PAUSED
+from nomad_exporter.cluster.jobs.read.failed_evaluations import (
+    FailuresByJob,
+    keeps_failing,
+    open_failures,
+    recent_failures,
+)
 from nomad_exporter.cluster.jobs.read.model import Backlog, JobKey
-from nomad_exporter.cluster.jobs.read.session import JobSession, is_denied
+from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_denied
 from nomad_exporter.nomad.failures import Failure
+
+T = TypeVar("T")
 
 OVERDUE_SECONDS = 20.0
 """How long work must have waited to be a backlog. A scheduler that keeps up needs less than a second."""
@@ -36,13 +54,28 @@ class Queue:
     """The IDs of the evaluations that have been due for ``OVERDUE_SECONDS``."""
     last_progress: float = 0.0
     """The Unix time at which the scheduler last did work that had waited. 0 if unknown, or if nothing is overdue."""
+    failed: Sequence[FailedEvaluation] | None = None
+    """None if there was no sign of a failure."""
+    completions: Completions | None = None
+    """None unless an evaluation has failed recently."""
     pause_denied: Instant | None = None
     """When the token was last denied the scheduler's configuration."""
 
 
-def read_queue(session: JobSession, namespaces: frozenset[str], jobs: Collection[JobKey], previous: Queue) -> Queue:
+def read_queue(
+    session: JobSession,
+    namespaces: frozenset[str],
+    jobs: Collection[JobKey],
+    previous: Queue,
+    *,
+    is_anything_queued: bool,
+) -> Queue:
     """Return the queue of the region with these ``jobs``. After a failure, report it and return ``previous``."""
     queue = _read_waiting_work(session, namespaces, jobs, previous)
+    # The list of failures costs the server another pass over all evaluations, so it is read only after a sign.
+    # The delivery limit leaves a pending retry, and rejected plans leave queued allocations.
+    if isinstance(queue, Queue) and (queue.pending.retried or is_anything_queued or previous.completions):
+        queue = _with_failed_work(session, queue, jobs, previous)
     if isinstance(queue, Failure):
         session.report(queue)
         return previous
@@ -79,6 +112,57 @@ def _backlog(pending: Pending, jobs: Collection[JobKey], last_progress: float, n
         return None
     owners = frozenset(_owner(evaluation.key, jobs) for evaluation in due)
     return Backlog(since=since, evaluations=len(due), jobs=owners)
+
+
+def _with_failed_work(session: JobSession, queue: Queue, jobs: Collection[JobKey], previous: Queue) -> Queue | Failure:
+    is_unchanged = queue.pending is previous.pending
+    failed = _get_unless_known(session, FAILED, previous.failed if is_unchanged else None)
+    if isinstance(failed, Failure):
+        return failed
+    now = session.began.wall
+    recent = recent_failures(failed, queue.pending, now)
+    of_known_jobs = {key: failures for key, failures in recent.items() if _owner(key, jobs) in jobs}
+    if not of_known_jobs:
+        return replace(queue, failed=failed)
+
+    completions = _get_unless_known(session, COMPLETIONS, previous.completions if is_unchanged else None)
+    if isinstance(completions, Failure):
+        return completions
+    queue = replace(queue, failed=failed, completions=completions)
+    still_open = open_failures(of_known_jobs, queue.pending, completions)
+    if not still_open:
+        return queue
+    failing = _failing_backlog(still_open, queue, jobs)
+    # An evaluation is also pending while its deliveries fail, so only a long wait shows that the queue stands still.
+    if queue.backlog and now - queue.backlog.since >= STALL_SECONDS:
+        return replace(queue, backlog=replace(queue.backlog, jobs=queue.backlog.jobs | failing.jobs))
+    return replace(queue, backlog=_continued(failing, previous.backlog))
+
+
+def _get_unless_known(session: JobSession, request: JobRequest[T], known: T | None) -> T | Failure:
+    if known is None:
+        return session.get(request)
+    return known
+
+
+def _failing_backlog(by_job: FailuresByJob, queue: Queue, jobs: Collection[JobKey]) -> FailingBacklog:
+    failures = [failure for of_job in by_job.values() for failure in of_job]
+    overdue = [queue.pending.by_id[id_].key for id_ in queue.overdue]
+    return FailingBacklog(
+        since=min(failure.created for failure in failures),
+        evaluations=len(failures),
+        jobs=frozenset(_owner(key, jobs) for key in (*by_job, *overdue)),
+        keeps_failing=any(map(keeps_failing, by_job.values())),
+        are_plans_rejected=all(failure.is_plan_rejected for failure in failures),
+    )
+
+
+def _continued(backlog: FailingBacklog, before: Backlog | None) -> FailingBacklog:
+    """Return a backlog with what was known ``before``, because Nomad collects failed evaluations as garbage."""
+    if not isinstance(before, FailingBacklog) or before.jobs.isdisjoint(backlog.jobs):
+        return backlog
+    since = min(backlog.since, before.since)
+    return replace(backlog, since=since, keeps_failing=backlog.keeps_failing or before.keeps_failing)
 
 
 def _owner(key: JobKey, jobs: Collection[JobKey]) -> JobKey:

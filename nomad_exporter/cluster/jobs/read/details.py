@@ -74,14 +74,16 @@ def read_details(
     deployments = _read_deployments(session, index, granted, previous.deployments)
     if isinstance(deployments, Failure):
         return deployments
+    request = _placement_request(jobs, run_lists)
     details = RegionDetails(
         access=access,
         deployments=deployments,
         unstable=_read_unstable(session, granted, previous.unstable),
-        queue=read_queue(session, granted, run_lists.job_list.jobs, previous.queue),
+        queue=read_queue(
+            session, granted, run_lists.job_list.jobs, previous.queue, is_anything_queued=request is not None
+        ),
         is_token_accepted=True,
     )
-    request = _placement_request(jobs, run_lists)
     return _with_placement_reasons(session, details, request, previous) if request else details
 
 

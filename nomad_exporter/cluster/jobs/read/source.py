@@ -13,7 +13,9 @@ No single endpoint of Nomad says whether a job runs as it should, so a read join
 - ``/v1/evaluations`` says why placements fail. It is read while an allocation is queued.
 - ``/v1/evaluations`` also gives the work that waits for the scheduler. That list is read if its index has moved. While
   work is overdue, the newest completed evaluations show whether the queue moves. While the queue does not move,
-  ``/v1/operator/scheduler/configuration`` says whether the scheduler is paused.
+  ``/v1/operator/scheduler/configuration`` says whether the scheduler is paused. While a retry is pending or an
+  allocation is queued, the newest failed evaluations are read, too. After a recent failure, the newest completed
+  evaluations show which jobs have recovered.
 - ``/v1/allocations`` gives the allocations whose tasks wait or have failed. It is read if its index has moved.
 - ``/v1/job/ID/allocations`` gives the evidence for states and causes. It is read once for a batch job or a run that has
   ended, and after each change of a job in which any of the answers above shows a sign of trouble.

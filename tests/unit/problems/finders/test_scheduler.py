@@ -7,11 +7,11 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.cluster.jobs.judge.region import GapReason
+from nomad_exporter.cluster.jobs.read.backlog_model import STALL_SECONDS, FailingBacklog
 from nomad_exporter.cluster.jobs.read.model import EVALUATIONS_LIMIT, Backlog, PlacementReason
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
-from nomad_exporter.problems.finders.causes import NOTICE_SECONDS
-from nomad_exporter.problems.finders.scheduler import STALL_SECONDS
+from nomad_exporter.problems.finders.scheduler import OLDER_FAULT_SECONDS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Since
 from tests.support.job_facts import HOUR, KEY, deployment, group, hourly, loop, periodic, runs, service, trouble
@@ -20,9 +20,10 @@ from tests.support.region_jobs import gap, key_of, read
 from tests.support.situations import findings_of, problems_of
 
 SINCE = NOW.wall - 100
-LONG_AGO = SINCE - NOTICE_SECONDS - 1
+LONG_AGO = SINCE - OLDER_FAULT_SECONDS - 1
 
 BACKLOG = Backlog(since=SINCE, evaluations=1, jobs=frozenset({KEY}))
+FAILING = FailingBacklog(since=SINCE, evaluations=2, jobs=BACKLOG.jobs, keeps_failing=True, are_plans_rejected=False)
 
 
 def stall(ago=0.0, **changed):
@@ -123,3 +124,28 @@ def test_job_for_which_no_work_waits_is_no_effect():
     elsewhere = read(backlog=BACKLOG, region=RegionKey("default", "west"))
 
     assert fault_of_job(read(service(group(0, 2)), backlog=others), elsewhere) == "job"
+
+
+@pytest.mark.parametrize(
+    ("changed", "cause", "advice"),
+    [
+        ({}, "evaluations have failed", "keystore"),
+        ({"are_plans_rejected": True}, "the leader has rejected the scheduler's plans", "plan for node rejected"),
+        ({"is_paused": True}, "the evaluation broker is paused", "who has paused"),
+    ],
+)
+def test_evaluations_that_keep_failing_are_a_problem_with_its_own_words(changed, cause, advice):
+    [problem] = problems_of(jobs=[read(backlog=replace(FAILING, **changed))])
+
+    assert problem.is_confirmed
+    assert problem.details.startswith(f"{cause}.")
+    assert advice in problem.remedy.advice
+
+
+def test_single_failure_only_explains_a_job_that_lacks_allocations():
+    once = replace(FAILING, keeps_failing=False)
+    down = read(service(group(0, 2)), backlog=once)
+
+    assert not problems_of(jobs=[read(service(group(2, 2)), backlog=once)])
+    assert fault_of_job(down) == "scheduler"
+    assert not any(each.is_confirmed for each in problems_of(jobs=[down]) if each.kind is Kind.SCHEDULING_STALLED)

@@ -55,12 +55,20 @@ def test_delayed_work_waits_from_the_end_of_its_delay(server):
     assert server.read().backlog.since == START + 40
 
 
-@pytest.mark.parametrize("fields", [{"Status": "blocked"}, {"Wait": 60 * 10**9}, {"CreateTime": 0}])
+@pytest.mark.parametrize(
+    "fields",
+    [{"Status": "blocked"}, {"Wait": 60 * 10**9}, {"Wait": 10**9, "TriggeredBy": "rolling-update"}, {"CreateTime": 0}],
+)
 def test_work_that_is_not_known_to_be_due_is_no_backlog(server, fields):
     server.evaluate("web", START - 600, **fields)
     assert server.read().backlog is None
     assert len(server.paths_with("/v1/evaluations")) == 1
     assert not server.paths_with("/v1/operator")
+
+
+def test_work_stays_due_between_its_deliveries(server):
+    server.evaluate("web", START, Wait=20 * 10**9)
+    assert server.read().backlog.since == START
 
 
 def test_long_queue_is_a_backlog_only_from_its_last_progress(server):
