@@ -13,6 +13,7 @@ from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.jobs.read.session import JobSession
 from nomad_exporter.cluster.nodes.read.source import NODE_LIST
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session
 from tests.support.job_server import json_reply
 
@@ -26,6 +27,10 @@ class Cluster:
         self.nodes = {node["ID"]: node for node in nodes}
         self.allocations = list(allocations)
         self.jobs = {(job["Namespace"], job["ID"]): job for job in jobs}
+        self.old_versions = []
+        self.deployments = []
+        self.evaluations = []
+        self.namespaces = [{"Name": "default"}]
         self.requests = []
         """The paths, each with whether it had the jobs token."""
 
@@ -50,13 +55,13 @@ class Cluster:
     def put(self, job_id, *clients, memory=256, port=None, kind="service", group=None, task=None, **fields):
         """Add a job with one allocation on each of the ``clients``, and return these allocations."""
         network = {"Networks": [{"ReservedPorts": [{"Value": port}]}]} if port else {}
-        tasks = [{"Driver": "docker", "Resources": {}, **(task or {})}]
+        tasks = [{"Driver": "docker", "Resources": {"CPU": 100, "MemoryMB": memory}, **(task or {})}]
         app = {"Name": "app", "Count": len(clients), "Tasks": tasks, "Migrate": {"MaxParallel": 1}, **network}
         job = {"Version": 0, "Datacenters": ["*"], "TaskGroups": [{**app, **(group or {})}], **fields}
-        self.jobs["default", job_id] = job
+        self.jobs["default", job_id] = {"Namespace": "default", "ID": job_id, "Type": kind, **job}
         added = [
             {
-                "ID": f"{job_id}-{position}",
+                "ID": f"{job_id}-{len(self.allocations) + position}",
                 "NodeID": f"id-{client}",
                 "Namespace": "default",
                 "JobID": job_id,
@@ -76,6 +81,28 @@ class Cluster:
         self.allocations += added
         return added
 
+    def update(self, job_id, *clients, status="running", progress=None, **job):
+        """Add version 1 of a job as ``put`` does, with a deployment. Its count stays, unless ``group`` has another."""
+        old = self.jobs["default", job_id]
+        self.old_versions.append({**old, "Stable": True})
+        group = {"Count": old["TaskGroups"][0]["Count"], **job.pop("group", {})}
+        added = self.put(job_id, *clients, Version=1, kind=old["Type"], group=group, **job)
+        for allocation in added:
+            allocation["JobVersion"] = 1
+        canaries = group.get("Update", {}).get("Canary", 0)
+        state = {"DesiredCanaries": canaries, "PlacedCanaries": [each["ID"] for each in added[:canaries]]}
+        for version, (own_status, own_state) in enumerate([("successful", {}), (status, state | (progress or {}))]):
+            entry = {"JobVersion": version, "CreateIndex": version, "Status": own_status}
+            self.deployments.append(
+                {"Namespace": "default", "JobID": job_id, "TaskGroups": {"app": own_state}, **entry}
+            )
+        return added
+
+    def evaluate(self, job_id, status="blocked", **fields):
+        self.evaluations.append(
+            {"Namespace": "default", "JobID": job_id, "Type": "service", "Status": status, **fields}
+        )
+
     def send(self, path, _seconds, _body_limit, *, accepts_gzip=False, with_jobs_token=False):
         del accepts_gzip
         self.requests.append((path, with_jobs_token))
@@ -86,8 +113,18 @@ class Cluster:
         if collection == "job" and rest[1:] == ["allocations"]:
             return json_reply([each for each in self.allocations if "TaskStates" in each])
         if collection == "job":
-            return json_reply(self.jobs[parse_qs(url.query)["namespace"][0], unquote(rest[0])])
-        lists = {"nodes": list(self.nodes.values()), "allocations": self.allocations, "deployments": []}
+            job = self.jobs.get((parse_qs(url.query)["namespace"][0], unquote(rest[0])))
+            if job is None:
+                return Reply(404, b"job versions not found")
+            return json_reply({"Versions": [job, *(each for each in self.old_versions if each["ID"] == job["ID"])]})
+        lists = {
+            "nodes": list(self.nodes.values()),
+            "allocations": self.allocations,
+            "deployments": self.deployments,
+            "evaluations": self.evaluations,
+            "namespaces": self.namespaces,
+            "jobs": [{**job, "Periodic": "Periodic" in job} for job in self.jobs.values()],
+        }
         return json_reply(lists[collection])
 
     def ask(self, node_id="id-c1", version=""):
@@ -115,5 +152,8 @@ def ask_recorded(path):
     """Return the report on a recorded layout, and what the real drain then did."""
     recording = json.loads(path.read_text(encoding="utf-8"))
     facts = recording["facts"]
-    cluster = Cluster(facts["nodes"], facts["allocations"], facts["jobs"])
+    types = {each["JobID"]: each["JobType"] for each in facts["allocations"]}
+    jobs = [{"Type": types[job["ID"]], **job} for job in facts["jobs"]]
+    allocations = [{"ID": str(number), **each} for number, each in enumerate(facts["allocations"])]
+    cluster = Cluster(facts["nodes"], allocations, jobs)
     return cluster.ask(facts["client"], version=path.name.partition("-")[0]), recording["truth"]

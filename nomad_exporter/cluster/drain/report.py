@@ -30,6 +30,11 @@ _MAKE_ROOM = Remedy(
     "the allocations by the drain's deadline although nothing replaces them, and then calls the drain complete."
 )
 
+_END_DEPLOYMENT = Remedy(
+    "More room does not help. Let a paused deployment go on (nomad deployment resume), or follow a failed deployment "
+    "with a new version of the job. Ask again when the deployment has succeeded."
+)
+
 _JUDGE_BY_HAND = Remedy(
     "If a deployment or a drain is under way, let it end and ask again. Otherwise, make sure yourself that another "
     "client can take the job, and watch the job during the drain."
@@ -83,7 +88,7 @@ def report_drain(region: RegionKey, layout: Layout) -> DrainReport:
         # Even an empty client may be the place that another drain counts on.
         answer = answer._replace(state=CheckState.UNKNOWN, reason=Outcome.NOT_JUDGED, remedy=_JUDGE_BY_HAND)
     opening = _OPENINGS[answer.state].format(client=client)
-    if not layout.services:
+    if not layout.leaving:
         opening = f"No service runs on {client}, but {unrest}." if unrest else f"No service runs on {client}."
     namespaces = sorted(map(shown, {allocation.namespace for allocation in layout.allocations}))
     sentences = [opening, _count_outcomes(forecasts), _describe_coverage(namespaces)]
@@ -98,7 +103,7 @@ def _job_report(region: RegionKey, forecast: Forecast) -> Report:
         state=row.state,
         reason=forecast.outcome,
         message=printable(f"{forecast.explanation}."),
-        remedy=row.remedy,
+        remedy=_END_DEPLOYMENT if forecast.is_caused_by_deployment else row.remedy,
         labels=key_labels(region, forecast.job),
         is_message_fragment=True,
     )

@@ -1,5 +1,7 @@
 """Makes a forecast for each job on a client. All is pure.
 
-``requirements`` and ``constraints`` say which clients suit a task group, and ``rooms`` says what is free there.
-``arithmetic`` decides whether that is enough, and ``forecast`` joins these steps.
+``groups`` says which versions a task group may get, and ``replacement`` whether Nomad replaces its allocations at all.
+``requirements`` and ``constraints`` say which clients suit it, ``needs`` what it takes, ``rooms`` what is free, and
+``claims`` what else may take that room. ``arithmetic`` decides whether enough is left. ``moving_groups`` and
+``forecast`` join these steps.
 """

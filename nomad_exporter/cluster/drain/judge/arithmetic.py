@@ -6,7 +6,7 @@ That a packing exists proves nothing, because Nomad may give the only place of o
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import accumulate
 from typing import Generic, NamedTuple, TypeVar
 
@@ -24,13 +24,15 @@ class Span(NamedTuple):
     at_most: int
 
 
+NOTHING = Span(0, 0)
+
 Rooms = Mapping[str, Mapping[R, Span]]
 """What is free on each client, by the client's ID. It has every resource that some demand needs."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Demand(Generic[R]):
-    """Equal allocations that must move."""
+    """Equal allocations that need a place."""
 
     count: int
     need: Mapping[R, Span]
@@ -57,20 +59,51 @@ def must_fit(demand: Demand[R], number: int, demands: Sequence[Demand[R]], rooms
     That is so if the allocations that can come earlier are too few, or too small, to fill every sure client.
     ``unknown`` is the number of further allocations whose needs are not known. Each of them may fill one client.
     """
-    rivals = [(demand.need, number - 1)]
+    # What each sure client can lose, and still take one allocation.
+    spare = {
+        client: {
+            resource: rooms[client][resource].at_least - amount.at_most for resource, amount in demand.need.items()
+        }
+        for client in demand.sure
+    }
+    rivals = [replace(demand, count=number - 1)]
     for other in demands:
-        if other is not demand and not other.possible.isdisjoint(demand.sure):
-            rivals.append((other.need, other.count))
+        shared = other.possible & demand.sure
+        if other is demand or not shared:
+            continue
+        if len(shared) > 1:
+            rivals.append(other)
+            continue
+        # A rival that can reach only one sure client does the most harm there.
+        [client] = shared
+        for resource in demand.need:
+            spare[client][resource] -= _total(resource, [other])
+    left = {client: amounts for client, amounts in spare.items() if min(amounts.values(), default=0) >= 0}
+    if _count_fillable(list(demand.need), left, rivals) + unknown < len(left):
+        return True
+    return sum(_outlasts(client, amounts, rivals) for client, amounts in left.items()) > unknown
+
+
+def _total(resource: R, demands: Sequence[Demand[R]]) -> int:
+    return sum(demand.need.get(resource, NOTHING).at_most * demand.count for demand in demands)
+
+
+def _count_fillable(resources: Sequence[R], spare: Mapping[str, Mapping[R, int]], rivals: Sequence[Demand[R]]) -> int:
+    """Return on how many clients at most the rivals can take more than is spare."""
     fillable = 0
     at_risk: set[str] = set()
-    for resource, amount in demand.need.items():
-        total = sum(need[resource].at_most * count for need, count in rivals if resource in need)
-        # If rivals take this much, the client is too full.
-        costs = {client: rooms[client][resource].at_least - amount.at_most + 1 for client in demand.sure}
+    for resource in resources:
+        total = _total(resource, rivals)
+        costs = {client: amounts[resource] + 1 for client, amounts in spare.items()}
         fillable += sum(spent <= total for spent in accumulate(sorted(costs.values())))
         at_risk.update(client for client, cost in costs.items() if cost <= total)
-    filled = min(fillable, len(at_risk), sum(count for _, count in rivals))
-    return filled + unknown < len(demand.sure)
+    return min(fillable, len(at_risk), sum(rival.count for rival in rivals))
+
+
+def _outlasts(client: str, spare: Mapping[R, int], rivals: Sequence[Demand[R]]) -> bool:
+    """Return whether a client has room to spare even if it gets every rival that can reach it."""
+    arriving = [rival for rival in rivals if client in rival.possible]
+    return all(_total(resource, arriving) <= amount for resource, amount in spare.items())
 
 
 def find_shortages(demands: Sequence[Demand[R]], rooms: Rooms[R]) -> Iterator[tuple[R, list[Demand[R]]]]:

@@ -4,15 +4,20 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
+from functools import partial
 
 from nomad_exporter.cluster.drain.read.nodes import Client
-from nomad_exporter.cluster.drain.read.services import Constraint
+from nomad_exporter.cluster.drain.read.specifications import Constraint
 
 DISTINCT_HOSTS = "distinct_hosts"
 
 _NUMBERS = r"([0-9]{1,9})\.([0-9]{1,9})\.([0-9]{1,9})"
 _RELEASE = re.compile(rf"v?{_NUMBERS}(?:\+.*)?")
 _AT_LEAST = re.compile(rf">= ?{_NUMBERS}(?:-\w+)?")
+
+_NUMBER = re.compile(r"-?[0-9]{1,15}(?:\.[0-9]{1,15})?")
+_ORDERS = {"<": (-1,), "<=": (-1, 0), ">": (1,), ">=": (0, 1)}
+"""For each operator, the signs of the difference between the left and the right side that meet it."""
 
 _CHARACTER = r"[\w/:, .-]|\\[.d]|\[\^?(?:\w(?:-\w)?)+\]"
 _PLAIN_PATTERN = re.compile(rf"(?:(?:{_CHARACTER})[*+?]?|[()|^$])*", re.ASCII)
@@ -80,6 +85,16 @@ def _is_at_least(version: str, condition: str) -> bool | None:
     return list(map(int, release.groups())) >= list(map(int, minimum.groups()))
 
 
+def _is_in_order(signs: tuple[int, ...], left: str, right: str) -> bool | None:
+    """Compare two numbers. Old versions of Nomad compare them as texts, so both ways must agree."""
+    if not _NUMBER.fullmatch(left) or not _NUMBER.fullmatch(right):
+        return None
+    difference = float(left) - float(right)
+    as_numbers = (difference > 0) - (difference < 0) in signs
+    as_texts = (left > right) - (left < right) in signs
+    return as_numbers if as_numbers == as_texts else None
+
+
 def _matches(text: str, pattern: str) -> bool | None:
     """Return whether a plain regular expression is found in a text. Return None for any other expression."""
     is_short = max(len(text), len(pattern)) <= _MAX_SEARCH_LENGTH and sum(map(pattern.count, "*+?(")) <= _MAX_CHOICES
@@ -96,6 +111,7 @@ _COMPARISONS: Mapping[str, Callable[[str, str], bool | None]] = {
     **dict.fromkeys(("set_contains", "set_contains_all"), lambda left, right: _words(right) <= _words(left)),
     "set_contains_any": lambda left, right: not _words(right).isdisjoint(_words(left)),
     **dict.fromkeys(("semver", "version"), _is_at_least),
+    **{operator: partial(_is_in_order, signs) for operator, signs in _ORDERS.items()},
     "regexp": _matches,
 }
-"""The operators that the check understands. How ``<`` and ``>`` compare depends on the version of Nomad."""
+"""The operators that the check understands."""

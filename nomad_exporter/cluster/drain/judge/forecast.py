@@ -8,9 +8,11 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count, format_list
-from nomad_exporter.cluster.drain.judge.arithmetic import Demand, count_places, find_shortages, must_fit
-from nomad_exporter.cluster.drain.judge.moving_groups import Leaving, Move, MovingGroup, find_move
+from nomad_exporter.cluster.drain.judge.arithmetic import Demand, count_places, find_shortages
+from nomad_exporter.cluster.drain.judge.moving_groups import Move, MovingGroup, find_move
+from nomad_exporter.cluster.drain.judge.replacement import count_dropped, find_hazard
 from nomad_exporter.cluster.drain.judge.rooms import Resource
+from nomad_exporter.cluster.drain.read.allocations import BATCH_TYPES
 from nomad_exporter.cluster.drain.read.layout import Layout
 from nomad_exporter.cluster.jobs.judge.texts import join_fragments
 from nomad_exporter.cluster.jobs.read.endpoints.fields import shown
@@ -42,8 +44,14 @@ class Forecast(NamedTuple):
     outcome: Outcome
     explanation: str
     """A fragment, such as ``will be down: no other client is eligible``."""
+    is_caused_by_deployment: bool = False
+    """Whether the job loses an allocation however much room there is."""
 
 
+STALL_SECONDS = 60.0
+"""If an evaluation of a service has been due for longer, the scheduler may not get to the replacements either."""
+
+_SHRINKING = "cannot be judged: it is being stopped, or has more allocations than its count"
 _BATCH = "is batch work, for which the drain waits; what still runs at the drain's deadline is killed"
 _SYSTEM = "is a system job, whose allocation stops and does not move"
 
@@ -51,9 +59,11 @@ _SYSTEM = "is a system job, whose allocation stops and does not move"
 def forecast_drain(layout: Layout) -> list[Forecast]:
     """Return a forecast for each job that has an allocation on the client, the worst first."""
     move = find_move(layout)
-    unrest = find_unrest(layout)
+    unrest = find_unrest(layout) or _find_stall(layout)
     shortages = _shortages_by_demand(move)
-    of_groups = [_not_judged(leaving, why) for leaving, why in move.unclear]
+    known = {(moving.state.job, moving.state.name) for moving in move.moving_groups}
+    shrinking = {each.job for each in layout.leaving if (each.job, each.task_group) not in known}
+    of_groups = [Forecast(job, Outcome.NOT_JUDGED, _SHRINKING) for job in shrinking]
     of_groups += [_judge(moving, move, unrest, shortages.get(moving.demand, "")) for moving in move.moving_groups]
     forecasts = [*_worst_of_each_job(of_groups), *_other_than_services(layout)]
     return sorted(forecasts, key=lambda forecast: (forecast.outcome.rank, forecast.job))
@@ -68,9 +78,17 @@ def find_unrest(layout: Layout) -> str:
     return ""
 
 
+def _find_stall(layout: Layout) -> str:
+    """Say what shows that the scheduler does not work, or return an empty text."""
+    for each in layout.activity.evaluations:
+        if each.type == "service" and each.status == "pending" and layout.activity.now - each.due > STALL_SECONDS:
+            return f"the scheduler may be stalled, because an evaluation of {each.job} is overdue"
+    return ""
+
+
 def _shortages_by_demand(move: Move) -> Mapping[Demand[Resource], str]:
     """Say for each task group that competes for too little of a resource what it competes for, and with whom."""
-    jobs = {moving.demand: str(moving.leaving.job) for moving in move.moving_groups}
+    jobs = {moving.demand: str(moving.state.job) for moving in move.moving_groups if moving.demand.count}
     shortages = {}
     for resource, demands in find_shortages(list(jobs), move.rooms):
         names = format_list(list(dict.fromkeys(jobs[demand] for demand in demands)))
@@ -80,53 +98,56 @@ def _shortages_by_demand(move: Move) -> Mapping[Demand[Resource], str]:
 
 
 def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forecast:
-    leaving = moving.leaving
     demand = moving.demand
-    unknown = sum(len(each.here) for each, _ in move.unclear)
+    hazard = unrest or find_hazard(moving.state)
+    rivals = move.rivals_of(moving)
+    places = count_places(demand, move.rooms)
 
     def has_place(number: int) -> bool:
-        return not unrest and must_fit(demand, number, move.demands, move.rooms, unknown)
+        return not hazard and move.must_fit(moving, number, rivals)
 
-    places = count_places(demand, move.rooms)
+    def loss(verb: str, why: str) -> Forecast:
+        if moving.runs_elsewhere or (places and has_place(1)):
+            return _about(moving, Outcome.FEWER_ALLOCATIONS, f"{verb} run with fewer allocations: {why}")
+        return _about(moving, Outcome.DOWN, f"{'may' if places else verb} be down: {why}")
+
+    deployment = moving.state.deployment
+    if deployment and count_dropped(moving.state):
+        why = f"the client has a canary of its {deployment.status} deployment, which Nomad stops and does not replace"
+        return loss("will", why)._replace(is_caused_by_deployment=True)
     if places < demand.count:
-        why = _describe_lack(moving, places)
-        if leaving.runs_elsewhere or has_place(1):
-            return _about(leaving, Outcome.FEWER_ALLOCATIONS, f"will run with fewer allocations: {why}")
-        return _about(leaving, Outcome.DOWN, f"{'may' if places else 'will'} be down: {why}")
-    is_complete = len(leaving.here) + len(leaving.elsewhere) == moving.group.count
-    if is_complete and has_place(demand.count):
+        return loss("will", _describe_lack(moving, places))
+    if has_place(demand.count):
         return _with_place(moving)
     if shortage:
-        if leaving.runs_elsewhere or has_place(1):
-            return _about(leaving, Outcome.FEWER_ALLOCATIONS, f"may run with fewer allocations: {shortage}")
-        return _about(leaving, Outcome.DOWN, f"may be down: {shortage}")
-    if not is_complete:
-        return _not_judged(leaving, "it does not have as many allocations as its count")
-    return _not_judged(leaving, unrest or _describe_doubt(moving, move))
-
-
-def _not_judged(leaving: Leaving, why: str) -> Forecast:
-    return _about(leaving, Outcome.NOT_JUDGED, f"cannot be judged: {why}")
+        return loss("may", shortage)
+    return _about(moving, Outcome.NOT_JUDGED, f"cannot be judged: {hazard or _describe_doubt(moving, move)}")
 
 
 def _with_place(moving: MovingGroup) -> Forecast:
-    leaving = moving.leaving
-    # A drain stops max_parallel allocations before it starts their replacements.
-    at_once = moving.group.migrate.max_parallel if moving.group.migrate else 0
-    remarks = list(_remarks(moving, at_once))
-    if leaving.runs_elsewhere or 0 < at_once < leaving.working_here:
-        return _about(leaving, Outcome.HAS_PLACE, join_fragments("has a place", *remarks))
+    remarks = list(_remarks(moving))
+    if moving.runs_elsewhere or 0 < _count_first_stops(moving) < moving.working_here:
+        return _about(moving, Outcome.HAS_PLACE, join_fragments("has a place", *remarks))
     explanation = join_fragments("has a place, but is interrupted while it moves", *remarks)
-    return _about(leaving, Outcome.INTERRUPTED, explanation)
+    return _about(moving, Outcome.INTERRUPTED, explanation)
 
 
-def _remarks(moving: MovingGroup, at_once: int) -> Iterator[str]:
+def _count_first_stops(moving: MovingGroup) -> int:
+    """Return how many allocations a drain stops before their replacements start. With 0, all stop at its deadline."""
+    state = moving.state
+    if any(task.csi_plugin for group in state.newest.task_groups for task in group.tasks):
+        return len(state.here)  # A job with a CSI plugin moves last, and all at once.
+    # Canaries and unhealthy allocations count, too.
+    judged = sum(allocation.is_healthy is not None for allocation in state.allocations)
+    return max(0, judged - moving.group.count + moving.group.max_migrations)
+
+
+def _remarks(moving: MovingGroup) -> Iterator[str]:
     """Yield what else the operator must know about a task group that has a place."""
     group = moving.group
-    judged = sum(allocation.has_health for allocation in (*moving.leaving.here, *moving.leaving.elsewhere))
-    if at_once == 0:
+    if group.max_migrations == 0:
         yield "it moves only at the drain's deadline, because its migrate block has max_parallel = 0"
-    elif judged <= group.count - at_once:
+    elif _count_first_stops(moving) == 0:
         yield "the drain waits until its allocations have started, or until the deadline"
     volumes = sorted({volume.source for volume in (group.volumes or {}).values()})
     if volumes:
@@ -146,18 +167,21 @@ def _describe_lack(moving: MovingGroup, places: int) -> str:
 
 
 def _describe_doubt(moving: MovingGroup, move: Move) -> str:
+    rivals = move.rivals_of(moving)
+    certain = [claim for claim in rivals if claim.is_move and claim.is_size_known]
+    if move.must_fit(moving, moving.demand.count, certain):
+        jobs = sorted({str(claim.state.job) for claim in rivals if claim not in certain})
+        return f"its room may be taken by new allocations of {format_list(jobs)}"
     if moving.doubts:
         return f"the check cannot tell which clients suit it, because of {format_list(moving.doubts)}"
-    if move.unclear:
-        jobs = list(dict.fromkeys(str(leaving.job) for leaving, _ in move.unclear))
-        return f"it is not known how much room {format_list(jobs)} will take"
     return "room is tight, so its place depends on the order in which Nomad moves the allocations"
 
 
-def _about(leaving: Leaving, outcome: Outcome, explanation: str) -> Forecast:
-    if len(leaving.service.task_groups) > 1:
-        explanation = f"group {shown(leaving.name)} {explanation}"
-    return Forecast(leaving.job, outcome, explanation)
+def _about(moving: MovingGroup, outcome: Outcome, explanation: str) -> Forecast:
+    state = moving.state
+    if len(state.newest.task_groups) > 1:
+        explanation = f"group {shown(state.name)} {explanation}"
+    return Forecast(state.job, outcome, explanation)
 
 
 def _worst_of_each_job(of_groups: Sequence[Forecast]) -> Iterator[Forecast]:
@@ -171,7 +195,7 @@ def _worst_of_each_job(of_groups: Sequence[Forecast]) -> Iterator[Forecast]:
 
 def _other_than_services(layout: Layout) -> Iterator[Forecast]:
     for job, job_type in {allocation.job: allocation.job_type for allocation in layout.on_drained}.items():
-        if job_type in ("batch", "sysbatch"):
+        if job_type in BATCH_TYPES:
             yield Forecast(job, Outcome.DELAYS_DRAIN, _BATCH)
         elif job_type == "system":
             yield Forecast(job, Outcome.STOPS_WITH_CLIENT, _SYSTEM)

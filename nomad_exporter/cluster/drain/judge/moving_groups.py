@@ -2,140 +2,104 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
 
-from nomad_exporter.cluster.drain.judge.arithmetic import Demand, Rooms, Span
-from nomad_exporter.cluster.drain.judge.requirements import Requirement, requirements_of
-from nomad_exporter.cluster.drain.judge.rooms import Resource, need_of_batch, need_of_service, room_of
-from nomad_exporter.cluster.drain.read.allocations import Allocation
+from nomad_exporter.cluster.drain.judge.arithmetic import Demand, Rooms, Span, must_fit
+from nomad_exporter.cluster.drain.judge.claims import Claim, find_claims, find_replaced
+from nomad_exporter.cluster.drain.judge.groups import GroupState, find_groups
+from nomad_exporter.cluster.drain.judge.needs import Need, need_of
+from nomad_exporter.cluster.drain.judge.replacement import count_dropped
+from nomad_exporter.cluster.drain.judge.requirements import Requirement, not_understood, requirements_of
+from nomad_exporter.cluster.drain.judge.rooms import Resource, find_rooms
 from nomad_exporter.cluster.drain.read.layout import Layout
 from nomad_exporter.cluster.drain.read.nodes import Client
-from nomad_exporter.cluster.drain.read.services import Group, Service
-from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.cluster.drain.read.specifications import Group
 
 
-class Leaving(NamedTuple):
-    """A task group of a service, with its allocations on the client and on other clients."""
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MovingGroup:
+    """A task group of a service that has allocations on the client."""
 
-    job: JobKey
-    service: Service
-    here: Sequence[Allocation]
-    elsewhere: Sequence[Allocation]
+    state: GroupState
+    demand: Demand[Resource]
+    """The allocations for which Nomad will look for a place."""
+    obstacles: Counter[str]
+    """How many other clients each requirement or resource rules out. Only the first obstacle of a client counts."""
+    doubts: Sequence[str]
+    """Why some clients are possible, but not sure."""
     working_here: int
     runs_elsewhere: bool
     """Whether the task group keeps working without the client."""
 
     @property
-    def name(self) -> str:
-        """The name of the task group."""
-        return self.here[0].task_group
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class MovingGroup:
-    """A task group whose needs are known."""
-
-    leaving: Leaving
-    group: Group
-    demand: Demand[Resource]
-    obstacles: Counter[str]
-    """How many other clients each requirement or resource rules out. Only the first obstacle of a client counts."""
-    doubts: Sequence[str]
-    """Why some clients are possible, but not sure."""
+    def group(self) -> Group:
+        """The task group in the newest version of its job."""
+        return self.state.variants[0].group
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Move:
-    """Everything that a drain would move, and the room for it."""
+    """The services that a drain would move, the room for them, and the claims on that room."""
 
     moving_groups: Sequence[MovingGroup]
-    unclear: Sequence[tuple[Leaving, str]]
-    """The task groups whose needs are not known, each with the reason."""
-    demands: Sequence[Demand[Resource]]
-    """The demands of the moving groups, and those of batch work, which some versions of Nomad also move."""
+    """It leaves out the task groups that are being stopped or scaled down."""
+    claims: Sequence[Claim]
     rooms: Rooms[Resource]
+
+    def rivals_of(self, moving: MovingGroup) -> list[Claim]:
+        """Return the claims that can take room on which a task group counts."""
+        others = (claim for claim in self.claims if not (claim.is_move and claim.state is moving.state))
+        return [claim for claim in others if not claim.demand.possible.isdisjoint(moving.demand.sure)]
+
+    def must_fit(self, moving: MovingGroup, number: int, rivals: Sequence[Claim]) -> bool:
+        """Return whether ``number`` allocations of a task group get a place, wherever the ``rivals`` are placed."""
+        known = [claim.demand for claim in rivals if claim.is_size_known]
+        unknown = sum(claim.demand.count for claim in rivals if not claim.is_size_known)
+        return must_fit(moving.demand, number, known, self.rooms, unknown)
 
 
 def find_move(layout: Layout) -> Move:
     """Return what a drain of the client would move."""
-    clear = []
-    unclear = []
-    for leaving in _find_leaving(layout):
-        group = _understand(leaving)
-        if isinstance(group, str):
-            unclear.append((leaving, group))
-        else:
-            clear.append((leaving, group, need_of_service(leaving.here[0], leaving.service, group)))
-    rooms = _find_rooms(layout, {resource for _, _, need in clear for resource in need})
-    moving_groups = [_moving_group(leaving, group, need, layout.others, rooms) for leaving, group, need in clear]
-    everywhere = frozenset(rooms)
-    batch = (each for each in layout.on_drained if each.job_type == "batch")
-    batch_demands = [Demand(1, need_of_batch(each), frozenset(), everywhere) for each in batch]
-    demands = [*(moving.demand for moving in moving_groups), *batch_demands]
-    return Move(moving_groups=moving_groups, unclear=unclear, demands=demands, rooms=rooms)
+    needs = {state: need_of(state) for state in find_groups(layout) if state.variants}
+    leaving = [state for state in needs if state.here and state.newest.type == "service" and not state.has_surplus]
+    # A no must not rest on allocations that Nomad is about to take away by itself.
+    advancing = (state for state in needs if not (state.deployment and state.deployment.is_halted))
+    ending = {allocation.id for state in advancing for allocation in find_replaced(state, layout)}
+    rooms = find_rooms(layout, {resource for state in leaving for resource in needs[state]}, ending)
+    moving_groups = [_moving_group(state, needs[state], layout, rooms) for state in leaving]
+    return Move(moving_groups=moving_groups, claims=list(find_claims(needs, layout)), rooms=rooms)
 
 
-def _find_leaving(layout: Layout) -> list[Leaving]:
-    by_group: dict[tuple[JobKey, str], list[Allocation]] = defaultdict(list)
-    for allocation in layout.allocations:
-        if allocation.is_wanted and allocation.job in layout.services:
-            by_group[allocation.job, allocation.task_group].append(allocation)
-    found = []
-    for (job, _), allocations in sorted(by_group.items()):
-        here = [each for each in allocations if each.node_id == layout.drained.id]
-        elsewhere = [each for each in allocations if each.node_id != layout.drained.id]
-        if here:
-            working_here = sum(map(layout.is_working, here))
-            runs_elsewhere = any(map(layout.is_working, elsewhere))
-            found.append(Leaving(job, layout.services[job], here, elsewhere, working_here, runs_elsewhere))
-    return found
-
-
-def _understand(leaving: Leaving) -> Group | str:
-    """Return the specification of a task group, or why it does not show what the replacements will need."""
-    group = next((group for group in leaving.service.task_groups if group.name == leaving.name), None)
-    versions = {allocation.job_version for allocation in (*leaving.here, *leaving.elsewhere)}
-    if group is None or versions != {leaving.service.version}:
-        return "it does not run the newest version of its job, and after a failed deployment a drain can take it down"
-    if any(task.resources.cores for task in group.tasks):
-        return "it reserves cores"
-    if any(port.ignore_collision for network in group.networks for port in network.ports):
-        return "it has a port with ignore_collision"
-    return group
-
-
-def _find_rooms(layout: Layout, resources: set[Resource]) -> Rooms[Resource]:
-    by_client: dict[str, list[Allocation]] = defaultdict(list)
-    for allocation in layout.allocations:
-        by_client[allocation.node_id].append(allocation)
-    return {
-        client.id: room_of(client, by_client[client.id], resources, may_try_all_addresses=layout.may_try_all_addresses)
-        for client in layout.others
-    }
-
-
-def _moving_group(
-    leaving: Leaving, group: Group, need: Mapping[Resource, Span], clients: Sequence[Client], rooms: Rooms[Resource]
-) -> MovingGroup:
-    requirements = requirements_of(leaving.service, group)
+def _moving_group(state: GroupState, need: Need, layout: Layout, rooms: Rooms[Resource]) -> MovingGroup:
+    has_quota = state.job.namespace in layout.namespaces_with_quota
+    quota = [not_understood("the quota of its namespace")] if has_quota else []
+    of_variants = [[*requirements_of(*variant), *quota] for variant in state.variants]
     obstacles: Counter[str] = Counter()
     doubts: set[str] = set()
     sure = set()
     possible = set()
-    for client in clients:
-        obstacle, own_doubts = _examine(client, rooms[client.id], requirements, need)
-        if obstacle:
-            obstacles[obstacle] += 1
+    for client in layout.others:
+        results = [_examine(client, rooms[client.id], requirements, need) for requirements in of_variants]
+        own_obstacles = [obstacle for obstacle, _ in results if obstacle]
+        if len(own_obstacles) == len(results):
+            obstacles[own_obstacles[0]] += 1
             continue
         possible.add(client.id)
+        # What rules out only some versions of the job is a doubt.
+        own_doubts = [*own_obstacles, *(doubt for _, of_variant in results for doubt in of_variant)]
         doubts.update(own_doubts)
         if not own_doubts:
             sure.add(client.id)
-    demand = Demand(len(leaving.here), need, frozenset(sure), frozenset(possible))
-    return MovingGroup(leaving=leaving, group=group, demand=demand, obstacles=obstacles, doubts=sorted(doubts))
+    return MovingGroup(
+        state=state,
+        demand=Demand(len(state.here) - count_dropped(state), need, frozenset(sure), frozenset(possible)),
+        obstacles=obstacles,
+        doubts=sorted(doubts),
+        working_here=sum(map(layout.is_working, state.here)),
+        runs_elsewhere=any(layout.is_working(each) and not state.is_extra(each) for each in state.elsewhere),
+    )
 
 
 def _examine(

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from nomad_exporter.base.text import truncate
 from nomad_exporter.cluster.drain.judge.constraints import DISTINCT_HOSTS, meets
 from nomad_exporter.cluster.drain.read.nodes import Client
-from nomad_exporter.cluster.drain.read.services import Constraint, Group, Service, Task, Volume
+from nomad_exporter.cluster.drain.read.specifications import Constraint, Group, Specification, Task, Volume
 
 _SHOWN_LENGTH = 60
 """How many characters of a constraint's attribute a message shows."""
@@ -25,13 +25,13 @@ class Requirement(NamedTuple):
     """Returns None if the check does not know."""
 
 
-def requirements_of(service: Service, group: Group) -> list[Requirement]:
+def requirements_of(job: Specification, group: Group) -> list[Requirement]:
     """Return the requirements of a task group, in about the order in which Nomad tests them."""
-    owners: list[Service | Group | Task] = [service, group, *group.tasks]
+    owners: list[Specification | Group | Task] = [job, group, *group.tasks]
     constraints = [constraint for owner in owners for constraint in owner.constraints or ()]
     return [
-        Requirement("the job's datacenters", partial(_is_in_datacenters, service.datacenters)),
-        Requirement("the job's node pool", partial(_is_in_pool, service.node_pool)),
+        Requirement("the job's datacenters", partial(_is_in_datacenters, job.datacenters)),
+        Requirement("the job's node pool", partial(_is_in_pool, job.node_pool)),
         *(_of_constraint(constraint) for constraint in constraints if not is_distinct_hosts(constraint)),
         *(requirement for task in group.tasks for requirement in _of_task(task)),
         *map(_of_volume, (group.volumes or {}).values()),
@@ -56,7 +56,7 @@ def _is_in_pool(pool: str | None, client: Client) -> bool:
 
 def _of_constraint(constraint: Constraint) -> Requirement:
     if constraint.operator == DISTINCT_HOSTS:
-        return _not_understood("distinct_hosts = false")  # Old versions of Nomad ignore that value.
+        return not_understood("distinct_hosts = false")  # Old versions of Nomad ignore that value.
     # The right side may be private, and the left side is enough to find the block.
     kind = f"{constraint.operator} constraint" if constraint.operator.isidentifier() else "constraint"
     subject = f"the {kind} on {truncate(constraint.left, _SHOWN_LENGTH)}"
@@ -66,7 +66,11 @@ def _of_constraint(constraint: Constraint) -> Requirement:
 def _of_task(task: Task) -> Iterator[Requirement]:
     yield Requirement(f"the driver {task.driver}", lambda client: client.has_healthy_driver(task.driver))
     if task.resources.devices:
-        yield _not_understood("a device")
+        yield not_understood("a device")
+    if task.resources.cores:
+        yield not_understood("reserved cores")
+    if any(network.megabits for network in task.resources.networks or ()):
+        yield not_understood("mbits in the network of a task")  # Nomad ignores mbits in the network of a group.
     for secret in task.secrets or ():
         yield Requirement(f"the secrets provider {secret.provider}", partial(_has_secrets_plugin, secret.provider))
 
@@ -77,9 +81,9 @@ def _has_secrets_plugin(provider: str, client: Client) -> bool | None:
 
 def _of_volume(volume: Volume) -> Requirement:
     if volume.type not in ("", "host"):
-        return _not_understood(f"the CSI volume {volume.source}")
+        return not_understood(f"the CSI volume {volume.source}")
     if volume.per_alloc or volume.sticky:
-        return _not_understood(f"the host volume {volume.source} with per_alloc or sticky")
+        return not_understood(f"the host volume {volume.source} with per_alloc or sticky")
     return Requirement(f"the host volume {volume.source}", partial(_has_host_volume, volume))
 
 
@@ -98,6 +102,8 @@ def _of_networks(group: Group) -> Iterator[Requirement]:
         mode = network.mode or "host"
         if mode != "none":
             yield Requirement(f"the network mode {mode}", partial(_has_network_mode, mode))
+    if any(port.ignore_collision for network in group.networks for port in network.ports):
+        yield not_understood("a port with ignore_collision")
     names = {port.host_network or "default" for network in group.networks for port in network.ports}
     for name in sorted(names):
         yield Requirement(f"the host network {name}", partial(_has_host_network, name))
@@ -113,5 +119,6 @@ def _has_host_network(name: str, client: Client) -> bool | None:
     return None if name == "default" or name.startswith("${") else False
 
 
-def _not_understood(subject: str) -> Requirement:
+def not_understood(subject: str) -> Requirement:
+    """Return a requirement of which the check cannot tell whether any client meets it."""
     return Requirement(subject, lambda _client: None)

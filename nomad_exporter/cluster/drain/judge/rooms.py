@@ -1,16 +1,15 @@
-"""The resources that allocations need, and how much of them is free on a client."""
+"""The resources that allocations hold, and how much of them is free on a client."""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
-from nomad_exporter.cluster.drain.judge.arithmetic import Span
-from nomad_exporter.cluster.drain.judge.requirements import is_distinct_hosts
+from nomad_exporter.cluster.drain.judge.arithmetic import Rooms, Span
 from nomad_exporter.cluster.drain.read.allocations import LASTING_ROLES, Allocation
+from nomad_exporter.cluster.drain.read.layout import Layout
 from nomad_exporter.cluster.drain.read.nodes import Address, Client
-from nomad_exporter.cluster.drain.read.services import Group, Service
 
 
 class Amount(NamedTuple):
@@ -51,7 +50,6 @@ DISK = Amount("a lack of disk space")
 PORTS = Amount("a lack of dynamic ports")
 
 _PORTS_OF_ADDRESS = 65_536
-_ONE = Span(1, 1)
 
 
 def size_of(allocation: Allocation) -> Mapping[Resource, Span]:
@@ -65,18 +63,18 @@ def size_of(allocation: Allocation) -> Mapping[Resource, Span]:
         memory[role] += task.memory.megabytes
         if task.cpu.reserved_cores and role not in LASTING_ROLES:
             cores += task.cpu.cpu_shares  # New versions of Nomad keep such cores through all phases.
-    all_cpu = _largest_phase(cpu)
+    all_cpu = largest_phase(cpu)
     disk = allocation.resources.shared.disk_megabytes
     ports = len(allocation.ports)
     return {
         CPU: Span(all_cpu.at_least, all_cpu.at_most + cores),
-        MEMORY: _largest_phase(memory),
+        MEMORY: largest_phase(memory),
         DISK: Span(disk, disk),
         PORTS: Span(ports, ports),
     }
 
 
-def _largest_phase(by_role: Counter[str]) -> Span:
+def largest_phase(by_role: Counter[str]) -> Span:
     """Return what the tasks need together, whichever version of Nomad adds them up.
 
     Before 1.9.2, poststart tasks did not count. Before 1.9.4, sidecars also counted beside poststop tasks.
@@ -87,39 +85,33 @@ def _largest_phase(by_role: Counter[str]) -> Span:
     return Span(least, most)
 
 
-def need_of_service(allocation: Allocation, service: Service, group: Group) -> Mapping[Resource, Span]:
-    """Return what the replacement of an allocation of a service's newest version needs."""
-    ports = (port.value for network in group.networks for port in network.reserved_ports or ())
-    need = _need(allocation, ports)
-    if any(map(is_distinct_hosts, service.constraints or ())):
-        need[Exclusive(allocation.namespace, allocation.job_id, None)] = _ONE
-    if any(map(is_distinct_hosts, group.constraints or ())):
-        need[Exclusive(allocation.namespace, allocation.job_id, group.name)] = _ONE
-    return need
+def find_rooms(layout: Layout, resources: Collection[Resource], ending: Collection[str]) -> Rooms[Resource]:
+    """Return how much of the ``resources`` is free on each of the other clients.
 
-
-def need_of_batch(allocation: Allocation) -> Mapping[Resource, Span]:
-    """Return what the replacement of a batch allocation can take at most. Any of its ports may be static."""
-    return _need(allocation, (number for _, number in allocation.ports))
-
-
-def _need(allocation: Allocation, static_ports: Iterable[int]) -> dict[Resource, Span]:
-    need = {resource: amount for resource, amount in size_of(allocation).items() if amount.at_most > 0}
-    need.update((StaticPort(number), _ONE) for number in static_ports)
-    return need
-
-
-def room_of(
-    client: Client, allocations: Sequence[Allocation], resources: Collection[Resource], *, may_try_all_addresses: bool
-) -> Mapping[Resource, Span]:
-    """Return how much of the ``resources`` is free on a client with these ``allocations``.
-
-    An allocation that is stopping may or may not have ended when Nomad looks for room.
+    An allocation that is stopping, or whose ID is in ``ending``, may or may not have ended when Nomad looks for room.
     """
-    room = _free_amounts(client, allocations)
-    addresses = client.addresses if may_try_all_addresses else _first_of_each_network(client.addresses)
+    by_client: dict[str, list[Allocation]] = defaultdict(list)
+    for allocation in layout.allocations:
+        by_client[allocation.node_id].append(allocation)
+    rooms = {}
+    for client in layout.others:
+        allocations = by_client[client.id]
+        staying = [each for each in allocations if each.is_wanted and each.id not in ending]
+        addresses = client.addresses if layout.may_try_all_addresses else _first_of_each_network(client.addresses)
+        rooms[client.id] = _room_of(client, addresses, allocations, staying, resources)
+    return rooms
+
+
+def _room_of(
+    client: Client,
+    addresses: Sequence[Address],
+    allocations: Sequence[Allocation],
+    staying: Sequence[Allocation],
+    resources: Collection[Resource],
+) -> Mapping[Resource, Span]:
+    room = _free_amounts(client, allocations, staying)
     held = {number for allocation in allocations for _, number in allocation.ports}
-    kept = {port for allocation in allocations if allocation.is_wanted for port in allocation.ports}
+    kept = {port for allocation in staying for port in allocation.ports}
     for resource in resources:
         if isinstance(resource, StaticPort):
             unreserved = [each for each in addresses if not client.reserves(each, resource.number)]
@@ -127,7 +119,7 @@ def room_of(
             is_free_everywhere = resource.number not in held and len(unreserved) == len(addresses)
             room[resource] = Span(1, max(1, free_addresses)) if is_free_everywhere else Span(0, free_addresses)
         elif isinstance(resource, Exclusive):
-            room[resource] = _free_place(resource, allocations)
+            room[resource] = _free_place(resource, allocations, staying)
     return room
 
 
@@ -138,7 +130,9 @@ def _first_of_each_network(addresses: Sequence[Address]) -> list[Address]:
     return list(first.values())
 
 
-def _free_amounts(client: Client, allocations: Sequence[Allocation]) -> dict[Resource, Span]:
+def _free_amounts(
+    client: Client, allocations: Sequence[Allocation], staying: Sequence[Allocation]
+) -> dict[Resource, Span]:
     capacity = client.capacity
     reserved = client.reserved
     usable = {
@@ -148,10 +142,11 @@ def _free_amounts(client: Client, allocations: Sequence[Allocation]) -> dict[Res
     }
     held: Counter[Resource] = Counter()
     kept: Counter[Resource] = Counter()
+    staying_ids = {each.id for each in staying}
     for allocation in allocations:
         for resource, size in size_of(allocation).items():
             held[resource] += size.at_most
-            kept[resource] += size.at_least if allocation.is_wanted else 0
+            kept[resource] += size.at_least if allocation.id in staying_ids else 0
     room: dict[Resource, Span] = {
         resource: Span(amount - held[resource], max(0, amount - kept[resource])) for resource, amount in usable.items()
     }
@@ -168,8 +163,8 @@ def _count_dynamic_ports(client: Client) -> int:
     return len(dynamic) - sum(map(len, overlaps))
 
 
-def _free_place(place: Exclusive, allocations: Sequence[Allocation]) -> Span:
+def _free_place(place: Exclusive, allocations: Sequence[Allocation], staying: Sequence[Allocation]) -> Span:
     # Old versions of Nomad compare only the IDs of the jobs, and not their namespaces.
     similar = [each for each in allocations if each.job_id == place.job_id and place.group in (None, each.task_group)]
-    is_taken = any(each.is_wanted and each.namespace == place.namespace for each in similar)
+    is_taken = any(each in staying and each.namespace == place.namespace for each in similar)
     return Span(int(not similar), int(not is_taken))

@@ -12,7 +12,7 @@ from msgspec.json import Decoder
 from nomad_exporter.cluster.drain.read.nodes import Cpu, Memory
 from nomad_exporter.cluster.jobs.read.endpoints.allocation_lists import ALLOCATIONS_PATH
 from nomad_exporter.cluster.jobs.read.endpoints.deployments import access_request
-from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, escape, job_key
+from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, Nanoseconds, escape, job_key, to_seconds
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.sizes import MIB
@@ -20,11 +20,13 @@ from nomad_exporter.nomad.sizes import MIB
 BODY_LIMIT = 256 * MIB
 """The maximum size of the list. An allocation with one task has about 1.2 kB."""
 
+BATCH_TYPES = ("batch", "sysbatch")
+
 LASTING_ROLES = ("main", "sidecar")
 """The roles of the tasks that run from the start of the service to its end."""
 
 # An allocation holds its resources until its client has reported its end.
-_HAS_NOT_ENDED = 'ClientStatus != "complete" and ClientStatus != "failed" and ClientStatus != "lost"'
+HAS_NOT_ENDED = 'ClientStatus != "complete" and ClientStatus != "failed" and ClientStatus != "lost"'
 
 
 class Port(Struct, frozen=True, gc=False, rename="pascal"):
@@ -41,6 +43,7 @@ class Network(Struct, frozen=True, gc=False, rename="pascal"):
 
     mode: str = ""
     ip: str = msgspec.field(name="IP", default="")
+    megabits: int = msgspec.field(name="MBits", default=0)
     reserved_ports: list[Port] | None = None
     dynamic_ports: list[Port] | None = None
 
@@ -50,9 +53,18 @@ class Network(Struct, frozen=True, gc=False, rename="pascal"):
         return [*(self.reserved_ports or ()), *(self.dynamic_ports or ())]
 
 
-class _Lifecycle(Struct, frozen=True, gc=False, rename="pascal"):
+class Lifecycle(Struct, frozen=True, gc=False, rename="pascal"):
+    """The ``lifecycle`` block of a task."""
+
     hook: str = ""
     sidecar: bool = False
+
+
+def role_of_task(lifecycle: Lifecycle | None) -> str:
+    """Return ``main``, ``sidecar`` for a sidecar that starts before the main tasks, or else the task's hook."""
+    if lifecycle is None or lifecycle.hook not in ("prestart", "poststart", "poststop"):
+        return "main"
+    return "sidecar" if lifecycle.hook == "prestart" and lifecycle.sidecar else lifecycle.hook
 
 
 class _TaskResources(Struct, frozen=True, gc=False, rename="pascal"):
@@ -70,20 +82,42 @@ class _SharedResources(Struct, frozen=True, gc=False, rename="pascal"):
 class _Resources(Struct, frozen=True, gc=False, rename="pascal"):
     tasks: dict[str, _TaskResources]
     shared: _SharedResources
-    task_lifecycles: dict[str, _Lifecycle | None] | None = None
+    task_lifecycles: dict[str, Lifecycle | None] | None = None
 
 
 class _Health(Struct, frozen=True, gc=False, rename="pascal"):
     healthy: bool | None = None
 
 
-class Allocation(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
+class _Transition(Struct, frozen=True, gc=False, rename="pascal"):
+    migrate: bool | None = None
+
+
+class _Reschedule(Struct, frozen=True, gc=False, rename="pascal"):
+    reschedule_time: Nanoseconds = 0
+
+
+class _Reschedules(Struct, frozen=True, gc=False, rename="pascal"):
+    events: list[_Reschedule] | None = None
+
+
+class OfJob(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
+    """Anything that belongs to a job."""
+
+    namespace: Name
+    job_id: Name = msgspec.field(name="JobID")
+
+    @property
+    def job(self) -> JobKey:
+        """The key of its job."""
+        return job_key(self.namespace, self.job_id)
+
+
+class Allocation(OfJob, frozen=True, kw_only=True):
     """An allocation that has not ended."""
 
     id: Name = msgspec.field(name="ID", default="")
     node_id: Name = msgspec.field(name="NodeID")
-    namespace: Name
-    job_id: Name = msgspec.field(name="JobID")
     job_type: Name
     job_version: int
     task_group: Name
@@ -91,11 +125,9 @@ class Allocation(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
     client_status: Name
     resources: _Resources = msgspec.field(name="AllocatedResources")
     deployment_status: _Health | None = None
-
-    @property
-    def job(self) -> JobKey:
-        """The key of its job."""
-        return job_key(self.namespace, self.job_id)
+    desired_transition: _Transition = _Transition()
+    reschedule_tracker: _Reschedules | None = None
+    create_index: int = 0
 
     @property
     def is_wanted(self) -> bool:
@@ -103,16 +135,29 @@ class Allocation(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
         return self.desired_status == "run"
 
     @property
-    def has_health(self) -> bool:
-        """Whether Nomad has decided if the allocation is healthy."""
-        return self.deployment_status is not None and self.deployment_status.healthy is not None
+    def is_unknown(self) -> bool:
+        """Whether Nomad waits for the allocation's client to reconnect."""
+        return self.client_status == "unknown"
+
+    @property
+    def is_told_to_move(self) -> bool:
+        """Whether the next evaluation will replace the allocation, as after ``nomad alloc stop``."""
+        return bool(self.desired_transition.migrate)
+
+    @property
+    def is_healthy(self) -> bool | None:
+        """Whether Nomad has marked the allocation as healthy, or None if Nomad has not decided."""
+        return self.deployment_status.healthy if self.deployment_status else None
+
+    @property
+    def reschedule_times(self) -> list[float]:
+        """The Unix times at which Nomad has replaced the failed predecessors of the allocation."""
+        events = self.reschedule_tracker.events if self.reschedule_tracker else None
+        return [to_seconds(event.reschedule_time) for event in events or ()]
 
     def role_of(self, task: str) -> str:
-        """Return ``main``, ``sidecar`` for a sidecar that starts before the main tasks, or else the task's hook."""
-        lifecycle = (self.resources.task_lifecycles or {}).get(task)
-        if lifecycle is None or lifecycle.hook not in ("prestart", "poststart", "poststop"):
-            return "main"
-        return "sidecar" if lifecycle.hook == "prestart" and lifecycle.sidecar else lifecycle.hook
+        """Return the ``role_of_task`` for the task with this name."""
+        return role_of_task((self.resources.task_lifecycles or {}).get(task))
 
     @property
     def ports(self) -> list[tuple[str, int]]:
@@ -129,7 +174,7 @@ class Allocation(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
 _BODY = Decoder(list[Allocation])
 
 ALLOCATIONS = JobRequest(
-    f"{ALLOCATIONS_PATH}&resources=true&filter={escape(_HAS_NOT_ENDED)}",
+    f"{ALLOCATIONS_PATH}&resources=true&filter={escape(HAS_NOT_ENDED)}",
     lambda reply: _BODY.decode(reply.body),
     Capability.READ_JOB,
     body_limit=BODY_LIMIT,

@@ -1,20 +1,23 @@
-"""Reads the layout: all allocations of the region, the services on the client, and the other eligible clients."""
+"""Reads the layout: all allocations of the region, the jobs that may get new ones, and the other eligible clients."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TypeVar
 
+from nomad_exporter.cluster.drain.read.activity import Activity, read_activity
 from nomad_exporter.cluster.drain.read.allocations import (
     ACCESS_TO_ALL_NAMESPACES,
     ALLOCATIONS,
     LASTING_ROLES,
     Allocation,
+    OfJob,
 )
+from nomad_exporter.cluster.drain.read.namespaces import NAMESPACES_WITH_QUOTA
 from nomad_exporter.cluster.drain.read.nodes import Client, client_request
-from nomad_exporter.cluster.drain.read.services import Service, service_request
+from nomad_exporter.cluster.drain.read.specifications import Specification, versions_request
 from nomad_exporter.cluster.drain.read.tasks import IdleTasks, idle_tasks_request
 from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_denied
@@ -24,10 +27,20 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import RUN_INIT
 from nomad_exporter.nomad.versions import major_and_minor
 
+K = TypeVar("K")
 T = TypeVar("T")
 
 CONNECTIONS = 8
-"""How many clients are read at the same time. With a distant server, reading them one by one would take too long."""
+"""How many clients or jobs are read at the same time. With a distant server, one by one would take too long."""
+
+BUSY_JOBS_LIMIT = 1000
+"""How many jobs may be busy. Each is read, and compared with every client."""
+
+_TOO_BUSY = Failure(
+    FailureReason.TOO_LARGE,
+    f"more than {BUSY_JOBS_LIMIT:,} jobs wait for a place, are being deployed or have crashed",
+    remedy="Ask again when the region has calmed down (nomad eval list -namespace '*' -status blocked).",
+)
 
 _NARROW_TOKEN = Failure(
     FailureReason.UNAUTHORIZED,
@@ -48,18 +61,31 @@ class Layout:
     """The other clients that are ready and eligible. They are not read if no service runs on ``drained``."""
     draining: Sequence[str]
     """The names of the clients whose drain is under way."""
+    silent_ids: frozenset[str]
+    """The IDs of the clients that are down or disconnected."""
+    activity: Activity
     allocations: Sequence[Allocation]
     on_drained: Sequence[Allocation]
     """The ``allocations`` on ``drained`` that are not stopping anyway."""
-    services: Mapping[JobKey, Service]
-    """The services that have an allocation on ``drained``."""
+    jobs: Mapping[JobKey, Sequence[Specification]]
+    """The versions of the jobs that are on ``drained``, busy or periodic. They are read only if ``others`` are."""
+    namespaces_with_quota: frozenset[str]
     idle_tasks: IdleTasks
-    """The tasks of these services that do not run. They are read only for services with several tasks in a group."""
+    """The tasks that do not run. They are read only for the services on ``drained`` with several tasks in a group."""
     may_try_all_addresses: bool
     """Whether Nomad may look for a static port beyond the first address of a host network, as 1.8.4 and later do."""
 
+    @property
+    def leaving(self) -> list[Allocation]:
+        """The allocations of services among those ``on_drained``."""
+        return [each for each in self.on_drained if each.job_type == "service"]
+
+    def is_connected(self, allocation: Allocation) -> bool:
+        """Return whether the servers hear from an allocation. Otherwise they may replace it."""
+        return not allocation.is_unknown and allocation.node_id not in self.silent_ids
+
     def is_working(self, allocation: Allocation) -> bool:
-        """Return whether an allocation of one of the ``services`` runs its main tasks and its prestart sidecars."""
+        """Return whether an allocation of a service on ``drained`` runs its main tasks and its prestart sidecars."""
         idle_roles = map(allocation.role_of, self.idle_tasks.get(allocation.id, ()))
         return allocation.client_status == "running" and not any(role in LASTING_ROLES for role in idle_roles)
 
@@ -73,62 +99,81 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
     access = session.get(ACCESS_TO_ALL_NAMESPACES)
     if isinstance(access, Failure):
         return _NARROW_TOKEN if is_denied(access) and not access.has_foreign_body else access
+    # In this order, work that Nomad places between two requests is seen in at least one of them.
+    activity = read_activity(session)
+    if isinstance(activity, Failure):
+        return activity
     allocations = session.get(ALLOCATIONS)
     if isinstance(allocations, Failure):
         return allocations
-    on_drained = [each for each in allocations if each.node_id == drained.id and each.is_wanted]
-    leaving = [each for each in on_drained if each.job_type == "service"]
-    services = _read_for_each_job(session, leaving, service_request)
-    if isinstance(services, Failure):
-        return services
-    tasks = _read_for_each_job(session, [each for each in leaving if len(each.resources.tasks) > 1], idle_tasks_request)
+    release = major_and_minor(version)
+    layout = Layout(
+        drained=drained,
+        others=(),
+        draining=[node.name for node in nodes.listed if node.draining],
+        silent_ids=frozenset(node.id for node in nodes.listed if node.is_silent),
+        activity=activity,
+        allocations=allocations,
+        on_drained=[each for each in allocations if each.node_id == drained.id and each.is_wanted],
+        jobs={},
+        namespaces_with_quota=frozenset(),
+        idle_tasks={},
+        may_try_all_addresses=len(release) < 2 or release >= (1, 8),
+    )
+    return _with_details(sessions, layout, sorted(nodes.eligible_ids - {drained.id})) if layout.leaving else layout
+
+
+def _with_details(sessions: Sequence[JobSession], layout: Layout, other_ids: Sequence[str]) -> Layout | Failure:
+    """Add to a layout what matters only if a service must move."""
+    busy = list(layout.activity.busy_jobs(layout.allocations))
+    if len({each.job for each in busy}) > BUSY_JOBS_LIMIT:
+        return _TOO_BUSY
+    jobs = _read_for_each_job(sessions, [*layout.on_drained, *busy, *layout.activity.periodic], versions_request)
+    if isinstance(jobs, Failure):
+        return jobs
+    with_several_tasks = [each for each in layout.leaving if len(each.resources.tasks) > 1]
+    tasks = _read_for_each_job(sessions, with_several_tasks, idle_tasks_request)
     if isinstance(tasks, Failure):
         return tasks
-    others = _read_clients(sessions, sorted(nodes.eligible_ids - {drained.id}) if services else [])
+    with_quota = sessions[0].get(NAMESPACES_WITH_QUOTA)
+    if isinstance(with_quota, Failure):
+        return with_quota
+    others = _read_each(sessions, other_ids, lambda session, each: session.get_with_usual_token(client_request(each)))
     if isinstance(others, Failure):
         return others
-    release = major_and_minor(version)
-    return Layout(
-        drained=drained,
-        others=others,
-        draining=[node.name for node in nodes.listed if node.draining],
-        allocations=allocations,
-        on_drained=on_drained,
-        services=services,
-        idle_tasks={allocation_id: names for of_job in tasks.values() for allocation_id, names in of_job.items()},
-        may_try_all_addresses=len(release) < 2 or release >= (1, 8),
+    idle_tasks = {allocation_id: names for of_job in tasks.values() for allocation_id, names in of_job.items()}
+    return replace(
+        layout, others=[*others.values()], jobs=jobs, namespaces_with_quota=with_quota, idle_tasks=idle_tasks
     )
 
 
 def _read_for_each_job(
-    session: JobSession, allocations: Sequence[Allocation], request: Callable[[str, str], JobRequest[T]]
+    sessions: Sequence[JobSession], parts: Iterable[OfJob], request: Callable[[str, str], JobRequest[T]]
 ) -> dict[JobKey, T] | Failure:
-    answers = {}
-    for key, allocation in {allocation.job: allocation for allocation in allocations}.items():
-        answer = session.get(request(allocation.namespace, allocation.job_id))
-        if isinstance(answer, Failure):
-            return answer
-        answers[key] = answer
-    return answers
+    requests = {each.job: request(each.namespace, each.job_id) for each in parts}
+    return _read_each(sessions, list(requests), lambda session, job: session.get(requests[job]))
 
 
-def _read_clients(sessions: Sequence[JobSession], node_ids: Sequence[str]) -> list[Client] | Failure:
-    shares = [node_ids[position :: len(sessions)] for position in range(len(sessions))]
+def _read_each(
+    sessions: Sequence[JobSession], keys: Sequence[K], read: Callable[[JobSession, K], T | Failure]
+) -> dict[K, T] | Failure:
+    """Share the ``keys`` among the sessions, and return the answer for each key, or else a failure."""
+
+    def read_in_turn(session: JobSession, share: Sequence[K]) -> dict[K, T] | Failure:
+        answers = {}
+        for key in share:
+            answer = read(session, key)
+            if isinstance(answer, Failure):
+                return answer
+            answers[key] = answer
+        return answers
+
+    shares = [keys[position :: len(sessions)] for position in range(len(sessions))]
     with ThreadPoolExecutor(len(sessions)) as threads:
-        outcomes = list(threads.map(_read_in_turn, sessions, shares))
-    clients = []
+        outcomes = list(threads.map(read_in_turn, sessions, shares))
+    all_answers = {}
     for outcome in outcomes:
         if isinstance(outcome, Failure):
             return outcome
-        clients += outcome
-    return clients
-
-
-def _read_in_turn(session: JobSession, node_ids: Sequence[str]) -> list[Client] | Failure:
-    clients = []
-    for node_id in node_ids:
-        client = session.get_with_usual_token(client_request(node_id))
-        if isinstance(client, Failure):
-            return client
-        clients.append(client)
-    return clients
+        all_answers.update(outcome)
+    return all_answers

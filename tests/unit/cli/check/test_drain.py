@@ -7,6 +7,7 @@ import pytest
 from nomad_exporter.cli.check.jobs.drain import DrainCheck
 from nomad_exporter.cli.check.jobs.finder import RegionFinder
 from nomad_exporter.cli.check.selection import Selection
+from nomad_exporter.cluster.drain.read.layout import BUSY_JOBS_LIMIT
 from nomad_exporter.nomad.reply import Reply
 from nomad_sim.api.routes import NomadApi
 from tests.support.drain_layouts import Cluster
@@ -48,7 +49,10 @@ def test_only_requests_about_jobs_have_the_jobs_token_and_none_is_stale(nomad, c
         ("/v1/node/id-c2", False),
         ("/v1/deployments", True),
         ("/v1/allocations", True),
-        ("/v1/job/api", True),
+        ("/v1/evaluations", True),
+        ("/v1/namespaces", True),
+        ("/v1/jobs", True),
+        ("/v1/job/api/versions", True),
     }
     assert not any("stale" in path for path, _ in cluster.requests)
 
@@ -82,6 +86,32 @@ def test_token_for_some_namespaces_is_no_yes(nomad):
 
     assert answer.state.name == "UNKNOWN"
     assert "no valid token has the capability read-job in all namespaces" in answer.message
+
+
+@pytest.mark.parametrize(
+    ("path", "fault", "reason"),
+    [
+        ("/v1/jobs", DENIED, "ok"),
+        ("Restarts", Reply(400, b"failed to read filter expression"), "ok"),
+        ("/versions", Reply(404, b"job versions not found"), "not_judged"),
+        ("/versions", Reply(404, b"no route"), "unread"),
+        *(
+            (path, Reply(500, b"error"), "unread")
+            for path in ("/v1/jobs", "/v1/evaluations", "/v1/deployments?namespace=*", "/v1/namespaces", "resources")
+        ),
+    ],
+)
+def test_only_expected_refusals_leave_an_answer(nomad, path, fault, reason):
+    nomad.faults[S1] = {path: fault}
+
+    assert ask(nomad).reason == reason
+
+
+def test_too_many_busy_jobs_are_not_read(nomad, cluster):
+    for number in range(BUSY_JOBS_LIMIT + 1):
+        cluster.evaluate(f"run-{number}")
+
+    assert "more than 1,000 jobs wait for a place" in ask(nomad).message
 
 
 @pytest.mark.parametrize("path", ["/v1/nodes", "/v1/allocations", "/v1/job/", "/v1/node/", "/v1/status/leader"])

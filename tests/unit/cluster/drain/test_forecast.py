@@ -108,7 +108,13 @@ def test_yes_names_its_namespaces_and_never_says_safe():
         ({"task": constraint("${node.class}", "=", "db")}, {}, NO),
         ({"group": constraint("${node.class}", "=", "db")}, {"NodeClass": "db"}, YES),
         (constraint("", "distinct_hosts", "false"), {}, UNKNOWN),
-        ({"group": {"Count": 2}}, {}, UNKNOWN),
+        ({"task": {"Resources": {"Networks": [{"MBits": 10}]}}}, {}, UNKNOWN),
+        ({"group": {"Networks": [{"MBits": 10}]}}, {}, YES),
+        ({"group": {"Count": 2}}, {}, YES),
+        ({"group": {"Count": 2}, "memory": 3000}, {}, UNKNOWN),
+        ({"group": {"Count": 0}}, {}, UNKNOWN),
+        ({"Stop": True}, {}, UNKNOWN),
+        ({"CreateIndex": 9}, {}, UNKNOWN),
         ({"Version": 1}, {}, UNKNOWN),
         ({"TaskGroups": []}, {}, UNKNOWN),
         ({"kind": "future"}, {}, UNKNOWN),
@@ -150,7 +156,12 @@ def test_requirement(job, c2, reason):
         ("a" * 80, "regexp", "(a|a)*b", UNKNOWN),
         ("a" * 80, "regexp", ".*" * 20 + "b", UNKNOWN),
         (None, "regexp", "a", NO),
-        ("2", ">", "1", UNKNOWN),
+        ("8502", ">", "0", YES),
+        ("-1", ">", "0", NO),
+        ("1.5", "<=", "1.5", YES),
+        ("2", "<", "2", NO),
+        ("10", ">=", "9", UNKNOWN),
+        ("b", ">", "a", UNKNOWN),
         ("a", "distinct_property", "", UNKNOWN),
         ("c2", "=", "${node.unique.name}", YES),
     ],
@@ -257,6 +268,15 @@ def test_yes_mentions_what_delays_the_drain_or_loses_data(job, health, remark):
     assert remark in report.message
 
 
+@pytest.mark.parametrize(("namespace", "reason"), [("default", UNKNOWN), ("shop", YES)])
+def test_quota_leaves_no_yes_in_its_namespace(namespace, reason):
+    cluster = cluster_with()
+    cluster.namespaces = [{"Name": namespace, "Quota": "small"}]
+    cluster.put("api", "c1")
+
+    assert reasons(cluster) == {"api": reason}
+
+
 def test_reserved_and_scattered_room_is_no_place():
     cluster = cluster_with()
     cluster.add_client("c3")["ReservedResources"]["Memory"]["MemoryMB"] = 3000
@@ -280,8 +300,10 @@ def test_allocation_that_is_stopping_may_still_hold_its_room():
         ({"memory": 1000}, {"api": YES, "rival": YES}),
         ({"memory": 3000}, {"api": NO, "rival": NO}),
         ({"memory": 3000, "kind": "batch"}, {"api": UNKNOWN, "rival": "delays_drain"}),
-        ({"memory": 3000, "kind": "system"}, {"api": YES, "rival": "stops_with_client"}),
-        ({"memory": 1000, "Version": 1}, {"api": UNKNOWN, "rival": UNKNOWN}),
+        ({"memory": 3000, "kind": "system"}, {"api": UNKNOWN, "rival": "stops_with_client"}),
+        ({"memory": 3000, "kind": "system", "NodePool": "gpu"}, {"api": YES, "rival": "stops_with_client"}),
+        ({"memory": 1000, "Version": 1}, {"api": YES, "rival": UNKNOWN}),
+        ({"task": {"Resources": {"Cores": 1}}}, {"api": UNKNOWN, "rival": UNKNOWN}),
     ],
 )
 def test_jobs_compete_for_room(rival, expected):
@@ -305,6 +327,8 @@ def test_job_that_is_not_understood_can_fill_only_one_client_for_each_allocation
     ("job", "reason"),
     [
         ({}, "ok"),
+        ({"group": {"Count": 3}}, "interrupted"),
+        ({"task": {"CSIPluginConfig": {}}}, "interrupted"),
         ({"group": {"Migrate": {"MaxParallel": 2}}}, "interrupted"),
         ({"memory": 3000}, "fewer_allocations"),
     ],

@@ -1,0 +1,67 @@
+"""Why Nomad may not replace an allocation of a service with a working one, however much room there is."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from nomad_exporter.cluster.drain.judge.groups import GroupState
+
+
+def count_dropped(state: GroupState) -> int:
+    """Return how many allocations a drain certainly stops without a replacement.
+
+    Nomad does not migrate a canary, even after its promotion. It adds a new one, unless the deployment is halted.
+    """
+    if state.deployment and state.deployment.is_halted:
+        return sum(map(state.is_canary, state.here))
+    return 0
+
+
+def find_hazard(state: GroupState) -> str:
+    """Say why a task group may lose an allocation although it has a place, or return an empty text."""
+    return next((text for applies, text in _HAZARDS.items() if applies(state)), "")
+
+
+def _is_out_of_touch(state: GroupState) -> bool:
+    return any(allocation.is_unknown for allocation in state.here)
+
+
+def _has_running_canary(state: GroupState) -> bool:
+    # The deployment may fail first, and some versions of Nomad go on counting a canary that a drain has stopped.
+    return sum(map(state.is_canary, state.here)) > count_dropped(state)
+
+
+def _is_left_behind(state: GroupState) -> bool:
+    if state.deployment is None:
+        return state.is_job_outdated  # The drain's evaluation starts the update again, in all task groups.
+    # Canaries are no protection, because Nomad can collect their failed deployment as garbage at any moment.
+    return not state.deployment.is_active and not all(map(state.newest.is_version_of, state.here))
+
+
+def _gets_unproven_version(state: GroupState) -> bool:
+    old_versions = {each.job_version for each in state.here if not state.newest.is_version_of(each)}
+    if not old_versions:
+        return False
+    health = [each.is_healthy for each in state.allocations if state.newest.is_version_of(each)]
+    is_newest_proven = True in health and False not in health
+    if not state.progress.awaits_promotion or state.promoted_version is None:
+        return not is_newest_proven
+    is_kept = any(version.version == state.promoted_version for version, _ in state.variants)
+    return not is_kept or old_versions != {state.promoted_version}
+
+
+def _has_troubled_canaries(state: GroupState) -> bool:
+    # Nomad places canaries first, and drops the migrations if a canary does not fit. New versions also cut all
+    # placements down to the count. While canaries wait, no later evaluation makes up for that.
+    is_failing = any(each.is_healthy is False for each in state.allocations if state.is_canary(each))
+    return state.progress.awaits_promotion and (state.missing > 0 or is_failing)
+
+
+_HAZARDS: Mapping[Callable[[GroupState], bool], str] = {
+    _is_out_of_touch: "Nomad has lost touch with its allocation",
+    _has_running_canary: "the client has a canary of its running deployment, which Nomad does not always replace",
+    _is_left_behind: "it does not run the newest version of its job, and after a failed deployment a drain can take "
+    "it down",
+    _gets_unproven_version: "its replacement gets another version of the job, which is not known to be healthy",
+    _has_troubled_canaries: "its deployment waits for canaries, and an allocation is missing or unhealthy",
+}

@@ -1,0 +1,69 @@
+"""``/v1/deployments``: the deployments of a region, which decide whether and how Nomad replaces an allocation."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+
+import msgspec
+from msgspec import Struct
+from msgspec.json import Decoder
+
+from nomad_exporter.cluster.drain.read.allocations import BODY_LIMIT, OfJob
+from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
+from nomad_exporter.cluster.jobs.read.session import JobRequest
+from nomad_exporter.nomad.reply import Reply
+
+
+class Progress(Struct, frozen=True, gc=False, rename="pascal"):
+    """The state of a task group in a deployment."""
+
+    desired_canaries: int = 0
+    placed_canaries: list[str] | None = None
+    """The IDs of the canaries. They stay in this list after their promotion."""
+    is_promoted: bool = msgspec.field(name="Promoted", default=False)
+
+    @property
+    def awaits_promotion(self) -> bool:
+        """Whether the task group needs canaries, and they have not been promoted."""
+        return self.desired_canaries > 0 and not self.is_promoted
+
+
+class Deployment(OfJob, frozen=True, kw_only=True):
+    """A deployment."""
+
+    status: str
+    job_version: int
+    job_create_index: int = 0
+    create_index: int = 0
+    task_groups: dict[str, Progress | None] | None = None
+
+    @property
+    def is_active(self) -> bool:
+        """Whether the deployment has not ended."""
+        return self.status not in ("successful", "failed", "cancelled")
+
+    @property
+    def is_halted(self) -> bool:
+        """Whether the deployment keeps Nomad from updating allocations, and from adding those that are missing."""
+        return self.status in ("failed", "paused", "pending", "initializing")
+
+    def progress_of(self, group: str) -> Progress | None:
+        """Return the state of a task group, or None if the deployment is not about that group."""
+        return (self.task_groups or {}).get(group)
+
+
+_BODY = Decoder(list[Deployment])
+
+
+def _decode(reply: Reply) -> Mapping[JobKey, Sequence[Deployment]]:
+    by_job = defaultdict(list)
+    for deployment in sorted(_BODY.decode(reply.body), key=lambda each: each.create_index, reverse=True):
+        by_job[deployment.job].append(deployment)
+    return dict(by_job)
+
+
+DEPLOYMENTS = JobRequest(
+    "/v1/deployments?namespace=*", _decode, Capability.READ_JOB, body_limit=BODY_LIMIT, accepts_gzip=True
+)
+"""The deployments of each job, the newest first."""

@@ -1,0 +1,173 @@
+"""``/v1/job/ID/versions``: what a job asks of a client, including the constraints that Nomad has added by itself."""
+
+from __future__ import annotations
+
+import msgspec
+from msgspec import Struct
+from msgspec.json import Decoder
+
+from nomad_exporter.cluster.drain.read.allocations import Allocation, Lifecycle, Network
+from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, job_path
+from nomad_exporter.cluster.jobs.read.model import Capability
+from nomad_exporter.cluster.jobs.read.session import JobRequest
+from nomad_exporter.nomad.reply import Reply
+
+
+class Constraint(Struct, frozen=True, gc=False):
+    """A ``constraint`` block."""
+
+    left: str = msgspec.field(name="LTarget", default="")
+    operator: str = msgspec.field(name="Operand", default="")
+    right: str = msgspec.field(name="RTarget", default="")
+
+
+class Volume(Struct, frozen=True, gc=False, rename="pascal"):
+    """A ``volume`` block."""
+
+    type: str = ""
+    source: Name = ""
+    read_only: bool = False
+    per_alloc: bool = False
+    sticky: bool = False
+
+
+class _Block(Struct, frozen=True, gc=False):
+    """A block of which only the presence matters."""
+
+
+class _Secret(Struct, frozen=True, gc=False, rename="pascal"):
+    provider: Name = ""
+
+
+class _Resources(Struct, frozen=True, gc=False, rename="pascal"):
+    cpu: int = msgspec.field(name="CPU", default=0)
+    memory_megabytes: int = msgspec.field(name="MemoryMB", default=0)
+    secrets_megabytes: int = msgspec.field(name="SecretsMB", default=0)
+    cores: int = 0
+    devices: list[_Block] | None = None
+    networks: list[Network] | None = None
+
+
+class Task(Struct, frozen=True, gc=False, rename="pascal"):
+    """A ``task`` block."""
+
+    driver: Name
+    resources: _Resources
+    constraints: list[Constraint] | None = None
+    secrets: list[_Secret] | None = None
+    lifecycle: Lifecycle | None = None
+    csi_plugin: _Block | None = msgspec.field(name="CSIPluginConfig", default=None)
+
+
+class Update(Struct, frozen=True, gc=False, rename="pascal"):
+    """An ``update`` block."""
+
+    canary: int = 0
+    has_auto_revert: bool = msgspec.field(name="AutoRevert", default=False)
+
+
+class _Migrate(Struct, frozen=True, gc=False, rename="pascal"):
+    max_parallel: int = 0
+
+
+class _Disk(Struct, frozen=True, gc=False, rename="pascal"):
+    sticky: bool = False
+    migrate: bool = False
+    megabytes: int = msgspec.field(name="SizeMB", default=0)
+
+
+class Group(Struct, frozen=True, gc=False, rename="pascal"):
+    """A ``group`` block."""
+
+    name: Name
+    count: int
+    tasks: list[Task]
+    constraints: list[Constraint] | None = None
+    volumes: dict[str, Volume] | None = None
+    own_networks: list[Network] | None = msgspec.field(name="Networks", default=None)
+    migrate: _Migrate | None = None
+    ephemeral_disk: _Disk = _Disk()
+    own_update: Update | None = msgspec.field(name="Update", default=None)
+
+    @property
+    def update(self) -> Update:
+        """How the group is updated."""
+        return self.own_update or Update()
+
+    @property
+    def max_migrations(self) -> int:
+        """How many allocations a drain may move at the same time."""
+        return self.migrate.max_parallel if self.migrate else 0
+
+    @property
+    def has_cores(self) -> bool:
+        """Whether a task reserves whole cores."""
+        return any(task.resources.cores for task in self.tasks)
+
+    @property
+    def networks(self) -> list[Network]:
+        """The networks of the group and of its tasks."""
+        of_tasks = [network for task in self.tasks for network in task.resources.networks or ()]
+        return [*(self.own_networks or ()), *of_tasks]
+
+
+class _Periodic(Struct, frozen=True, gc=False, rename="pascal"):
+    is_enabled: bool = msgspec.field(name="Enabled", default=True)
+    spec: Name = ""
+    specs: list[Name] | None = None
+    time_zone: Name = ""
+
+    @property
+    def crons(self) -> tuple[str, ...]:
+        return (self.spec,) if self.spec else tuple(self.specs or ())
+
+
+class Specification(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
+    """A version of a job."""
+
+    namespace: Name
+    id: Name = msgspec.field(name="ID")
+    type: Name
+    version: int
+    create_index: int = 0
+    is_stopped: bool = msgspec.field(name="Stop", default=False)
+    is_stable: bool = msgspec.field(name="Stable", default=False)
+    datacenters: list[str]
+    task_groups: list[Group]
+    node_pool: str | None = None
+    """None before Nomad 1.6."""
+    constraints: list[Constraint] | None = None
+    periodic: _Periodic | None = None
+
+    @property
+    def is_on_each_client(self) -> bool:
+        """Whether the job gets an allocation on each suitable client, instead of a count of allocations."""
+        return self.type in ("system", "sysbatch")
+
+    def group(self, name: str) -> Group | None:
+        """Return the task group with this name, if the version has it."""
+        return next((group for group in self.task_groups if group.name == name), None)
+
+    def is_version_of(self, allocation: Allocation) -> bool:
+        """Return whether an allocation of the job has this version. After a purge, the numbers begin again."""
+        return allocation.job_version == self.version and allocation.create_index >= self.create_index
+
+
+class _VersionsBody(Struct, rename="pascal"):
+    versions: list[Specification]
+
+
+_BODY = Decoder(_VersionsBody)
+
+
+def versions_request(namespace: str, job_id: str) -> JobRequest[list[Specification]]:
+    """Return the request for the versions of a job, the newest first. A job that was purged has no version."""
+    path = job_path(namespace, job_id, "/versions")
+    return JobRequest(path, _decode, Capability.READ_JOB, statuses=(200, 404), accepts_gzip=True)
+
+
+def _decode(reply: Reply) -> list[Specification]:
+    # The 404 of a proxy must not make the job disappear.
+    if reply.status == 404 and reply.body.startswith(b"job versions not found"):
+        return []
+    return sorted(_BODY.decode(reply.body).versions, key=lambda each: each.version, reverse=True)

@@ -1,0 +1,151 @@
+"""Other work that may take the room of a service on c1. The Unix time is 0."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.unit.cluster.drain.test_forecast import NO, UNKNOWN, YES, cluster_with
+
+MINUTE = 60 * 10**9
+
+
+@pytest.fixture
+def cluster():
+    """Return a cluster in which only c2 can take the service, and then has 1,096 MB to spare."""
+    cluster = cluster_with()
+    cluster.add_client("c3", memory=2500)
+    cluster.put("api", "c1", memory=3000)
+    return cluster
+
+
+def reason_of(cluster):
+    [report] = cluster.ask().jobs
+    return report.reason
+
+
+def restarted(minutes_ago, reason="Restart within policy"):
+    event = {"Type": "Restarting", "RestartReason": reason, "Time": -minutes_ago * MINUTE}
+    return {"TaskStates": {"main": {"Events": [event]}}}
+
+
+@pytest.mark.parametrize(
+    ("job", "reason"),
+    [
+        ({}, UNKNOWN),
+        ({"kind": "batch"}, UNKNOWN),
+        ({"kind": "system"}, UNKNOWN),
+        ({"memory": 1096}, YES),
+        ({"memory": 1096, "group": {"Count": 2}}, UNKNOWN),
+        ({"memory": 5000}, YES),
+        ({"NodePool": "gpu"}, YES),
+        ({"Stop": True}, YES),
+    ],
+)
+def test_job_with_an_evaluation_claims_what_it_lacks(cluster, job, reason):
+    cluster.put("other", **{"memory": 1097, "group": {"Count": 1}, **job})
+    cluster.evaluate("other")
+
+    assert reason_of(cluster) == reason
+
+
+def test_answer_names_the_rival_and_not_a_job_that_nomad_has_given_up(cluster):
+    cluster.put("crashed", memory=2000, group={"Count": 1})
+    cluster.put("dead", memory=2000, group={"Count": 1})
+    cluster.evaluate("crashed", "pending", WaitUntil="1970-01-01T00:30:00Z")
+
+    [report] = cluster.ask().jobs
+
+    assert report.message == "cannot be judged: its room may be taken by new allocations of default/crashed."
+
+
+@pytest.mark.parametrize(("kind", "reason"), [("service", YES), ("batch", UNKNOWN)])
+def test_blocked_job_may_fit_when_batch_work_ends(cluster, kind, reason):
+    cluster.put("tenant", "c2", memory=1000, kind=kind)
+    cluster.put("other", memory=4000, group={"Count": 1})
+    cluster.evaluate("other")
+
+    assert reason_of(cluster) == reason
+
+
+@pytest.mark.parametrize(
+    ("allocation", "reason"),
+    [
+        (restarted(1), UNKNOWN),
+        (restarted(11), YES),
+        (restarted(1, reason=""), YES),
+        ({"RescheduleTracker": {"Events": [{"RescheduleTime": -MINUTE}]}}, UNKNOWN),
+    ],
+)
+def test_allocation_that_crashes_may_come_to_another_client(cluster, allocation, reason):
+    cluster.put("other", "c3", memory=2000)[0].update(allocation)
+
+    assert reason_of(cluster) == reason
+
+
+@pytest.mark.parametrize(
+    ("status", "migrate", "reason"), [("ready", None, YES), ("down", None, UNKNOWN), ("ready", True, UNKNOWN)]
+)
+def test_allocation_that_the_next_evaluation_replaces(cluster, status, migrate, reason):
+    cluster.put("other", "c3", memory=2000)[0]["DesiredTransition"] = {"Migrate": migrate}
+    cluster.nodes["id-c3"]["Status"] = status
+    cluster.evaluate("other", "pending")
+
+    assert reason_of(cluster) == reason
+
+
+@pytest.mark.parametrize(
+    ("client", "before", "update", "reason"),
+    [
+        ("c2", 1000, {"memory": 1096}, YES),
+        ("c2", 1000, {"memory": 1097}, UNKNOWN),
+        ("c2", 1000, {"memory": 1000, "group": {"Update": {"Canary": 1}}}, UNKNOWN),
+        ("c3", 1000, {"memory": 2000}, UNKNOWN),
+        ("c3", 1000, {"memory": 2000, "status": "paused"}, UNKNOWN),
+        ("c3", 1000, {"memory": 2000, "status": "failed"}, YES),
+        ("c2", 2000, {"memory": 100}, UNKNOWN),
+        ("c2", 2000, {"memory": 100, "status": "paused"}, NO),
+    ],
+)
+def test_update_of_another_job(cluster, client, before, update, reason):
+    cluster.put("other", client, memory=before)
+    cluster.update("other", **update)
+
+    assert reason_of(cluster) == reason
+
+
+@pytest.mark.parametrize(("has_auto_revert", "reason"), [(False, YES), (True, UNKNOWN)])
+def test_rollback_may_need_more_than_the_update(cluster, has_auto_revert, reason):
+    cluster.put("other", memory=2000, group={"Count": 1})
+    cluster.update("other", "c2", memory=100, group={"Update": {"AutoRevert": has_auto_revert}})
+
+    assert reason_of(cluster) == reason
+
+
+@pytest.mark.parametrize(
+    ("periodic", "reason"),
+    [
+        ({"Spec": "30 0 * * *"}, UNKNOWN),
+        ({"Specs": ["0 3 * * *"]}, YES),
+        ({"Spec": "0 3 * * *", "TimeZone": "Local"}, UNKNOWN),
+        ({"Spec": "30 0 * * *", "Enabled": False}, YES),
+    ],
+)
+def test_periodic_job_claims_a_run_that_may_launch_soon(cluster, periodic, reason):
+    cluster.put("other", memory=2000, kind="batch", group={"Count": 1}, Periodic=periodic)
+
+    assert reason_of(cluster) == reason
+
+
+@pytest.mark.parametrize(
+    ("status", "fields", "reason"),
+    [
+        ("pending", {}, UNKNOWN),
+        ("pending", {"WaitUntil": "1970-01-01T00:00:00Z"}, YES),
+        ("pending", {"Wait": 5 * MINUTE}, YES),
+        ("blocked", {}, YES),
+    ],
+)
+def test_overdue_evaluation_leaves_no_yes(cluster, status, fields, reason):
+    cluster.evaluate("purged", status, CreateTime=-2 * MINUTE, **fields)
+
+    assert reason_of(cluster) == reason
