@@ -31,11 +31,11 @@ ERRORS: Mapping[TaskError, ErrorRow] = {
         "attr.kernel.name that the image supports.",
     ),
     TaskError.IMAGE_REMOVED: ErrorRow(
-        "the registry no longer had an image that has run before",
+        "the registry no longer had a previously used image",
         f"Push the image again, and check the registry's storage and its rules for deleting old images. {_RETRY}",
     ),
     TaskError.KNOWN_IMAGE_FAILED: ErrorRow(
-        "the registry did not deliver an image that has run before",
+        "the registry did not deliver a previously used image",
         "Read the error in the events of the allocation. Check whether the credentials for the registry have expired, "
         f"and whether another machine can pull the image. {_RETRY}",
     ),

@@ -11,7 +11,7 @@ from nomad_exporter.cluster.jobs.read.client_symptoms import ClientSymptom, Wait
 from nomad_exporter.cluster.jobs.read.endpoints.allocations import Allocation, Allocations, Task
 from nomad_exporter.cluster.jobs.read.endpoints.specification import Specification
 from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Lifecycle
-from nomad_exporter.cluster.jobs.read.known_images import with_known_image
+from nomad_exporter.cluster.jobs.read.known_images import with_image_of_stable_version, with_known_image
 from nomad_exporter.cluster.jobs.read.model import Deployment, DeploymentStatus, Group, PlacementReason
 from nomad_exporter.cluster.jobs.read.troubles import PLANNING_GRACE, Cause, Phase, TaskError, Trouble
 
@@ -85,9 +85,7 @@ def with_evidence(group: Group, allocations: Sequence[Allocation], specification
         canaries += allocation.is_canary and not is_stalled
         recovered += allocation.is_unhealthy and not allocation.is_canary and not is_stalled
     if specification:
-        # Unlike the allocations that have run, this sign outlasts garbage collection.
-        stable = specification.stable_version
-        troubles = [with_known_image(trouble) if trouble.version == stable else trouble for trouble in troubles]
+        troubles = [with_image_of_stable_version(trouble, specification.stable_version) for trouble in troubles]
     if specification and group.name in specification.judged_by_tasks:
         group = replace(group, recovered=recovered)
     if group.placement_reason is PlacementReason.NO_NODES:

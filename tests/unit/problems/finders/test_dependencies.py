@@ -5,7 +5,7 @@ import pytest
 from nomad_exporter.problems.kinds import Kind
 from tests.support.job_server import START, allocation
 from tests.support.stack import Stack
-from tests.support.task_events import event, task
+from tests.support.task_events import event, running_since, task
 
 
 def with_jobs(*names, **options):
@@ -93,11 +93,18 @@ def cannot_pull(tag, *, version=0, text=DENIED):
     return allocation("failed", created=2, version=version, TaskStates={"app": state})
 
 
+def pushed_late():
+    failure = event("Driver Failure", -50, DisplayMessage=f"Failed to pull `r.example.com/app:1`: {DENIED}")
+    attempt = [pull("1"), failure, event("Restarting", -50, RestartReason="Restart within policy")]
+    return allocation("running", TaskStates={"app": running_since(-10, *attempt, *attempt)})
+
+
 PULLS = {
     "same version has run": ([ran(), cannot_pull("1")], {}, SHARED),
     "new version has the same image": ([ran(pull("1")), cannot_pull("1", version=1)], {}, SHARED),
     "old allocations are collected": ([cannot_pull("1")], {"Stable": True}, SHARED),
     "registry has lost the images": ([ran(), cannot_pull("1", text="manifest unknown")], {}, SHARED),
+    "images have run only after the failures": ([pushed_late()], {"Stable": True}, {}),
     "typos in new jobs": ([cannot_pull("typo")], {}, {}),
     "typos in new versions": ([ran(pull("1")), cannot_pull("typo", version=1)], {}, {}),
     "other architecture": ([ran(), cannot_pull("1", text="no matching manifest for linux/arm64")], {}, {}),

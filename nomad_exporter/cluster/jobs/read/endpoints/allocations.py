@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
@@ -60,7 +61,7 @@ class Task(Struct, frozen=True, kw_only=True, gc=False):
     postponed_until: float = 0.0
     """When Nomad will restart the task, if its restart policy makes it wait long. Otherwise 0."""
     has_known_image: bool = False
-    """Whether the allocations of the job show that the task's image has run."""
+    """Whether the allocations of the job show that the task's image has run before its last failure."""
 
 
 class Blocker(NamedTuple):
@@ -191,8 +192,8 @@ class _Context(NamedTuple):
     is_batch: bool
     has_tasks: bool
     """Whether the tasks were requested. If not, their absence says nothing."""
-    known_images: frozenset[_TaskVersion]
-    """The tasks whose images have run."""
+    images_known_since: Mapping[_TaskVersion, float]
+    """When the image of each task first ran, as far as the allocations show."""
 
 
 _BODY = Decoder(list[_EntryWithTasks])
@@ -213,20 +214,26 @@ def _decode(job: ListedJob, reply: Reply) -> Allocations:
         newest_version,
         is_batch=job.type in ("batch", "sysbatch"),
         has_tasks=_has_tasks(job),
-        known_images=_find_known_images(entries),
+        images_known_since=_images_known_since(entries),
     )
     return tuple(allocation for chain in by_place.values() for allocation in _current(chain, context))
 
 
-def _find_known_images(entries: Sequence[_EntryWithTasks]) -> frozenset[_TaskVersion]:
-    """Return the tasks that have started in any allocation, or that download the image of a task that has started."""
+def _images_known_since(entries: Sequence[_EntryWithTasks]) -> Mapping[_TaskVersion, float]:
+    """Return the earliest start of each task, or of another task that has downloaded the same image."""
     states = [
         (_TaskVersion(entry.task_group, shown(name), entry.job_version), state)
         for entry in entries
         for name, state in (entry.task_states or {}).items()
     ]
-    images = {image for _, state in states if state.has_started for image in state.images}
-    return frozenset(task for task, state in states if state.has_started or not images.isdisjoint(state.images))
+    by_image: dict[str, float] = defaultdict(lambda: math.inf)
+    for _, state in states:
+        for image in state.images:
+            by_image[image] = min(by_image[image], state.earliest_start)
+    by_task: dict[_TaskVersion, float] = defaultdict(lambda: math.inf)
+    for task, state in states:
+        by_task[task] = min(by_task[task], state.earliest_start, *(by_image[image] for image in state.images))
+    return by_task
 
 
 def _current(chain: Sequence[_EntryWithTasks], context: _Context) -> Iterator[Allocation]:
@@ -368,6 +375,7 @@ def _task(name: str, state: TaskState, past: Past, entry: _EntryWithTasks, conte
     waits_for = missing_dependency(events) if state.state == "pending" or is_stopped_canary else ""
     # Nomad can call a task running for a whole shutdown_delay after its exit.
     is_gone = state.state == "running" and has_exited(events)
+    known_since = context.images_known_since.get(_TaskVersion(entry.task_group, name, entry.job_version), math.inf)
     return Task(
         name=name,
         state="pending" if is_gone else state.state,
@@ -375,5 +383,5 @@ def _task(name: str, state: TaskState, past: Past, entry: _EntryWithTasks, conte
         last_step=last_step,
         waits_for=waits_for,
         postponed_until=postponed_restart(events),
-        has_known_image=_TaskVersion(entry.task_group, name, entry.job_version) in context.known_images,
+        has_known_image=streak is not None and known_since < streak.last_failure,
     )

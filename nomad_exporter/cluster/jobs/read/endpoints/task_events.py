@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime
 from typing import Annotated, NamedTuple
 
 from msgspec import Meta, Struct
@@ -67,13 +68,17 @@ class TaskState(Struct, gc=False, rename="pascal"):
     state: Name = ""
     failed: bool = False
     restarts: int = 0
-    started_at: str | None = None
+    started_at: Annotated[datetime, Meta(tz=True)] | None = None
     events: Annotated[list[TaskEvent], Meta(max_length=EVENTS_LIMIT)] | None = None
 
     @property
-    def has_started(self) -> bool:
-        """Whether the task has ever started, even if Nomad has dropped that event."""
-        return self.started_at not in (None, "0001-01-01T00:00:00Z")
+    def earliest_start(self) -> float:
+        """The oldest start that Nomad still knows, or infinity if the task has never started."""
+        starts = [to_seconds(event.time) for event in self.events or () if event.type == "Started"]
+        # This field outlasts the events. Until the first start, it is null or has the year 1.
+        if self.started_at and self.started_at.year > 1:
+            starts.append(self.started_at.timestamp())
+        return min(starts, default=math.inf)
 
     @property
     def images(self) -> set[str]:
