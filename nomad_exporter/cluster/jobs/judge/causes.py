@@ -177,8 +177,8 @@ CAUSES: Mapping[Cause, CauseRow] = {
     ),
     Cause.NO_FEATURE: CauseRow(
         "no suitable client has the Vault, Consul or Nomad feature that the job uses",
-        "Connect a client to the Vault or the Consul that the job uses, or upgrade the client. The job's placement "
-        "failure names the attribute that the clients lack.",
+        "Connect a client to the Vault or the Consul that the job uses, install the job's secrets plugin, or upgrade "
+        "the client. The job's placement failure names the attribute that the clients lack.",
     ),
     Cause.CONSTRAINT: CauseRow(
         "no available client meets the constraints",

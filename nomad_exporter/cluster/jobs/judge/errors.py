@@ -74,7 +74,7 @@ ERRORS: Mapping[TaskError, ErrorRow] = {
     ),
     TaskError.VAULT_UNREACHABLE: ErrorRow(
         "Vault could not be reached or had no leader",
-        f"Check that Vault runs and has a leader (vault status), and that the client can reach it. "
+        "Check that Vault runs and has a leader (vault status), and that the client can reach it. "
         f"{_OTHER_JOBS} {_RETRY}",
     ),
     TaskError.DISK_FULL: ErrorRow(
@@ -95,13 +95,11 @@ ERRORS: Mapping[TaskError, ErrorRow] = {
     ),
     TaskError.CSI_PLUGIN_UNHEALTHY: ErrorRow(
         "the CSI plugin {detail} was unhealthy",
-        "Find the plugin's allocations (nomad plugin status -verbose PLUGIN), and read their logs. Repair the plugin's "
-        "access to its storage, or restart the plugin.",
+        "Read the logs of the plugin's allocations. Repair its access to the storage, or restart the plugin.",
     ),
     TaskError.CSI_PLUGIN_MISSING: ErrorRow(
         "the CSI plugin {detail} did not run on a suitable client",
-        "Check where the plugin runs (nomad plugin status -verbose PLUGIN). Run it on a client that suits the job, or "
-        "make a client with the plugin ready and eligible.",
+        "Run the plugin on a client that suits the job, or make a client with the plugin ready and eligible.",
     ),
     TaskError.CSI_PLUGIN_FULL: ErrorRow(
         "the CSI plugin {detail} had reached its limit of volumes for each client",

@@ -27,6 +27,10 @@ _LOGS_REMOVED = (
     "If Nomad has removed the allocation or its logs, take a newer one (nomad job status), or run the job again."
 )
 
+_AFTER_DRAIN = "You can also make the client that the allocation has left ready and eligible again."
+
+_OF_PLUGINS = (TaskError.CSI_PLUGIN_UNHEALTHY, TaskError.CSI_PLUGIN_MISSING, TaskError.CSI_PLUGIN_FULL)
+
 _OUTSIDE_THE_JOB = frozenset(
     {
         *CLIENT_ERRORS,
@@ -68,6 +72,8 @@ class JobRemedy(NamedTuple):
 
     def _first_look(self, region: str) -> str:
         trouble = self.trouble.to_repair if self.trouble else None
+        if trouble and trouble.error in _OF_PLUGINS:
+            return nomad_command("plugin status -verbose", trouble.detail, region=region)
         options = {"namespace": self.key.namespace}
         if trouble is None or not trouble.origin.allocation_id:
             return nomad_command("job status", self.key.id, region=region, options=options)
@@ -89,7 +95,7 @@ class JobRemedy(NamedTuple):
 def advice_for(state: JobState, trouble: Trouble | None) -> str:
     """Return the advice about a cause and what the state adds to it, or else the general advice of the state."""
     row = JOB_STATES[state]
-    about_cause = _about_cause(trouble.to_repair) if trouble else ""
+    about_cause = _about_cause(trouble) if trouble else ""
     if not about_cause:
         return row.advice
     # A new version that meets a dead registry or a full disk is not to blame.
@@ -99,7 +105,9 @@ def advice_for(state: JobState, trouble: Trouble | None) -> str:
 
 
 def _about_cause(trouble: Trouble) -> str:
-    advice = advice_about(trouble)
+    advice = advice_about(trouble.to_repair)
+    if trouble.placement:
+        return f"{advice} {_AFTER_DRAIN}" if advice and trouble.is_client_ineligible else advice
     if trouble.origin.created and not trouble.origin.allocation_id:
         return f"{_COLLECTED} {advice}".rstrip()
     if CAUSES[trouble.cause].look is WhereToLook.LOGS and trouble.last_failure:

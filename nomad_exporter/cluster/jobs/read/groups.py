@@ -13,6 +13,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob, Summa
 from nomad_exporter.cluster.jobs.read.endpoints.scale import GroupScale, Scale
 from nomad_exporter.cluster.jobs.read.evidence import with_evidence
 from nomad_exporter.cluster.jobs.read.model import Group, JobKind, PlacementReason
+from nomad_exporter.cluster.jobs.read.troubles import Cause, Trouble
 
 _NO_ALLOCATIONS = Summary()
 
@@ -155,10 +156,17 @@ def _with_allocations(group: Group, owner: ListedJob, answers: Answers) -> Group
     if not allocations:
         return group
     examined = with_evidence(group, _of_group(allocations, group), answers.facts.specifications.of(owner))
+    examined = replace(examined, troubles=tuple(_with_eligibility(each, answers) for each in examined.troubles))
     if answers.facts.allocations.of(owner) is None:
         # An old answer must not correct new counts. But a crash loop has not ended just because a read was late.
         return replace(group, troubles=examined.troubles)
     return examined
+
+
+def _with_eligibility(trouble: Trouble, answers: Answers) -> Trouble:
+    if trouble.cause is not Cause.STOPPED or answers.eligible_nodes is None:
+        return trouble
+    return replace(trouble, is_client_ineligible=trouble.origin.node_id not in answers.eligible_nodes)
 
 
 def _of_group(allocations: Iterable[Allocation], group: Group) -> list[Allocation]:

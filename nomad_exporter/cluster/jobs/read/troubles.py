@@ -175,6 +175,8 @@ class Trouble(Struct, frozen=True, kw_only=True, gc=False):
     """Until when the task counts as crash-looping: infinity while it does not run, and 0 if there is no loop."""
     postponed_until: float = 0.0
     """When Nomad will restart the task, if its restart policy makes it wait long. Otherwise 0."""
+    is_client_ineligible: bool = False
+    """Whether the allocation was stopped, and its client is known to take no allocations, as after a drain."""
     placement: Trouble | None = None
     """If the allocation was stopped and its replacement finds no client, the reason for that."""
 

@@ -4,6 +4,7 @@ import pytest
 
 from nomad_exporter.problems.kinds import Kind
 from tests.support.job_server import START, allocation
+from tests.support.node_lists import node
 from tests.support.stack import Stack
 from tests.support.task_events import event, task
 
@@ -26,6 +27,7 @@ def filtered(*texts):
 
 def blocked(*placements, allocations=()):
     stack = Stack()
+    stack.nodes["c1"] = node("c1")
     for job_id, placement in zip("ab", placements, strict=False):
         stack.server.put(job_id, summary={"Queued": 1})
         stack.server.stir(job_id, *allocations)
@@ -82,6 +84,15 @@ def test_stopped_allocation_that_cannot_be_replaced_is_told_by_its_placement():
     )
 
 
+def test_advice_mentions_the_former_client_if_that_is_ineligible():
+    stack = blocked(exhausted("memory"), allocations=[STOPPED])
+    stack.nodes["c1"] = node("c1", eligible=False)
+
+    [problem] = [each for each in stack.look() if each.about.job]
+
+    assert "lower the memory of the job. You can also make the client" in problem.remedy.advice
+
+
 @pytest.mark.parametrize(
     ("texts", "effects"),
     [
@@ -107,6 +118,7 @@ def test_unhealthy_plugin_is_named_in_one_notification_with_its_jobs():
         "Jobs in default/global cannot get their volumes: the CSI plugin ebs was unhealthy at their last attempt. "
         "Jobs that are down because of this: default/a, default/b."
     )
+    assert stack.finding(Kind.CSI_FAILING).remedy.command == "nomad plugin status -verbose -region=global ebs"
     assert [(each.fault, each.problem.is_confirmed) for each in stack.record.findings] == [("csi", True)] * 3
 
 
