@@ -5,10 +5,10 @@ A claim is an upper limit. So it can turn a yes into unknown, but never into a n
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from nomad_exporter.cluster.drain.judge.arithmetic import NOTHING, Demand, Rooms, Span
+from nomad_exporter.cluster.drain.judge.arithmetic import NOTHING, Demand, Rooms, Span, must_fit
 from nomad_exporter.cluster.drain.judge.groups import GroupState
 from nomad_exporter.cluster.drain.judge.needs import Need
 from nomad_exporter.cluster.drain.judge.requirements import requirements_of
@@ -33,6 +33,13 @@ class Claim(NamedTuple):
     def is_size_known(self) -> bool:
         """Whether the ``demand`` has all that an allocation takes."""
         return not any(group.has_cores for _, group in self.state.variants)
+
+
+def fits_beside(demand: Demand[Resource], number: int, claims: Sequence[Claim], rooms: Rooms[Resource]) -> bool:
+    """Return whether ``number`` allocations of a demand get a place, wherever the ``claims`` are placed."""
+    known = [claim.demand for claim in claims if claim.is_size_known]
+    unknown = (claim.demand for claim in claims if not claim.is_size_known)
+    return must_fit(demand, number, known, rooms, sum(each.count for each in unknown if each.possible & demand.sure))
 
 
 def find_replaced(state: GroupState, layout: Layout) -> list[Allocation]:

@@ -9,8 +9,10 @@ from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count, format_list
 from nomad_exporter.cluster.drain.judge.arithmetic import Demand, count_places, find_shortages
+from nomad_exporter.cluster.drain.judge.claims import fits_beside
 from nomad_exporter.cluster.drain.judge.moving_groups import Move, MovingGroup, find_move
 from nomad_exporter.cluster.drain.judge.replacement import count_dropped, find_hazard
+from nomad_exporter.cluster.drain.judge.returns import find_endangered_returns
 from nomad_exporter.cluster.drain.judge.rooms import Resource
 from nomad_exporter.cluster.drain.read.allocations import BATCH_TYPES
 from nomad_exporter.cluster.drain.read.layout import Layout
@@ -52,12 +54,13 @@ STALL_SECONDS = 60.0
 """If an evaluation of a service has been due for longer, the scheduler may not get to the replacements either."""
 
 _SHRINKING = "cannot be judged: it is being stopped, or has more allocations than its count"
+_ENDANGERED = "cannot be judged: it waits for a new allocation, as after a crash, and the drain may take its place away"
 _BATCH = "is batch work, for which the drain waits; what still runs at the drain's deadline is killed"
 _SYSTEM = "is a system job, whose allocation stops and does not move"
 
 
 def forecast_drain(layout: Layout) -> list[Forecast]:
-    """Return a forecast for each job that has an allocation on the client, the worst first."""
+    """Return a forecast for each job on the client, and for each job whose return is at risk, the worst first."""
     move = find_move(layout)
     unrest = find_unrest(layout) or _find_stall(layout)
     shortages = _shortages_by_demand(move)
@@ -65,6 +68,8 @@ def forecast_drain(layout: Layout) -> list[Forecast]:
     shrinking = {each.job for each in layout.leaving if (each.job, each.task_group) not in known}
     of_groups = [Forecast(job, Outcome.NOT_JUDGED, _SHRINKING) for job in shrinking]
     of_groups += [_judge(moving, move, unrest, shortages.get(moving.demand, "")) for moving in move.moving_groups]
+    endangered = {state.job for state in find_endangered_returns(layout, move)}
+    of_groups += [Forecast(job, Outcome.NOT_JUDGED, _ENDANGERED) for job in endangered]
     forecasts = [*_worst_of_each_job(of_groups), *_other_than_services(layout)]
     return sorted(forecasts, key=lambda forecast: (forecast.outcome.rank, forecast.job))
 
@@ -81,7 +86,7 @@ def find_unrest(layout: Layout) -> str:
 def _find_stall(layout: Layout) -> str:
     """Say what shows that the scheduler does not work, or return an empty text."""
     for each in layout.activity.evaluations:
-        if each.type == "service" and each.status == "pending" and layout.activity.now - each.due > STALL_SECONDS:
+        if each.is_pending_for_service and layout.activity.now - each.due > STALL_SECONDS:
             return f"the scheduler may be stalled, because an evaluation of {each.job} is overdue"
     return ""
 
@@ -104,7 +109,7 @@ def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forec
     places = count_places(demand, move.rooms)
 
     def has_place(number: int) -> bool:
-        return not hazard and move.must_fit(moving, number, rivals)
+        return not hazard and fits_beside(demand, number, rivals, move.rooms)
 
     def loss(verb: str, why: str) -> Forecast:
         if moving.runs_elsewhere or (places and has_place(1)):
@@ -169,7 +174,7 @@ def _describe_lack(moving: MovingGroup, places: int) -> str:
 def _describe_doubt(moving: MovingGroup, move: Move) -> str:
     rivals = move.rivals_of(moving)
     certain = [claim for claim in rivals if claim.is_move and claim.is_size_known]
-    if move.must_fit(moving, moving.demand.count, certain):
+    if fits_beside(moving.demand, moving.demand.count, certain, move.rooms):
         jobs = sorted({str(claim.state.job) for claim in rivals if claim not in certain})
         return f"its room may be taken by new allocations of {format_list(jobs)}"
     if moving.doubts:

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from nomad_exporter.cluster.drain.judge.arithmetic import Demand, Rooms, Span, must_fit
+from nomad_exporter.cluster.drain.judge.arithmetic import Demand, Rooms, Span
 from nomad_exporter.cluster.drain.judge.claims import Claim, find_claims, find_replaced
 from nomad_exporter.cluster.drain.judge.groups import GroupState, find_groups
 from nomad_exporter.cluster.drain.judge.needs import Need, need_of
@@ -20,7 +20,7 @@ from nomad_exporter.cluster.drain.read.specifications import Group
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MovingGroup:
-    """A task group of a service that has allocations on the client."""
+    """A task group of a service and the clients that could take it."""
 
     state: GroupState
     demand: Demand[Resource]
@@ -45,6 +45,8 @@ class Move:
 
     moving_groups: Sequence[MovingGroup]
     """It leaves out the task groups that are being stopped or scaled down."""
+    needs: Mapping[GroupState, Need]
+    """The needs of all task groups that Nomad may evaluate."""
     claims: Sequence[Claim]
     rooms: Rooms[Resource]
 
@@ -52,12 +54,6 @@ class Move:
         """Return the claims that can take room on which a task group counts."""
         others = (claim for claim in self.claims if not (claim.is_move and claim.state is moving.state))
         return [claim for claim in others if not claim.demand.possible.isdisjoint(moving.demand.sure)]
-
-    def must_fit(self, moving: MovingGroup, number: int, rivals: Sequence[Claim]) -> bool:
-        """Return whether ``number`` allocations of a task group get a place, wherever the ``rivals`` are placed."""
-        known = [claim.demand for claim in rivals if claim.is_size_known]
-        unknown = sum(claim.demand.count for claim in rivals if not claim.is_size_known)
-        return must_fit(moving.demand, number, known, self.rooms, unknown)
 
 
 def find_move(layout: Layout) -> Move:
@@ -68,11 +64,12 @@ def find_move(layout: Layout) -> Move:
     advancing = (state for state in needs if not (state.deployment and state.deployment.is_halted))
     ending = {allocation.id for state in advancing for allocation in find_replaced(state, layout)}
     rooms = find_rooms(layout, {resource for state in leaving for resource in needs[state]}, ending)
-    moving_groups = [_moving_group(state, needs[state], layout, rooms) for state in leaving]
-    return Move(moving_groups=moving_groups, claims=list(find_claims(needs, layout)), rooms=rooms)
+    moving_groups = [examine_group(state, needs[state], layout, rooms) for state in leaving]
+    return Move(moving_groups=moving_groups, needs=needs, claims=list(find_claims(needs, layout)), rooms=rooms)
 
 
-def _moving_group(state: GroupState, need: Need, layout: Layout, rooms: Rooms[Resource]) -> MovingGroup:
+def examine_group(state: GroupState, need: Need, layout: Layout, rooms: Rooms[Resource]) -> MovingGroup:
+    """Compare a task group with each of the other clients."""
     has_quota = state.job.namespace in layout.namespaces_with_quota
     quota = [not_understood("the quota of its namespace")] if has_quota else []
     of_variants = [[*requirements_of(*variant), *quota] for variant in state.variants]

@@ -12,9 +12,12 @@ def count_dropped(state: GroupState) -> int:
 
     Nomad does not migrate a canary, even after its promotion. It adds a new one, unless the deployment is halted.
     """
-    if state.deployment and state.deployment.is_halted:
-        return sum(map(state.is_canary, state.here))
-    return 0
+    deployment = state.deployment
+    if deployment is None or not deployment.is_halted:
+        return 0
+    if deployment.is_active and state.progress.is_promoted:
+        return 0  # Even a paused deployment succeeds as soon as all its allocations are healthy.
+    return sum(map(state.is_canary, state.here))
 
 
 def find_hazard(state: GroupState) -> str:
@@ -26,7 +29,7 @@ def _is_out_of_touch(state: GroupState) -> bool:
     return any(allocation.is_unknown for allocation in state.here)
 
 
-def _has_running_canary(state: GroupState) -> bool:
+def _has_uncertain_canary(state: GroupState) -> bool:
     # The deployment may fail first, and some versions of Nomad go on counting a canary that a drain has stopped.
     return sum(map(state.is_canary, state.here)) > count_dropped(state)
 
@@ -59,7 +62,7 @@ def _has_troubled_canaries(state: GroupState) -> bool:
 
 _HAZARDS: Mapping[Callable[[GroupState], bool], str] = {
     _is_out_of_touch: "Nomad has lost touch with its allocation",
-    _has_running_canary: "the client has a canary of its running deployment, which Nomad does not always replace",
+    _has_uncertain_canary: "the client has a canary of its unfinished deployment, which Nomad does not always replace",
     _is_left_behind: "it does not run the newest version of its job, and after a failed deployment a drain can take "
     "it down",
     _gets_unproven_version: "its replacement gets another version of the job, which is not known to be healthy",

@@ -39,6 +39,11 @@ class Evaluation(OfJob, frozen=True, kw_only=True):
     wait_until: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
 
     @property
+    def is_pending_for_service(self) -> bool:
+        """Whether the evaluation is about a service, and waits for its turn instead of for room."""
+        return self.type == "service" and self.status == "pending"
+
+    @property
     def due(self) -> float:
         """The Unix time from which the scheduler should work on a pending evaluation."""
         earliest = to_seconds(self.create_time + self.wait)
@@ -57,6 +62,11 @@ class Activity:
     restarts: Mapping[str, float]
     """The Unix time at which a task was last restarted after a failure, by the ID of its allocation."""
     periodic: Sequence[OfJob]
+
+    @property
+    def pending_services(self) -> set[JobKey]:
+        """The services that have a pending evaluation."""
+        return {each.job for each in self.evaluations if each.is_pending_for_service}
 
     def is_unstable(self, allocation: Allocation) -> bool:
         """Return whether an allocation, or the allocation that it replaces, has crashed lately."""

@@ -58,7 +58,9 @@ class Layout:
     drained: Node
     """The client that the question is about."""
     others: Sequence[Client]
-    """The other clients that are ready and eligible. They are not read if no service runs on ``drained``."""
+    """The other clients that are ready and eligible. They are read only if a service must move, or is pending."""
+    itself: Client | None
+    """What ``drained`` offers. It is read only if it is eligible, and a service is pending."""
     draining: Sequence[str]
     """The names of the clients whose drain is under way."""
     silent_ids: frozenset[str]
@@ -110,6 +112,7 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
     layout = Layout(
         drained=drained,
         others=(),
+        itself=None,
         draining=[node.name for node in nodes.listed if node.draining],
         silent_ids=frozenset(node.id for node in nodes.listed if node.is_silent),
         activity=activity,
@@ -120,11 +123,15 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
         idle_tasks={},
         may_try_all_addresses=len(release) < 2 or release >= (1, 8),
     )
-    return _with_details(sessions, layout, sorted(nodes.eligible_ids - {drained.id})) if layout.leaving else layout
+    if activity.pending_services:
+        return _with_details(sessions, layout, nodes.eligible_ids)
+    if layout.leaving:
+        return _with_details(sessions, layout, nodes.eligible_ids - {drained.id})
+    return layout
 
 
-def _with_details(sessions: Sequence[JobSession], layout: Layout, other_ids: Sequence[str]) -> Layout | Failure:
-    """Add to a layout what matters only if a service must move."""
+def _with_details(sessions: Sequence[JobSession], layout: Layout, node_ids: frozenset[str]) -> Layout | Failure:
+    """Add to a layout what matters only if a service needs a place."""
     busy = list(layout.activity.busy_jobs(layout.allocations))
     if len({each.job for each in busy}) > BUSY_JOBS_LIMIT:
         return _TOO_BUSY
@@ -138,12 +145,20 @@ def _with_details(sessions: Sequence[JobSession], layout: Layout, other_ids: Seq
     with_quota = sessions[0].get(NAMESPACES_WITH_QUOTA)
     if isinstance(with_quota, Failure):
         return with_quota
-    others = _read_each(sessions, other_ids, lambda session, each: session.get_with_usual_token(client_request(each)))
-    if isinstance(others, Failure):
-        return others
+    clients = _read_each(
+        sessions, sorted(node_ids), lambda session, each: session.get_with_usual_token(client_request(each))
+    )
+    if isinstance(clients, Failure):
+        return clients
+    itself = clients.pop(layout.drained.id, None)
     idle_tasks = {allocation_id: names for of_job in tasks.values() for allocation_id, names in of_job.items()}
     return replace(
-        layout, others=[*others.values()], jobs=jobs, namespaces_with_quota=with_quota, idle_tasks=idle_tasks
+        layout,
+        others=[*clients.values()],
+        itself=itself,
+        jobs=jobs,
+        namespaces_with_quota=with_quota,
+        idle_tasks=idle_tasks,
     )
 
 

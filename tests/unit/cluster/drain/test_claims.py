@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.unit.cluster.drain.test_forecast import NO, UNKNOWN, YES, cluster_with
+from tests.unit.cluster.drain.test_forecast import NO, UNKNOWN, YES, cluster_with, constraint, reasons
 
 MINUTE = 60 * 10**9
 
@@ -19,8 +19,7 @@ def cluster():
 
 
 def reason_of(cluster):
-    [report] = cluster.ask().jobs
-    return report.reason
+    return reasons(cluster)["api"]
 
 
 def restarted(minutes_ago, reason="Restart within policy"):
@@ -56,6 +55,32 @@ def test_answer_names_the_rival_and_not_a_job_that_nomad_has_given_up(cluster):
     [report] = cluster.ask().jobs
 
     assert report.message == "cannot be judged: its room may be taken by new allocations of default/crashed."
+
+
+@pytest.mark.parametrize(
+    ("only_place", "memory", "expected"),
+    [
+        ("c1", 1000, {"api": YES, "crashed": UNKNOWN}),
+        ("c2", 2000, {"api": YES, "crashed": UNKNOWN}),
+        ("c2", 1000, {"api": YES}),
+        ("c2", 5000, {"api": YES}),
+        ("c3", 2000, {"api": YES}),
+    ],
+)
+def test_crashed_service_must_keep_the_place_that_it_has(cluster, only_place, memory, expected):
+    cluster.add_client("c4")
+    cluster.put("crashed", memory=memory, group={"Count": 1}, **constraint("${node.unique.name}", "=", only_place))
+    cluster.evaluate("crashed", "pending")
+
+    assert reasons(cluster) == expected
+
+
+def test_empty_client_may_be_the_only_place_of_a_crashed_service():
+    cluster = cluster_with(memory=100)
+    cluster.put("crashed", group={"Count": 1})
+    cluster.evaluate("crashed", "pending")
+
+    assert cluster.ask().answer.reason == UNKNOWN
 
 
 @pytest.mark.parametrize(("kind", "reason"), [("service", YES), ("batch", UNKNOWN)])

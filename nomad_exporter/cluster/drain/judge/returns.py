@@ -1,0 +1,38 @@
+"""The services that Nomad is about to place again, as after a crash, and whose place a drain may take away."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from nomad_exporter.cluster.drain.judge.arithmetic import Demand, count_places
+from nomad_exporter.cluster.drain.judge.claims import fits_beside
+from nomad_exporter.cluster.drain.judge.groups import GroupState
+from nomad_exporter.cluster.drain.judge.moving_groups import Move, examine_group
+from nomad_exporter.cluster.drain.judge.rooms import find_rooms
+from nomad_exporter.cluster.drain.read.layout import Layout
+
+
+def find_endangered_returns(layout: Layout, move: Move) -> Iterator[GroupState]:
+    """Yield the waiting task groups that certainly have a place now, and may have none after the drain.
+
+    A task group with an allocation on the client is left out, because its own forecast counts what it lacks.
+    """
+    pending = layout.activity.pending_services
+    needs = {
+        state: need for state, need in move.needs.items() if state.job in pending and state.missing and not state.here
+    }
+    if not needs:
+        return
+    undrained = replace(layout, others=[*layout.others, layout.itself]) if layout.itself else layout
+    rooms = find_rooms(undrained, {resource for need in needs.values() for resource in need}, ending=())
+    drained = {layout.drained.id}
+    affected = drained.union(*(claim.demand.possible for claim in move.claims if claim.is_move))
+    for state, need in needs.items():
+        sure = examine_group(state, need, undrained, rooms).demand.sure
+        if sure.isdisjoint(affected):
+            continue
+        number = count_places(Demand(state.missing, need, sure, sure), rooms)
+        rivals = [claim for claim in move.claims if claim.state is not state]
+        if not fits_beside(Demand(number, need, sure - drained, sure - drained), number, rivals, rooms):
+            yield state
