@@ -44,13 +44,12 @@ def fits_beside(demand: Demand[Resource], number: int, claims: Sequence[Claim], 
 
 def find_replaced(state: GroupState, layout: Layout) -> list[Allocation]:
     """Return the allocations on other clients that Nomad may stop and place again."""
-    if state.rollback:
-        return list(state.elsewhere)
-    return [
-        each
-        for each in state.elsewhere
-        if not state.newest.is_version_of(each) or each.is_told_to_move or layout.activity.is_unstable(each)
-    ]
+    found = []
+    for allocation in state.elsewhere:
+        is_updated = not state.is_paused and (state.rollback is not None or not state.newest.is_version_of(allocation))
+        if is_updated or allocation.is_told_to_move or layout.activity.is_unstable(allocation):
+            found.append(allocation)
+    return found
 
 
 def find_claims(needs: Mapping[GroupState, Need], layout: Layout) -> Iterator[Claim]:

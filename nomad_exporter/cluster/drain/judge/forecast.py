@@ -48,6 +48,14 @@ class Forecast(NamedTuple):
     """A fragment, such as ``will be down: no other client is eligible``."""
     is_caused_by_deployment: bool = False
     """Whether the job loses an allocation however much room there is."""
+    is_sure_to_run: bool = False
+    """For ``NOT_JUDGED``: whether the worst that can happen is a loss of some allocations."""
+
+    @property
+    def rank(self) -> tuple[int, bool]:
+        """The key that sorts the worst forecast first. A possible loss of allocations comes after a certain loss."""
+        worst = Outcome.FEWER_ALLOCATIONS if self.is_sure_to_run else self.outcome
+        return worst.rank, self.is_sure_to_run
 
 
 STALL_SECONDS = 60.0
@@ -71,7 +79,7 @@ def forecast_drain(layout: Layout) -> list[Forecast]:
     endangered = {state.job for state in find_endangered_returns(layout, move)}
     of_groups += [Forecast(job, Outcome.NOT_JUDGED, _ENDANGERED) for job in endangered]
     forecasts = [*_worst_of_each_job(of_groups), *_other_than_services(layout)]
-    return sorted(forecasts, key=lambda forecast: (forecast.outcome.rank, forecast.job))
+    return sorted(forecasts, key=lambda forecast: (forecast.rank, forecast.job))
 
 
 def find_unrest(layout: Layout) -> str:
@@ -126,7 +134,10 @@ def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forec
         return _with_place(moving)
     if shortage:
         return loss("may", shortage)
-    return _about(moving, Outcome.NOT_JUDGED, f"cannot be judged: {hazard or _describe_doubt(moving, move)}")
+    unknown = _about(moving, Outcome.NOT_JUDGED, f"cannot be judged: {hazard or _describe_doubt(moving, move)}")
+    # Another drain, or an update that starts again, can also stop the allocations on the other clients.
+    is_left_alone = not unrest and (deployment is not None or not moving.state.is_job_outdated)
+    return unknown._replace(is_sure_to_run=is_left_alone and (moving.runs_elsewhere or has_place(1)))
 
 
 def _with_place(moving: MovingGroup) -> Forecast:
@@ -192,7 +203,7 @@ def _about(moving: MovingGroup, outcome: Outcome, explanation: str) -> Forecast:
 def _worst_of_each_job(of_groups: Sequence[Forecast]) -> Iterator[Forecast]:
     """Yield one forecast for each job. It has the worst outcome, and the explanations of all its task groups."""
     by_job: dict[JobKey, list[Forecast]] = defaultdict(list)
-    for forecast in sorted(of_groups, key=lambda forecast: forecast.outcome.rank):
+    for forecast in sorted(of_groups, key=lambda forecast: forecast.rank):
         by_job[forecast.job].append(forecast)
     for forecasts in by_job.values():
         yield forecasts[0]._replace(explanation=join_fragments(*(forecast.explanation for forecast in forecasts)))

@@ -64,6 +64,17 @@ class GroupState:
         progress = self.deployment.progress_of(self.name) if self.deployment else None
         return progress or Progress()
 
+    @property
+    def is_paused(self) -> bool:
+        """Whether an operator has paused the ``deployment``, which then neither goes on nor fails by itself."""
+        return self.deployment is not None and self.deployment.status == "paused"
+
+    @property
+    def can_advance(self) -> bool:
+        """Whether Nomad can replace the old allocations without anybody's help."""
+        needs_promotion = self.progress.awaits_promotion and not self.progress.has_auto_promote
+        return self.deployment is None or not (self.deployment.is_halted or needs_promotion)
+
     def is_canary(self, allocation: Allocation) -> bool:
         """Return whether the ``deployment`` has placed an allocation as a canary, even if it was promoted since."""
         return allocation.id in (self.progress.placed_canaries or ())

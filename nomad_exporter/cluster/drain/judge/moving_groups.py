@@ -60,12 +60,13 @@ def find_move(layout: Layout) -> Move:
     """Return what a drain of the client would move."""
     needs = {state: need_of(state) for state in find_groups(layout) if state.variants}
     leaving = [state for state in needs if state.here and state.newest.type == "service" and not state.has_surplus]
-    # A no must not rest on allocations that Nomad is about to take away by itself.
-    advancing = (state for state in needs if not (state.deployment and state.deployment.is_halted))
+    claims = list(find_claims(needs, layout))
+    # A no must not rest on allocations that Nomad is about to take away. An update that fits nowhere takes none away.
+    advancing = {claim.state for claim in claims if claim.demand.possible and claim.state.can_advance}
     ending = {allocation.id for state in advancing for allocation in find_replaced(state, layout)}
     rooms = find_rooms(layout, {resource for state in leaving for resource in needs[state]}, ending)
     moving_groups = [examine_group(state, needs[state], layout, rooms) for state in leaving]
-    return Move(moving_groups=moving_groups, needs=needs, claims=list(find_claims(needs, layout)), rooms=rooms)
+    return Move(moving_groups=moving_groups, needs=needs, claims=claims, rooms=rooms)
 
 
 def examine_group(state: GroupState, need: Need, layout: Layout, rooms: Rooms[Resource]) -> MovingGroup:

@@ -21,6 +21,7 @@ class Progress(Struct, frozen=True, gc=False, rename="pascal"):
     desired_canaries: int = 0
     placed_canaries: list[str] | None = None
     """The IDs of the canaries. They stay in this list after their promotion."""
+    has_auto_promote: bool = msgspec.field(name="AutoPromote", default=False)
     is_promoted: bool = msgspec.field(name="Promoted", default=False)
 
     @property

@@ -125,10 +125,12 @@ def test_allocation_that_the_next_evaluation_replaces(cluster, status, migrate, 
         ("c2", 1000, {"memory": 1097}, UNKNOWN),
         ("c2", 1000, {"memory": 1000, "group": {"Update": {"Canary": 1}}}, UNKNOWN),
         ("c3", 1000, {"memory": 2000}, UNKNOWN),
-        ("c3", 1000, {"memory": 2000, "status": "paused"}, UNKNOWN),
+        ("c3", 1000, {"memory": 2000, "status": "paused"}, YES),
         ("c3", 1000, {"memory": 2000, "status": "failed"}, YES),
         ("c2", 2000, {"memory": 100}, UNKNOWN),
         ("c2", 2000, {"memory": 100, "status": "paused"}, NO),
+        ("c2", 2000, {"memory": 100, "group": {"Update": {"Canary": 1}}}, NO),
+        ("c2", 2000, {"memory": 5000}, NO),
     ],
 )
 def test_update_of_another_job(cluster, client, before, update, reason):

@@ -66,6 +66,15 @@ def test_each_job_has_a_line_and_the_worst_decides():
     assert by_hand.startswith("  Remedy for default/files: ")
 
 
+@pytest.mark.parametrize(("clients", "reason"), [(["c1"], UNKNOWN), (["c1", "c2"], "fewer_allocations")])
+def test_doubt_outweighs_a_certain_loss_only_if_it_may_be_an_outage(clients, reason):
+    cluster = cluster_with()
+    cluster.put("files", *clients, **volume(Type="csi"))
+    cluster.put("web", "c1", "c2", port=443)
+
+    assert cluster.ask().answer.reason == reason
+
+
 def test_yes_names_its_namespaces_and_never_says_safe():
     cluster = cluster_with()
     cluster.put("api", "c1", "c2")
