@@ -95,7 +95,8 @@ ERRORS: Mapping[TaskError, ErrorRow] = {
     ),
     TaskError.CSI_PLUGIN_UNHEALTHY: ErrorRow(
         "the CSI plugin {detail} was unhealthy",
-        "Read the logs of the plugin's allocations. Repair its access to the storage, or restart the plugin.",
+        "Check that the plugin's job runs, and read its logs. Repair its access to the storage, or restart the plugin. "
+        "If it is healthy by now, have each job evaluated again (nomad job eval JOB).",
     ),
     TaskError.CSI_PLUGIN_MISSING: ErrorRow(
         "the CSI plugin {detail} did not run on a suitable client",

@@ -40,6 +40,9 @@ def blocked(*placements, allocations=()):
     [
         ({"QuotaExhausted": ["cpu exhausted"]}, "quota", "Raise the quota"),
         ({"DimensionExhausted": {"cpu": 1, "memory": 5}, "ConstraintFiltered": {"secret": 9}}, "memory", "the memory"),
+        ({"DimensionExhausted": {"cpu": 1, "memory": 1}}, "cpu", "cpu or cores"),
+        ({"DimensionExhausted": {"memory": 1, "cpu": 1}}, "cpu", "cpu or cores"),
+        (filtered("other", MISSING, f"{MISSING}2", "missing drivers"), "volume", "Run the plugin"),
         (exhausted("numa-cores"), "cpu", "cpu or cores"),
         (exhausted("max allocation exceeded"), "max_allocs", "node_max_allocs"),
         (exhausted("network: reserved port collision secret=80"), "network", "Free the port"),
@@ -56,7 +59,7 @@ def blocked(*placements, allocations=()):
         (filtered(UNHEALTHY, MISSING, "missing drivers"), "volume", "restart the plugin"),
         (filtered(CLAIMED, UNHEALTHY), "volume", "Find that allocation"),
         (filtered("CSI plugin ebs has the maximum number of volumes on client secret"), "volume", "plugin's limit"),
-        (filtered("did not meet topology requirement"), "volume", "its zone"),
+        (filtered("did not meet topology requirement", "missing drivers"), "volume", "its zone"),
         (filtered("distinct_property: ${meta.secret}=a used by 1 allocs"), "constraint", "with a spread"),
         (filtered("${meta.secret} = x"), "constraint", "Correct the constraints"),
         ({"NodesEvaluated": 2}, "unknown", "change what the job asks for"),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
@@ -70,13 +71,15 @@ _OF_PLUGINS = (
 )
 """The faults of a CSI plugin, on a node that has everything else."""
 
+_OF_TOPOLOGY = (_Row("did not meet topology", PlacementReason.VOLUME, TaskError.VOLUME_OUT_OF_REACH),)
+"""Nodes in other zones are normal, so they tell less than a broken plugin does."""
+
 _MISSING = (
     _Row("missing drivers", PlacementReason.DRIVER),
     _Row("missing devices", PlacementReason.DEVICE),
     _Row("missing network", PlacementReason.NETWORK),
     _Row("(missing|invalid) host network", PlacementReason.NETWORK, TaskError.HOST_NETWORK_MISSING),
     _Row(f"{_PLUGIN} is missing from client", PlacementReason.VOLUME, TaskError.CSI_PLUGIN_MISSING),
-    _Row("did not meet topology", PlacementReason.VOLUME, TaskError.VOLUME_OUT_OF_REACH),
     _Row("missing compatible host volumes|CSI ", PlacementReason.VOLUME),
     _Row("missing secrets provider", PlacementReason.FEATURE),
     # Nomad adds these constraints by itself, for a bridge network, secrets, services, and the signals of tasks.
@@ -89,7 +92,7 @@ _MISSING = (
 _DISTINCT = (_Row("distinct_hosts|distinct_property", PlacementReason.CONSTRAINT, TaskError.NOT_DISTINCT),)
 """These constraints also rule out the nodes on which the job runs well, so any fault of another node tells more."""
 
-_FILTERED = (_OF_VOLUMES, _OF_PLUGINS, _MISSING, _DISTINCT)
+_FILTERED = (_OF_VOLUMES, _OF_PLUGINS, _OF_TOPOLOGY, _MISSING, _DISTINCT)
 """Why a node is not suitable, beginning with the table that tells most. Any other text is a constraint of the job."""
 
 
@@ -108,10 +111,19 @@ def classify_placement(metrics: PlacementMetrics) -> PlacementFailure:
 
 
 def _of_most_nodes(nodes_by_text: Mapping[str, int], rows: Sequence[_Row]) -> PlacementFailure | None:
-    """Return the meaning of the text that applies to the most nodes, among the texts that these ``rows`` know."""
-    for text in sorted(nodes_by_text, key=nodes_by_text.__getitem__, reverse=True):
-        for row in rows:
-            match = re.match(row.pattern, text)
-            if match:
-                return PlacementFailure(row.reason, row.error, shown(match.groupdict().get("plugin", "")))
+    """Return the failure that the most nodes have, among those that these ``rows`` know."""
+    nodes_by_failure: Counter[PlacementFailure] = Counter()
+    # Nomad sends the texts in another order each time, which must not decide a tie.
+    for text, nodes in sorted(nodes_by_text.items()):
+        failure = _first_match(rows, text)
+        if failure:
+            nodes_by_failure[failure] += nodes
+    return max(nodes_by_failure, key=nodes_by_failure.__getitem__, default=None)
+
+
+def _first_match(rows: Sequence[_Row], text: str) -> PlacementFailure | None:
+    for row in rows:
+        match = re.match(row.pattern, text)
+        if match:
+            return PlacementFailure(row.reason, row.error, shown(match.groupdict().get("plugin", "")))
     return None
