@@ -106,6 +106,15 @@ def _outlasts(client: str, spare: Mapping[R, int], rivals: Sequence[Demand[R]]) 
     return all(_total(resource, arriving) <= amount for resource, amount in spare.items())
 
 
+def can_overfill(first: Sequence[Demand[R]], second: Sequence[Demand[R]], room: Mapping[R, Span]) -> bool:
+    """Return whether two sets of demands both use a resource of which a client may have too little for all of them."""
+    for resource, free in room.items():
+        totals = (_total(resource, first), _total(resource, second))
+        if all(totals) and sum(totals) > free.at_least:
+            return True
+    return False
+
+
 def find_shortages(demands: Sequence[Demand[R]], rooms: Rooms[R]) -> Iterator[tuple[R, list[Demand[R]]]]:
     """Yield each resource of which some demands need more than their clients have, together with these demands."""
     placeable = [demand for demand in demands if demand.possible]

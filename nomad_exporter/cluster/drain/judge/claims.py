@@ -44,12 +44,11 @@ def fits_beside(demand: Demand[Resource], number: int, claims: Sequence[Claim], 
 
 def find_replaced(state: GroupState, layout: Layout) -> list[Allocation]:
     """Return the allocations on other clients that Nomad may stop and place again."""
-    found = []
-    for allocation in state.elsewhere:
-        is_updated = not state.is_paused and (state.rollback is not None or not state.newest.is_version_of(allocation))
-        if is_updated or allocation.is_told_to_move or layout.activity.is_unstable(allocation):
-            found.append(allocation)
-    return found
+    return [
+        each
+        for each in state.elsewhere
+        if state.may_update(each) or each.is_told_to_move or layout.activity.is_unstable(each)
+    ]
 
 
 def find_claims(needs: Mapping[GroupState, Need], layout: Layout) -> Iterator[Claim]:
@@ -58,7 +57,7 @@ def find_claims(needs: Mapping[GroupState, Need], layout: Layout) -> Iterator[Cl
     queued = {evaluation.job for evaluation in layout.activity.evaluations}
     # An allocation and its replacement overlap for a moment. That only delays a move, unless a deployment of the moving
     # job keeps Nomad from trying again.
-    can_retry = not any(state.deployment for state in needs if state.here and state.newest.type == "service")
+    can_retry = not any(state.has_one_try for state in needs if state.here and state.newest.type == "service")
     for state, need in needs.items():
         is_growing = _may_grow(state, layout.activity.now, is_queued=state.job in queued)
         replaced = find_replaced(state, layout)

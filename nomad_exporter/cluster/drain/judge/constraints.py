@@ -10,6 +10,7 @@ from nomad_exporter.cluster.drain.read.nodes import Client
 from nomad_exporter.cluster.drain.read.specifications import Constraint
 
 DISTINCT_HOSTS = "distinct_hosts"
+DISTINCT_PROPERTY = "distinct_property"
 
 _NUMBERS = r"([0-9]{1,9})\.([0-9]{1,9})\.([0-9]{1,9})"
 _RELEASE = re.compile(rf"v?{_NUMBERS}(?:\+.*)?")
@@ -38,14 +39,14 @@ _NODE_FIELDS: Mapping[str, Callable[[Client], str | None]] = {
 
 def meets(constraint: Constraint, client: Client) -> bool | None:
     """Return whether a client meets a constraint other than ``distinct_hosts``."""
-    left = _resolve(constraint.left, client)
-    right = _resolve(constraint.right, client)
+    left = resolve(constraint.left, client)
+    right = resolve(constraint.right, client)
     operator = constraint.operator
     if operator in ("is_set", "is_not_set"):
         return (left is not None) == (operator == "is_set")
     if operator in ("!=", "not"):
         return _differs(left, right)
-    if operator == "distinct_property":
+    if operator == DISTINCT_PROPERTY:
         return False if left is None else None  # Its right side is a count, which may be left out.
     if left is None or right is None:
         return False
@@ -53,7 +54,7 @@ def meets(constraint: Constraint, client: Client) -> bool | None:
     return compare(left, right) if compare else None
 
 
-def _resolve(target: str, client: Client) -> str | None:
+def resolve(target: str, client: Client) -> str | None:
     """Return the value of one side of a constraint, or None if the client has no such value."""
     if not target.startswith("${"):
         return target

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from nomad_exporter.base.text import format_count, format_list
 from nomad_exporter.cluster.drain.judge.arithmetic import Demand, count_places, find_shortages
 from nomad_exporter.cluster.drain.judge.claims import fits_beside
+from nomad_exporter.cluster.drain.judge.groups import GroupState
 from nomad_exporter.cluster.drain.judge.moving_groups import Move, MovingGroup, find_move
 from nomad_exporter.cluster.drain.judge.replacement import count_dropped, find_hazard
 from nomad_exporter.cluster.drain.judge.returns import find_endangered_returns
@@ -63,6 +64,7 @@ STALL_SECONDS = 60.0
 
 _SHRINKING = "cannot be judged: it is being stopped, or has more allocations than its count"
 _ENDANGERED = "cannot be judged: it waits for a new allocation, as after a crash, and the drain may take its place away"
+_COLLISION = "another job may get the same room at the same moment, and its deployment keeps Nomad from trying again"
 _BATCH = "is batch work, for which the drain waits; what still runs at the drain's deadline is killed"
 _SYSTEM = "is a system job, whose allocation stops and does not move"
 
@@ -76,9 +78,10 @@ def forecast_drain(layout: Layout) -> list[Forecast]:
     shrinking = {each.job for each in layout.leaving if (each.job, each.task_group) not in known}
     of_groups = [Forecast(job, Outcome.NOT_JUDGED, _SHRINKING) for job in shrinking]
     of_groups += [_judge(moving, move, unrest, shortages.get(moving.demand, "")) for moving in move.moving_groups]
-    endangered = {state.job for state in find_endangered_returns(layout, move)}
-    of_groups += [Forecast(job, Outcome.NOT_JUDGED, _ENDANGERED) for job in endangered]
-    forecasts = [*_worst_of_each_job(of_groups), *_other_than_services(layout)]
+    for state in find_endangered_returns(layout, move):
+        is_no_outage = state.newest.type != "service" or any(map(layout.is_working, state.elsewhere))
+        of_groups.append(_about(state, Outcome.NOT_JUDGED, _ENDANGERED)._replace(is_sure_to_run=is_no_outage))
+    forecasts = _worst_of_each_job([*of_groups, *_other_than_services(layout)])
     return sorted(forecasts, key=lambda forecast: (forecast.rank, forecast.job))
 
 
@@ -94,7 +97,7 @@ def find_unrest(layout: Layout) -> str:
 def _find_stall(layout: Layout) -> str:
     """Say what shows that the scheduler does not work, or return an empty text."""
     for each in layout.activity.evaluations:
-        if each.is_pending_for_service and layout.activity.now - each.due > STALL_SECONDS:
+        if each.type == "service" and each.status == "pending" and layout.activity.now - each.due > STALL_SECONDS:
             return f"the scheduler may be stalled, because an evaluation of {each.job} is overdue"
     return ""
 
@@ -113,6 +116,8 @@ def _shortages_by_demand(move: Move) -> Mapping[Demand[Resource], str]:
 def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forecast:
     demand = moving.demand
     hazard = unrest or find_hazard(moving.state)
+    if not hazard and moving.state.has_one_try and move.may_collide(moving):
+        hazard = _COLLISION
     rivals = move.rivals_of(moving)
     places = count_places(demand, move.rooms)
 
@@ -121,8 +126,8 @@ def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forec
 
     def loss(verb: str, why: str) -> Forecast:
         if moving.runs_elsewhere or (places and has_place(1)):
-            return _about(moving, Outcome.FEWER_ALLOCATIONS, f"{verb} run with fewer allocations: {why}")
-        return _about(moving, Outcome.DOWN, f"{'may' if places else verb} be down: {why}")
+            return _about(moving.state, Outcome.FEWER_ALLOCATIONS, f"{verb} run with fewer allocations: {why}")
+        return _about(moving.state, Outcome.DOWN, f"{'may' if places else verb} be down: {why}")
 
     deployment = moving.state.deployment
     if deployment and count_dropped(moving.state):
@@ -134,7 +139,7 @@ def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forec
         return _with_place(moving)
     if shortage:
         return loss("may", shortage)
-    unknown = _about(moving, Outcome.NOT_JUDGED, f"cannot be judged: {hazard or _describe_doubt(moving, move)}")
+    unknown = _about(moving.state, Outcome.NOT_JUDGED, f"cannot be judged: {hazard or _describe_doubt(moving, move)}")
     # Another drain, or an update that starts again, can also stop the allocations on the other clients.
     is_left_alone = not unrest and (deployment is not None or not moving.state.is_job_outdated)
     return unknown._replace(is_sure_to_run=is_left_alone and (moving.runs_elsewhere or has_place(1)))
@@ -142,20 +147,25 @@ def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forec
 
 def _with_place(moving: MovingGroup) -> Forecast:
     remarks = list(_remarks(moving))
-    if moving.runs_elsewhere or 0 < _count_first_stops(moving) < moving.working_here:
-        return _about(moving, Outcome.HAS_PLACE, join_fragments("has a place", *remarks))
+    if moving.steady_elsewhere or _count_first_stops(moving) < moving.steady_here:
+        return _about(moving.state, Outcome.HAS_PLACE, join_fragments("has a place", *remarks))
     explanation = join_fragments("has a place, but is interrupted while it moves", *remarks)
-    return _about(moving, Outcome.INTERRUPTED, explanation)
+    return _about(moving.state, Outcome.INTERRUPTED, explanation)
 
 
 def _count_first_stops(moving: MovingGroup) -> int:
-    """Return how many allocations a drain stops before their replacements start. With 0, all stop at its deadline."""
+    """Return how many allocations a drain stops at most before their replacements start."""
     state = moving.state
-    if any(task.csi_plugin for group in state.newest.task_groups for task in group.tasks):
-        return len(state.here)  # A job with a CSI plugin moves last, and all at once.
-    # Canaries and unhealthy allocations count, too.
-    judged = sum(allocation.is_healthy is not None for allocation in state.allocations)
-    return max(0, judged - moving.group.count + moving.group.max_migrations)
+    is_plugin = any(task.csi_plugin for group in state.newest.task_groups for task in group.tasks)
+    if is_plugin or _must_wait(moving):
+        return len(state.here)  # They stop together at the end of the drain.
+    return len(state.allocations) - moving.group.count + moving.group.max_migrations
+
+
+def _must_wait(moving: MovingGroup) -> bool:
+    """Return whether too few allocations have started for a drain to stop one. Canaries and unhealthy ones count."""
+    started = sum(allocation.is_healthy is not None for allocation in moving.state.allocations)
+    return started <= moving.group.count - moving.group.max_migrations
 
 
 def _remarks(moving: MovingGroup) -> Iterator[str]:
@@ -163,7 +173,7 @@ def _remarks(moving: MovingGroup) -> Iterator[str]:
     group = moving.group
     if group.max_migrations == 0:
         yield "it moves only at the drain's deadline, because its migrate block has max_parallel = 0"
-    elif _count_first_stops(moving) == 0:
+    elif _must_wait(moving):
         yield "the drain waits until its allocations have started, or until the deadline"
     volumes = sorted({volume.source for volume in (group.volumes or {}).values()})
     if volumes:
@@ -193,8 +203,7 @@ def _describe_doubt(moving: MovingGroup, move: Move) -> str:
     return "room is tight, so its place depends on the order in which Nomad moves the allocations"
 
 
-def _about(moving: MovingGroup, outcome: Outcome, explanation: str) -> Forecast:
-    state = moving.state
+def _about(state: GroupState, outcome: Outcome, explanation: str) -> Forecast:
     if len(state.newest.task_groups) > 1:
         explanation = f"group {shown(state.name)} {explanation}"
     return Forecast(state.job, outcome, explanation)

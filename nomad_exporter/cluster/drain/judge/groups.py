@@ -65,15 +65,24 @@ class GroupState:
         return progress or Progress()
 
     @property
-    def is_paused(self) -> bool:
-        """Whether an operator has paused the ``deployment``, which then neither goes on nor fails by itself."""
-        return self.deployment is not None and self.deployment.status == "paused"
+    def is_halted(self) -> bool:
+        """Whether the ``deployment`` keeps Nomad from updating allocations, and from adding missing ones."""
+        return self.deployment is not None and self.deployment.is_halted
 
     @property
-    def can_advance(self) -> bool:
-        """Whether Nomad can replace the old allocations without anybody's help."""
+    def has_one_try(self) -> bool:
+        """Whether an allocation stays missing if Nomad does not place its replacement at the first attempt."""
+        return self.is_halted or self.progress.awaits_promotion
+
+    def may_update(self, allocation: Allocation) -> bool:
+        """Return whether Nomad may replace an allocation with another version, if nobody resumes or promotes."""
+        if self.deployment and self.deployment.status == "paused":
+            return False
+        if self.rollback and not self.rollback.is_version_of(allocation):
+            return True
+        # A failed deployment is no obstacle, because the update starts again once Nomad has collected it as garbage.
         needs_promotion = self.progress.awaits_promotion and not self.progress.has_auto_promote
-        return self.deployment is None or not (self.deployment.is_halted or needs_promotion)
+        return not needs_promotion and not self.newest.is_version_of(allocation)
 
     def is_canary(self, allocation: Allocation) -> bool:
         """Return whether the ``deployment`` has placed an allocation as a canary, even if it was promoted since."""

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from nomad_exporter.cluster.drain.judge.arithmetic import Demand, Rooms, Span
+from nomad_exporter.cluster.drain.judge.arithmetic import Demand, Rooms, Span, can_overfill
 from nomad_exporter.cluster.drain.judge.claims import Claim, find_claims, find_replaced
-from nomad_exporter.cluster.drain.judge.groups import GroupState, find_groups
+from nomad_exporter.cluster.drain.judge.distinct_property import has_free_value
+from nomad_exporter.cluster.drain.judge.groups import GroupState, Variant, find_groups
 from nomad_exporter.cluster.drain.judge.needs import Need, need_of
 from nomad_exporter.cluster.drain.judge.replacement import count_dropped
 from nomad_exporter.cluster.drain.judge.requirements import Requirement, not_understood, requirements_of
@@ -29,7 +30,9 @@ class MovingGroup:
     """How many other clients each requirement or resource rules out. Only the first obstacle of a client counts."""
     doubts: Sequence[str]
     """Why some clients are possible, but not sure."""
-    working_here: int
+    steady_here: int
+    """How many allocations on the client work, and are not about to be updated."""
+    steady_elsewhere: int
     runs_elsewhere: bool
     """Whether the task group keeps working without the client."""
 
@@ -55,6 +58,24 @@ class Move:
         others = (claim for claim in self.claims if not (claim.is_move and claim.state is moving.state))
         return [claim for claim in others if not claim.demand.possible.isdisjoint(moving.demand.sure)]
 
+    def may_collide(self, moving: MovingGroup) -> bool:
+        """Return whether Nomad may give the same room to a task group and to another job at the same moment.
+
+        The schedulers work in parallel. If two plans overfill a client, Nomad rejects the placements of the second
+        plan on that client, but still stops the old allocations.
+        """
+        job = moving.state.job
+        [move] = [claim for claim in self.claims if claim.is_move and claim.state is moving.state]
+        for client in move.demand.possible:
+            arriving = [claim for claim in self.claims if client in claim.demand.possible]
+            own = [claim.demand for claim in arriving if claim.state.job == job]
+            foreign = [claim.demand for claim in arriving if claim.state.job != job]
+            if foreign and not all(claim.is_size_known for claim in arriving):
+                return True
+            if can_overfill(own, foreign, self.rooms[client]):
+                return True
+        return False
+
 
 def find_move(layout: Layout) -> Move:
     """Return what a drain of the client would move."""
@@ -62,7 +83,7 @@ def find_move(layout: Layout) -> Move:
     leaving = [state for state in needs if state.here and state.newest.type == "service" and not state.has_surplus]
     claims = list(find_claims(needs, layout))
     # A no must not rest on allocations that Nomad is about to take away. An update that fits nowhere takes none away.
-    advancing = {claim.state for claim in claims if claim.demand.possible and claim.state.can_advance}
+    advancing = {claim.state for claim in claims if claim.demand.possible and not claim.state.is_halted}
     ending = {allocation.id for state in advancing for allocation in find_replaced(state, layout)}
     rooms = find_rooms(layout, {resource for state in leaving for resource in needs[state]}, ending)
     moving_groups = [examine_group(state, needs[state], layout, rooms) for state in leaving]
@@ -71,9 +92,7 @@ def find_move(layout: Layout) -> Move:
 
 def examine_group(state: GroupState, need: Need, layout: Layout, rooms: Rooms[Resource]) -> MovingGroup:
     """Compare a task group with each of the other clients."""
-    has_quota = state.job.namespace in layout.namespaces_with_quota
-    quota = [not_understood("the quota of its namespace")] if has_quota else []
-    of_variants = [[*requirements_of(*variant), *quota] for variant in state.variants]
+    of_variants = [list(_requirements(state, variant, layout)) for variant in state.variants]
     obstacles: Counter[str] = Counter()
     doubts: set[str] = set()
     sure = set()
@@ -90,14 +109,26 @@ def examine_group(state: GroupState, need: Need, layout: Layout, rooms: Rooms[Re
         doubts.update(own_doubts)
         if not own_doubts:
             sure.add(client.id)
+    working = [each for each in state.elsewhere if layout.is_working(each) and not state.is_extra(each)]
     return MovingGroup(
         state=state,
         demand=Demand(len(state.here) - count_dropped(state), need, frozenset(sure), frozenset(possible)),
         obstacles=obstacles,
         doubts=sorted(doubts),
-        working_here=sum(map(layout.is_working, state.here)),
-        runs_elsewhere=any(layout.is_working(each) and not state.is_extra(each) for each in state.elsewhere),
+        steady_here=sum(layout.is_working(each) and not state.may_update(each) for each in state.here),
+        steady_elsewhere=sum(not state.may_update(each) for each in working),
+        runs_elsewhere=bool(working),
     )
+
+
+def _requirements(state: GroupState, variant: Variant, layout: Layout) -> Iterator[Requirement]:
+    for requirement in requirements_of(*variant):
+        if requirement.distinct_property:
+            yield requirement._replace(is_met=has_free_value(state, layout, requirement.distinct_property))
+        else:
+            yield requirement
+    if state.job.namespace in layout.namespaces_with_quota:
+        yield not_understood("the quota of its namespace")
 
 
 def _examine(

@@ -8,7 +8,7 @@ from functools import partial
 from typing import NamedTuple
 
 from nomad_exporter.base.text import truncate
-from nomad_exporter.cluster.drain.judge.constraints import DISTINCT_HOSTS, meets
+from nomad_exporter.cluster.drain.judge.constraints import DISTINCT_HOSTS, DISTINCT_PROPERTY, meets
 from nomad_exporter.cluster.drain.read.nodes import Client
 from nomad_exporter.cluster.drain.read.specifications import Constraint, Group, Specification, Task, Volume
 
@@ -23,16 +23,26 @@ class Requirement(NamedTuple):
     """What the condition is about, such as ``the host volume data``."""
     is_met: Callable[[Client], bool | None]
     """Returns None if the check does not know."""
+    distinct_property: Constraint | None = None
+    """The constraint, if it limits only the allocations of this task group. ``is_met`` does not count them."""
 
 
 def requirements_of(job: Specification, group: Group) -> list[Requirement]:
     """Return the requirements of a task group, in about the order in which Nomad tests them."""
     owners: list[Specification | Group | Task] = [job, group, *group.tasks]
     constraints = [constraint for owner in owners for constraint in owner.constraints or ()]
+    # The distinct_property of a job counts the allocations of all its task groups.
+    of_job = job.constraints or []
+    of_group = [*(group.constraints or ()), *of_job]
+    own = [each for each in of_group if each not in of_job or len(job.task_groups) == 1]
     return [
         Requirement("the job's datacenters", partial(_is_in_datacenters, job.datacenters)),
         Requirement("the job's node pool", partial(_is_in_pool, job.node_pool)),
-        *(_of_constraint(constraint) for constraint in constraints if not is_distinct_hosts(constraint)),
+        *(
+            _of_constraint(constraint, is_of_group=constraint in own)
+            for constraint in constraints
+            if not is_distinct_hosts(constraint)
+        ),
         *(requirement for task in group.tasks for requirement in _of_task(task)),
         *map(_of_volume, (group.volumes or {}).values()),
         *_of_networks(group),
@@ -54,13 +64,14 @@ def _is_in_pool(pool: str | None, client: Client) -> bool:
     return (pool or "default") in ("all", client.node_pool or "default")
 
 
-def _of_constraint(constraint: Constraint) -> Requirement:
+def _of_constraint(constraint: Constraint, *, is_of_group: bool) -> Requirement:
     if constraint.operator == DISTINCT_HOSTS:
         return not_understood("distinct_hosts = false")  # Old versions of Nomad ignore that value.
     # The right side may be private, and the left side is enough to find the block.
     kind = f"{constraint.operator} constraint" if constraint.operator.isidentifier() else "constraint"
     subject = f"the {kind} on {truncate(constraint.left, _SHOWN_LENGTH)}"
-    return Requirement(subject, partial(meets, constraint))
+    is_countable = is_of_group and constraint.operator == DISTINCT_PROPERTY
+    return Requirement(subject, partial(meets, constraint), constraint if is_countable else None)
 
 
 def _of_task(task: Task) -> Iterator[Requirement]:

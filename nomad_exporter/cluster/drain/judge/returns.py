@@ -1,4 +1,4 @@
-"""The services that Nomad is about to place again, as after a crash, and whose place a drain may take away."""
+"""The jobs that Nomad is about to place again, as after a crash, and whose place a drain may take away."""
 
 from __future__ import annotations
 
@@ -14,13 +14,16 @@ from nomad_exporter.cluster.drain.read.layout import Layout
 
 
 def find_endangered_returns(layout: Layout, move: Move) -> Iterator[GroupState]:
-    """Yield the waiting task groups that certainly have a place now, and may have none after the drain.
+    """Yield the waiting task groups that have a place now, and may have none after the drain.
 
-    A task group with an allocation on the client is left out, because its own forecast counts what it lacks.
+    A task group that must move is left out, because its own forecast counts what it lacks.
     """
-    pending = layout.activity.pending_services
+    returning = layout.activity.returning
+    moving = {each.state for each in move.moving_groups}
     needs = {
-        state: need for state, need in move.needs.items() if state.job in pending and state.missing and not state.here
+        state: need
+        for state, need in move.needs.items()
+        if state.job in returning and state.missing and state not in moving
     }
     if not needs:
         return
@@ -29,10 +32,13 @@ def find_endangered_returns(layout: Layout, move: Move) -> Iterator[GroupState]:
     drained = {layout.drained.id}
     affected = drained.union(*(claim.demand.possible for claim in move.claims if claim.is_move))
     for state, need in needs.items():
-        sure = examine_group(state, need, undrained, rooms).demand.sure
-        if sure.isdisjoint(affected):
-            continue
-        number = count_places(Demand(state.missing, need, sure, sure), rooms)
+        now = examine_group(state, need, undrained, rooms).demand
         rivals = [claim for claim in move.claims if claim.state is not state]
-        if not fits_beside(Demand(number, need, sure - drained, sure - drained), number, rivals, rooms):
-            yield state
+        # The doubtful clients are taken as all unsuitable, and then as all suitable. If doubt alone were enough, one
+        # crashing job with a CSI volume would stand in the way of every drain in the region.
+        for clients in (now.sure, now.possible):
+            number = count_places(Demand(state.missing, need, clients, clients), rooms)
+            afterwards = Demand(number, need, clients - drained, clients - drained)
+            if clients & affected and not fits_beside(afterwards, number, rivals, rooms):
+                yield state
+                break

@@ -39,9 +39,10 @@ class Evaluation(OfJob, frozen=True, kw_only=True):
     wait_until: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
 
     @property
-    def is_pending_for_service(self) -> bool:
-        """Whether the evaluation is about a service, and waits for its turn instead of for room."""
-        return self.type == "service" and self.status == "pending"
+    def is_return(self) -> bool:
+        """Whether the evaluation waits for its turn to place a service, or to repeat batch work that has failed."""
+        is_delayed = self.due > to_seconds(self.create_time)
+        return self.status == "pending" and (self.type == "service" or (self.type == "batch" and is_delayed))
 
     @property
     def due(self) -> float:
@@ -64,9 +65,9 @@ class Activity:
     periodic: Sequence[OfJob]
 
     @property
-    def pending_services(self) -> set[JobKey]:
-        """The services that have a pending evaluation."""
-        return {each.job for each in self.evaluations if each.is_pending_for_service}
+    def returning(self) -> set[JobKey]:
+        """The jobs that Nomad is about to place again."""
+        return {each.job for each in self.evaluations if each.is_return}
 
     def is_unstable(self, allocation: Allocation) -> bool:
         """Return whether an allocation, or the allocation that it replaces, has crashed lately."""

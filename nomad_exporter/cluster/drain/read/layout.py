@@ -58,9 +58,9 @@ class Layout:
     drained: Node
     """The client that the question is about."""
     others: Sequence[Client]
-    """The other clients that are ready and eligible. They are read only if a service must move, or is pending."""
+    """The other clients that are ready and eligible. They are read only if a service must move, or a job returns."""
     itself: Client | None
-    """What ``drained`` offers. It is read only if it is eligible, and a service is pending."""
+    """What ``drained`` offers. It is read only if it is eligible, and a job returns."""
     draining: Sequence[str]
     """The names of the clients whose drain is under way."""
     silent_ids: frozenset[str]
@@ -123,7 +123,7 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
         idle_tasks={},
         may_try_all_addresses=len(release) < 2 or release >= (1, 8),
     )
-    if activity.pending_services:
+    if activity.returning:
         return _with_details(sessions, layout, nodes.eligible_ids)
     if layout.leaving:
         return _with_details(sessions, layout, nodes.eligible_ids - {drained.id})
@@ -131,7 +131,7 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
 
 
 def _with_details(sessions: Sequence[JobSession], layout: Layout, node_ids: frozenset[str]) -> Layout | Failure:
-    """Add to a layout what matters only if a service needs a place."""
+    """Add to a layout what matters only if an allocation needs a place."""
     busy = list(layout.activity.busy_jobs(layout.allocations))
     if len({each.job for each in busy}) > BUSY_JOBS_LIMIT:
         return _TOO_BUSY

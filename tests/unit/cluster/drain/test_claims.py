@@ -75,12 +75,34 @@ def test_crashed_service_must_keep_the_place_that_it_has(cluster, only_place, me
     assert reasons(cluster) == expected
 
 
-def test_empty_client_may_be_the_only_place_of_a_crashed_service():
+@pytest.mark.parametrize(
+    ("kind", "wait", "reason"), [("service", 0, UNKNOWN), ("batch", MINUTE, UNKNOWN), ("batch", 0, "ok")]
+)
+def test_empty_client_may_be_the_only_place_of_a_crashed_job(kind, wait, reason):
     cluster = cluster_with(memory=100)
-    cluster.put("crashed", group={"Count": 1})
+    cluster.put("crashed", kind=kind, group={"Count": 1})
+    cluster.evaluate("crashed", "pending", Type=kind, Wait=wait)
+
+    assert cluster.ask().answer.reason == reason
+
+
+@pytest.mark.parametrize(("memory", "reason"), [(100, UNKNOWN), (4096, "ok")])
+def test_crashed_job_that_is_not_understood_needs_only_room(memory, reason):
+    cluster = cluster_with(memory=memory)
+    cluster.put("crashed", group={"Count": 1, "Volumes": {"v": {"Type": "csi"}}})
     cluster.evaluate("crashed", "pending")
 
-    assert cluster.ask().answer.reason == UNKNOWN
+    assert cluster.ask().answer.reason == reason
+
+
+@pytest.mark.parametrize(("has_auto_promote", "reason"), [(False, YES), (True, UNKNOWN)])
+def test_only_an_automatic_promotion_is_expected(cluster, has_auto_promote, reason):
+    cluster.put("other", "c3")
+    cluster.update(
+        "other", "c3", memory=2000, group={"Update": {"Canary": 1}}, progress={"AutoPromote": has_auto_promote}
+    )
+
+    assert reason_of(cluster) == reason
 
 
 @pytest.mark.parametrize(("kind", "reason"), [("service", YES), ("batch", UNKNOWN)])

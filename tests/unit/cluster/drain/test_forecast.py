@@ -171,7 +171,9 @@ def test_requirement(job, c2, reason):
         ("2", "<", "2", NO),
         ("10", ">=", "9", UNKNOWN),
         ("b", ">", "a", UNKNOWN),
-        ("a", "distinct_property", "", UNKNOWN),
+        ("a", "distinct_property", "", YES),
+        ("a", "distinct_property", "x", UNKNOWN),
+        (None, "distinct_property", "", NO),
         ("c2", "=", "${node.unique.name}", YES),
     ],
 )
@@ -197,6 +199,39 @@ def test_static_port_may_be_free_on_another_address(addresses, version, reason):
     cluster.put("other", "c2", port=80)
 
     assert cluster.ask(version=version).answer.reason == reason
+
+
+@pytest.mark.parametrize(
+    ("clients", "limit", "reason"),
+    [
+        (["c1", "c2"], "", "fewer_allocations"),
+        (["c1", "c2"], "2", "ok"),
+        (["c1", "c1", "c2"], "2", UNKNOWN),
+        (["c1", "ineligible"], "", UNKNOWN),
+    ],
+)
+def test_distinct_property_counts_the_other_allocations(clients, limit, reason):
+    cluster = cluster_with()
+    cluster.add_client("ineligible", SchedulingEligibility="ineligible")
+    cluster.put("api", *clients, group=constraint("${node.datacenter}", "distinct_property", limit))
+
+    assert reasons(cluster) == {"api": reason}
+
+
+def test_distinct_property_of_a_job_with_several_groups_is_not_judged():
+    cluster = cluster_with()
+    cluster.put("api", "c1", **constraint("${node.datacenter}", "distinct_property"))
+    groups = cluster.jobs["default", "api"]["TaskGroups"]
+    groups.append({**groups[0], "Name": "worker"})
+
+    assert reasons(cluster) == {"api": UNKNOWN}
+
+
+def test_allocation_without_health_may_stop_together_with_the_others():
+    cluster = cluster_with()
+    cluster.put("api", "c1", "c1", group={"Migrate": {"MaxParallel": 2}})[0]["DeploymentStatus"] = None
+
+    assert reasons(cluster) == {"api": "interrupted"}
 
 
 def test_port_in_the_network_of_a_task_is_taken_too():

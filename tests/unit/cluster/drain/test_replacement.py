@@ -78,6 +78,28 @@ def test_old_allocation_may_get_either_version_while_canaries_wait(old, update, 
     assert reasons(cluster) == {"api": reason}
 
 
+@pytest.mark.parametrize(
+    ("status", "small", "reason"), [("failed", 500, UNKNOWN), ("failed", 512, YES), ("running", 500, YES)]
+)
+def test_only_attempt_must_not_collide_with_another_job(status, small, reason):
+    cluster = cluster_with()
+    cluster.add_client("c3", memory=small)
+    cluster.put("api", group={"Count": 1})
+    cluster.update("api", "c1", status=status)
+    cluster.put("other", "c1")
+
+    assert reasons(cluster) == {"api": reason, "other": YES}
+
+
+@pytest.mark.parametrize(("status", "reason"), [("running", "interrupted"), ("paused", "ok")])
+def test_update_may_stop_the_other_allocation_during_the_move(status, reason):
+    cluster = cluster_with()
+    cluster.put("api", "c2", group={"Count": 2})
+    cluster.update("api", "c1", status=status)
+
+    assert reasons(cluster) == {"api": reason}
+
+
 def test_drain_starts_an_update_again_whose_deployment_was_collected():
     cluster = cluster_with()
     cluster.put("api", "c2")[0]["TaskGroup"] = "worker"
