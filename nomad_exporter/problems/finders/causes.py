@@ -285,6 +285,7 @@ _WITH_REMEDY_OF_CAUSE = (
     _cut_off_node_of_allocation,
     _failing_client,
     _driver_of_returned_client,
+    _stalled_scheduler,
 )
 """The rules whose effects have advice that would lead away from the cause, such as to raise a deadline."""
 

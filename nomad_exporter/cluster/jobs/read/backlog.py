@@ -120,7 +120,8 @@ def _with_failed_work(session: JobSession, queue: Queue, jobs: Collection[JobKey
     if isinstance(failed, Failure):
         return failed
     now = session.began.wall
-    recent = recent_failures(failed, queue.pending, now)
+    # If a failed retry is collected before it is read, only the retries of two reads show that there were two failures.
+    recent = recent_failures([*previous.pending.retried.values(), *failed], queue.pending, now)
     of_known_jobs = {key: failures for key, failures in recent.items() if _owner(key, jobs) in jobs}
     if not of_known_jobs:
         return replace(queue, failed=failed)

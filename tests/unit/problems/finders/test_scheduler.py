@@ -113,10 +113,10 @@ def test_waiting_job_is_an_effect_if_it_only_lacks_allocations(name):
     assert fault_of_job(read(job, backlog=BACKLOG)) == fault
 
 
-def test_alert_about_a_waiting_job_has_the_remedy_for_the_scheduler():
+def test_waiting_job_and_its_alert_have_the_remedy_for_the_scheduler():
     job, scheduler = findings_of(jobs=[read(service(group(0, 2)), backlog=BACKLOG)])
 
-    assert job.remedy == scheduler.remedy != job.problem.remedy
+    assert job.remedy == scheduler.remedy == job.problem.remedy
 
 
 def test_job_for_which_no_work_waits_is_no_effect():

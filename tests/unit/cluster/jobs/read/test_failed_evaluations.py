@@ -65,6 +65,13 @@ def test_garbage_collection_changes_neither_the_start_nor_the_verdict(server):
     assert (backlog.since, backlog.keeps_failing) == (START - 200, True)
 
 
+def test_retry_that_was_collected_before_it_was_read_has_failed_too(server):
+    retry = reach_limit(server, server.evaluate("web", START), START + 21)
+    server.read()
+    server.evaluations = [reach_limit(server, retry, START + 120)]
+    assert server.read(after=120).backlog.keeps_failing
+
+
 def test_failures_of_a_purged_job_do_not_count(server):
     server.put("other")
     fail_twice(server)
