@@ -35,7 +35,7 @@ from nomad_exporter.output.reports.report import OK_REASON, CheckState, Report
 RESULT_SECONDS = 5.0
 """How long the failure of a batch job must stand. Nomad can call a job dead for a moment before it plans a retry."""
 
-_SLOW_STARTS = (Cause.PREVIOUS_ALLOCATION, Cause.PRESTART_WAITING, Cause.UNKNOWN)
+_SLOW_STARTS = (Cause.PREVIOUS_ALLOCATION, Cause.PRESTART_WAITING, Cause.VOLUME_WAITING, Cause.UNKNOWN)
 """The causes of a start that is slow, but has no error. The job's deadlines may allow for it, so the check waits on."""
 
 _NOT_ROLLED_OUT_ADVICE = (

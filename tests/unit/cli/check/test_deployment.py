@@ -265,6 +265,18 @@ def test_slow_start_without_an_error_is_never_a_final_no(pipeline):
     assert pipeline.ask() == ("CRITICAL", "not_starting", False)
 
 
+def test_wait_for_a_volume_is_never_a_final_no(pipeline):
+    group = {"Name": "app", "Count": 1, "Volumes": {"data": {"Type": "csi"}}}
+    pipeline.server.faults["/v1/job/api?"] = json_reply({"ID": "api", "Version": 1, "TaskGroups": [group]})
+    pipeline.server.submit("api", summary={"Starting": 1})
+    pipeline.run(allocation("pending", version=1, created=2))
+    for _ in range(3):
+        pipeline.server.now += 300
+        report = pipeline.check.attempt(30.0)
+
+    assert (report.details["cause"], pipeline.check.is_final) == ("volume_waiting", False)
+
+
 @pytest.mark.parametrize(("queued", "reason"), [(0, "not_rolled_out"), (1, "unplaceable")])
 def test_version_that_nomad_does_not_deploy_is_a_no_after_a_minute(pipeline, queued, reason):
     pipeline.server.submit("api", summary={"Running": 1, "Queued": queued})
