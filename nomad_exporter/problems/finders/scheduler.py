@@ -9,8 +9,7 @@ from nomad_exporter.base.text import format_list, truncate
 from nomad_exporter.cluster.jobs.judge.region import RegionJobs
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
-from nomad_exporter.cluster.jobs.read.backlog_model import STALL_SECONDS, FailingBacklog
-from nomad_exporter.cluster.jobs.read.model import EVALUATIONS_LIMIT, Backlog
+from nomad_exporter.cluster.jobs.read.model import EVALUATIONS_LIMIT, STALL_SECONDS, Backlog
 from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
@@ -116,7 +115,7 @@ def _only_lacks_allocations(judged: JudgedJob) -> bool:
 
 def _has_failed_once(backlog: Backlog) -> bool:
     """Return whether no retry has failed yet. Such a backlog only explains broken jobs, and is confirmed with them."""
-    return isinstance(backlog, FailingBacklog) and not backlog.keeps_failing
+    return backlog.has_failed and not backlog.keeps_failing
 
 
 def _holds_up_a_job(backlog: Backlog, entry: RegionJobs) -> bool:
@@ -125,13 +124,13 @@ def _holds_up_a_job(backlog: Backlog, entry: RegionJobs) -> bool:
 
 
 def _reason(backlog: Backlog) -> _Reason:
-    if backlog.is_paused or not isinstance(backlog, FailingBacklog):
+    if backlog.is_paused or not backlog.has_failed:
         return _BY_PAUSE[backlog.is_paused]
     return _REJECTED_PLANS if backlog.are_plans_rejected else _ERRORS
 
 
 def _count(backlog: Backlog) -> str:
-    if isinstance(backlog, FailingBacklog):
+    if backlog.has_failed:
         return f"Failed evaluations: at least {backlog.evaluations}."
     lower_bound = "at least " if backlog.evaluations >= EVALUATIONS_LIMIT else ""
     return f"Waiting evaluations: {lower_bound}{backlog.evaluations}."

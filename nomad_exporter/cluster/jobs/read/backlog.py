@@ -13,7 +13,6 @@ from typing import TypeVar
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.read.access import RECHECK_SECONDS
-from nomad_exporter.cluster.jobs.read.backlog_model import STALL_SECONDS, FailingBacklog
 from nomad_exporter.cluster.jobs.read.endpoints.queue import (
     COMPLETIONS,
     FAILED,
@@ -30,7 +29,7 @@ from nomad_exporter.cluster.jobs.read.failed_evaluations import (
     open_failures,
     recent_failures,
 )
-from nomad_exporter.cluster.jobs.read.model import Backlog, JobKey
+from nomad_exporter.cluster.jobs.read.model import STALL_SECONDS, Backlog, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_denied
 from nomad_exporter.nomad.failures import Failure
 
@@ -146,21 +145,22 @@ def _get_unless_known(session: JobSession, request: JobRequest[T], known: T | No
     return known
 
 
-def _failing_backlog(by_job: FailuresByJob, queue: Queue, jobs: Collection[JobKey]) -> FailingBacklog:
+def _failing_backlog(by_job: FailuresByJob, queue: Queue, jobs: Collection[JobKey]) -> Backlog:
     failures = [failure for of_job in by_job.values() for failure in of_job]
     overdue = [queue.pending.by_id[id_].key for id_ in queue.overdue]
-    return FailingBacklog(
+    return Backlog(
         since=min(failure.created for failure in failures),
         evaluations=len(failures),
         jobs=frozenset(_owner(key, jobs) for key in (*by_job, *overdue)),
+        has_failed=True,
         keeps_failing=any(map(keeps_failing, by_job.values())),
         are_plans_rejected=all(failure.is_plan_rejected for failure in failures),
     )
 
 
-def _continued(backlog: FailingBacklog, before: Backlog | None) -> FailingBacklog:
+def _continued(backlog: Backlog, before: Backlog | None) -> Backlog:
     """Return a backlog with what was known ``before``, because Nomad collects failed evaluations as garbage."""
-    if not isinstance(before, FailingBacklog) or before.jobs.isdisjoint(backlog.jobs):
+    if before is None or not before.has_failed or before.jobs.isdisjoint(backlog.jobs):
         return backlog
     since = min(backlog.since, before.since)
     return replace(backlog, since=since, keeps_failing=backlog.keeps_failing or before.keeps_failing)

@@ -263,19 +263,27 @@ class Obstacle(StrEnum):
 EVALUATIONS_LIMIT = 1000
 """How many pending evaluations are read, beginning with the oldest."""
 
+STALL_SECONDS = 55.0
+"""How long work may wait until a short pause cannot explain that. It is a little less than two default intervals."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Backlog:
-    """Work that waits for Nomad's scheduler in a queue that does not move."""
+    """Work that waits for Nomad's scheduler in a queue that does not move, or because its evaluations have failed."""
 
     since: float
-    """When the oldest waiting evaluation became due, or when the queue last moved if that was later."""
+    """When the oldest of these evaluations became due, or when a stalled queue last moved if that was later."""
     evaluations: int
-    """The number of pending evaluations that are due, among the oldest ``EVALUATIONS_LIMIT``."""
+    """The number of failed evaluations, or else of those that are due among the oldest ``EVALUATIONS_LIMIT``."""
     jobs: frozenset[JobKey]
     """The jobs for which, or for whose runs, these evaluations are. A job may have been purged since."""
     is_paused: bool | None = None
     """Whether the evaluation broker is paused. None if that was not read."""
+    has_failed: bool = False
+    keeps_failing: bool = False
+    """Whether a later attempt has failed, too."""
+    are_plans_rejected: bool = False
+    """Whether all of these evaluations have failed because the leader rejected their plans."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)

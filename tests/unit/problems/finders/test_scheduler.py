@@ -7,8 +7,7 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.cluster.jobs.judge.region import GapReason
-from nomad_exporter.cluster.jobs.read.backlog_model import STALL_SECONDS, FailingBacklog
-from nomad_exporter.cluster.jobs.read.model import EVALUATIONS_LIMIT, Backlog, PlacementReason
+from nomad_exporter.cluster.jobs.read.model import EVALUATIONS_LIMIT, STALL_SECONDS, Backlog, PlacementReason
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.finders.scheduler import OLDER_FAULT_SECONDS
@@ -23,7 +22,7 @@ SINCE = NOW.wall - 100
 LONG_AGO = SINCE - OLDER_FAULT_SECONDS - 1
 
 BACKLOG = Backlog(since=SINCE, evaluations=1, jobs=frozenset({KEY}))
-FAILING = FailingBacklog(since=SINCE, evaluations=2, jobs=BACKLOG.jobs, keeps_failing=True, are_plans_rejected=False)
+FAILING = replace(BACKLOG, has_failed=True, keeps_failing=True)
 
 
 def stall(ago=0.0, **changed):

@@ -108,6 +108,8 @@ class _EvaluationEntry(Struct, gc=False, kw_only=True, rename="pascal"):
     previous_eval: Name = ""
     next_eval: Name = ""
     blocked_eval: Name = ""
+    queued_allocations: dict[str, int] | None = None
+    unplaceable: dict[str, msgspec.Raw] | None = msgspec.field(name="FailedTGAllocs", default=None)
     create_index: int = 0
     modify_index: int = 0
     create_time: Nanoseconds = 0
@@ -177,11 +179,23 @@ def _decode_failed(reply: Reply) -> Sequence[FailedEvaluation]:
             failed=to_seconds(entry.modify_time),
             failed_index=entry.modify_index,
             has_retry=bool(entry.next_eval or entry.blocked_eval),
-            is_plan_rejected=entry.status_description.startswith("maximum attempts reached"),
+            is_plan_rejected=_is_plan_rejected(entry),
             is_delayed_retry=entry.triggered_by == _DELAYED_RETRY,
         )
         for entry in _entries(reply)
+        if not _is_harmless(entry)
     ]
+
+
+def _is_plan_rejected(entry: _EvaluationEntry) -> bool:
+    return entry.status_description.startswith("maximum attempts reached")
+
+
+def _is_harmless(entry: _EvaluationEntry) -> bool:
+    """Return whether an evaluation has failed over plans that had nothing to place."""
+    queued = {group for group, count in (entry.queued_allocations or {}).items() if count}
+    # After a crash on an ineligible client, a healthy leader rejects such plans until the replacement is due.
+    return _is_plan_rejected(entry) and queued.issubset(entry.unplaceable or ())
 
 
 def _decode_completions(reply: Reply) -> Completions:

@@ -2,7 +2,6 @@
 
 import pytest
 
-from nomad_exporter.cluster.jobs.read.backlog_model import FailingBacklog
 from nomad_exporter.cluster.jobs.read.failed_evaluations import BLOCKED_RETRY_SECONDS, RECENT_SECONDS
 from nomad_exporter.cluster.jobs.read.model import EVALUATIONS_LIMIT
 from nomad_exporter.nomad.reply import Reply
@@ -28,11 +27,11 @@ def fail_twice(server):
     return reach_limit(server, reach_limit(server, server.evaluate("web", START - 200), START - 160), START)
 
 
-def reject(server, failed, retry="blocked"):
+def reject(server, failed, retry="blocked", queued=1):
     server.put("web", summary={"Queued": 1})
     server.allocations["web"] = []
     fields = {"Status": "failed", "StatusDescription": "maximum attempts reached (5)", "BlockedEval": retry}
-    server.evaluate("web", failed, ModifyTime=failed * 10**9, **fields)
+    server.evaluate("web", failed, ModifyTime=failed * 10**9, QueuedAllocations={"app": queued}, **fields)
 
 
 def test_work_keeps_failing_from_its_failed_retry_until_a_retry_is_complete(server):
@@ -89,6 +88,13 @@ def test_rejected_plans_keep_failing_only_if_they_are_a_minute_apart(server):
     assert server.read(after=BLOCKED_RETRY_SECONDS).backlog is None
 
 
+def test_rejected_plan_with_nothing_to_place_does_not_count(server):
+    reject(server, START, queued=0)
+    reject(server, START)
+    server.evaluations[-1]["FailedTGAllocs"] = {"app": {}}
+    assert server.read().backlog is None
+
+
 def test_failure_without_a_retry_counts_only_if_it_is_repeated_and_recent(server):
     reject(server, START, retry="")
     assert server.read().backlog is None
@@ -110,7 +116,7 @@ def test_other_work_that_waits_joins_the_failures_until_the_queue_stands_still(s
     server.evaluate("other", START)
     for is_failing in (True, False):
         backlog = server.read().backlog
-        assert isinstance(backlog, FailingBacklog) is is_failing
+        assert backlog.has_failed is is_failing
         assert {key.id for key in backlog.jobs} == {"web", "other"}
 
 
