@@ -13,6 +13,9 @@ from typing import Generic, NamedTuple, TypeVar
 R = TypeVar("R", bound=Hashable)
 """A resource."""
 
+_MAX_STEPS = 20_000
+"""After so many steps, the search for a harmful placement gives up, and assumes that there is one."""
+
 
 class Span(NamedTuple):
     """An amount of a resource of which only a lower and an upper limit are known.
@@ -81,7 +84,9 @@ def must_fit(demand: Demand[R], number: int, demands: Sequence[Demand[R]], rooms
     left = {client: amounts for client, amounts in spare.items() if min(amounts.values(), default=0) >= 0}
     if _count_fillable(list(demand.need), left, rivals) + unknown < len(left):
         return True
-    return sum(_outlasts(client, amounts, rivals) for client, amounts in left.items()) > unknown
+    if sum(_outlasts(client, amounts, rivals) for client, amounts in left.items()) > unknown:
+        return True
+    return not unknown and not _may_fill_all(left, rivals)
 
 
 def _total(resource: R, demands: Sequence[Demand[R]]) -> int:
@@ -104,6 +109,33 @@ def _outlasts(client: str, spare: Mapping[R, int], rivals: Sequence[Demand[R]]) 
     """Return whether a client has room to spare even if it gets every rival that can reach it."""
     arriving = [rival for rival in rivals if client in rival.possible]
     return all(_total(resource, arriving) <= amount for resource, amount in spare.items())
+
+
+def _may_fill_all(spare: Mapping[str, Mapping[R, int]], rivals: Sequence[Demand[R]]) -> bool:
+    """Return whether the rivals can be shared out so that each client loses more than is spare.
+
+    Unlike sums, this search knows that an allocation cannot be split, and takes all its resources on one client.
+    """
+    steps = 0
+    # Each way to fill the clients so far, as the numbers of the allocations of each rival that it leaves over.
+    ways = {tuple(rival.count for rival in rivals)}
+    for client, amounts in spare.items():
+        unfinished = [(way, 0, amounts) for way in ways]
+        ways = set()
+        while unfinished:
+            counts, first, free = unfinished.pop()
+            if any(amount < 0 for amount in free.values()):
+                ways.add(counts)
+                continue
+            steps += len(rivals)
+            if steps > _MAX_STEPS:
+                return True
+            for position, rival in enumerate(rivals[first:], first):
+                if counts[position] and client in rival.possible:
+                    fewer = (*counts[:position], counts[position] - 1, *counts[position + 1 :])
+                    rest = {each: amount - rival.need.get(each, NOTHING).at_most for each, amount in free.items()}
+                    unfinished.append((fewer, position, rest))
+    return bool(ways)
 
 
 def can_overfill(first: Sequence[Demand[R]], second: Sequence[Demand[R]], room: Mapping[R, Span]) -> bool:

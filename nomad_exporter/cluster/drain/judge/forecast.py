@@ -13,7 +13,7 @@ from nomad_exporter.cluster.drain.judge.claims import fits_beside
 from nomad_exporter.cluster.drain.judge.groups import GroupState
 from nomad_exporter.cluster.drain.judge.moving_groups import Move, MovingGroup, find_move
 from nomad_exporter.cluster.drain.judge.replacement import count_dropped, find_hazard
-from nomad_exporter.cluster.drain.judge.returns import find_endangered_returns
+from nomad_exporter.cluster.drain.judge.returns import EndangeredReturn, find_endangered_returns
 from nomad_exporter.cluster.drain.judge.rooms import Resource
 from nomad_exporter.cluster.drain.read.allocations import BATCH_TYPES
 from nomad_exporter.cluster.drain.read.layout import Layout
@@ -65,6 +65,7 @@ STALL_SECONDS = 60.0
 _SHRINKING = "cannot be judged: it is being stopped, or has more allocations than its count"
 _ENDANGERED = "cannot be judged: it waits for a new allocation, as after a crash, and the drain may take its place away"
 _COLLISION = "another job may get the same room at the same moment, and its deployment keeps Nomad from trying again"
+_STRANDED = "it waits for a new allocation, as after a crash, and only this client has a place for it"
 _BATCH = "is batch work, for which the drain waits; what still runs at the drain's deadline is killed"
 _SYSTEM = "is a system job, whose allocation stops and does not move"
 
@@ -78,9 +79,7 @@ def forecast_drain(layout: Layout) -> list[Forecast]:
     shrinking = {each.job for each in layout.leaving if (each.job, each.task_group) not in known}
     of_groups = [Forecast(job, Outcome.NOT_JUDGED, _SHRINKING) for job in shrinking]
     of_groups += [_judge(moving, move, unrest, shortages.get(moving.demand, "")) for moving in move.moving_groups]
-    for state in find_endangered_returns(layout, move):
-        is_no_outage = state.newest.type != "service" or any(map(layout.is_working, state.elsewhere))
-        of_groups.append(_about(state, Outcome.NOT_JUDGED, _ENDANGERED)._replace(is_sure_to_run=is_no_outage))
+    of_groups += [_judge_return(each, layout) for each in find_endangered_returns(layout, move)]
     forecasts = _worst_of_each_job([*of_groups, *_other_than_services(layout)])
     return sorted(forecasts, key=lambda forecast: (forecast.rank, forecast.job))
 
@@ -143,6 +142,16 @@ def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forec
     # Another drain, or an update that starts again, can also stop the allocations on the other clients.
     is_left_alone = not unrest and (deployment is not None or not moving.state.is_job_outdated)
     return unknown._replace(is_sure_to_run=is_left_alone and (moving.runs_elsewhere or has_place(1)))
+
+
+def _judge_return(endangered: EndangeredReturn, layout: Layout) -> Forecast:
+    state = endangered.state
+    is_down = state.newest.type == "service" and not any(map(layout.is_working, state.elsewhere))
+    if not endangered.is_certain:
+        return _about(state, Outcome.NOT_JUDGED, _ENDANGERED)._replace(is_sure_to_run=not is_down)
+    if is_down:
+        return _about(state, Outcome.DOWN, f"will stay down: {_STRANDED}")
+    return _about(state, Outcome.FEWER_ALLOCATIONS, f"will run with fewer allocations: {_STRANDED}")
 
 
 def _with_place(moving: MovingGroup) -> Forecast:

@@ -82,8 +82,10 @@ def find_move(layout: Layout) -> Move:
     needs = {state: need_of(state) for state in find_groups(layout) if state.variants}
     leaving = [state for state in needs if state.here and state.newest.type == "service" and not state.has_surplus]
     claims = list(find_claims(needs, layout))
-    # A no must not rest on allocations that Nomad is about to take away. An update that fits nowhere takes none away.
-    advancing = {claim.state for claim in claims if claim.demand.possible and not claim.state.is_halted}
+    # A no must not rest on allocations that Nomad is about to take away. An update that is stuck takes none away.
+    blocked = {each.job for each in layout.activity.evaluations if each.status == "blocked"}
+    placeable = {claim.state for claim in claims if claim.demand.possible}
+    advancing = (state for state in placeable if not state.is_halted and state.job not in blocked)
     ending = {allocation.id for state in advancing for allocation in find_replaced(state, layout)}
     rooms = find_rooms(layout, {resource for state in leaving for resource in needs[state]}, ending)
     moving_groups = [examine_group(state, needs[state], layout, rooms) for state in leaving]

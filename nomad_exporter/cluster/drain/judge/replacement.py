@@ -30,8 +30,16 @@ def _is_out_of_touch(state: GroupState) -> bool:
 
 
 def _has_uncertain_canary(state: GroupState) -> bool:
-    # The deployment may fail first, and some versions of Nomad go on counting a canary that a drain has stopped.
-    return sum(map(state.is_canary, state.here)) > count_dropped(state)
+    canaries = sum(map(state.is_canary, state.here)) - count_dropped(state)
+    if not canaries:
+        return False
+    progress = state.progress
+    if progress.is_promoted or progress.has_auto_promote:
+        return True  # The deployment may fail after the promotion, and before the move.
+    # Old versions of Nomad go on counting a canary that has stopped, so they replace only the first one.
+    is_first = canaries == 1 and len(progress.placed_canaries or ()) == progress.desired_canaries
+    # Nomad needs a canary only for an old allocation that is not moving at the same moment.
+    return not is_first or all(map(state.newest.is_version_of, state.elsewhere))
 
 
 def _is_left_behind(state: GroupState) -> bool:

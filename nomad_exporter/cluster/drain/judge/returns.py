@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import NamedTuple
 
 from nomad_exporter.cluster.drain.judge.arithmetic import Demand, count_places
 from nomad_exporter.cluster.drain.judge.claims import fits_beside
@@ -13,7 +14,15 @@ from nomad_exporter.cluster.drain.judge.rooms import find_rooms
 from nomad_exporter.cluster.drain.read.layout import Layout
 
 
-def find_endangered_returns(layout: Layout, move: Move) -> Iterator[GroupState]:
+class EndangeredReturn(NamedTuple):
+    """A waiting task group whose place a drain may take away."""
+
+    state: GroupState
+    is_certain: bool
+    """Whether it is a service for which only the drained client has a place."""
+
+
+def find_endangered_returns(layout: Layout, move: Move) -> Iterator[EndangeredReturn]:
     """Yield the waiting task groups that have a place now, and may have none after the drain.
 
     A task group that must move is left out, because its own forecast counts what it lacks.
@@ -40,5 +49,6 @@ def find_endangered_returns(layout: Layout, move: Move) -> Iterator[GroupState]:
             number = count_places(Demand(state.missing, need, clients, clients), rooms)
             afterwards = Demand(number, need, clients - drained, clients - drained)
             if clients & affected and not fits_beside(afterwards, number, rivals, rooms):
-                yield state
+                will_return = state.newest.type == "service" and state.deployment is None
+                yield EndangeredReturn(state, is_certain=will_return and now.sure == now.possible == drained)
                 break

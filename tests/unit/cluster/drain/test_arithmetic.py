@@ -89,6 +89,13 @@ def test_yes_and_no_hold_for_every_order_and_choice(rooms, groups, doubtful, err
             assert any(result[demands.index(demand)] < demand.count for demand in users)
 
 
+def test_large_rival_fills_only_one_client():
+    groups = [(1, (0, memory), frozenset("ab")) for memory in (4, 6, 1)]
+    demands, free = as_demands(((6, 6),) * 3, groups, frozenset(), 0)
+
+    assert must_fit(demands[0], 1, demands, free)
+
+
 def test_rivals_that_can_fill_only_some_clients_leave_a_yes():
     demands, free = as_demands(((4, 4),) * 3, [(2, (0, 2), frozenset(CLIENTS))] * 2, frozenset(), 0)
 

@@ -60,7 +60,7 @@ def test_answer_names_the_rival_and_not_a_job_that_nomad_has_given_up(cluster):
 @pytest.mark.parametrize(
     ("only_place", "memory", "expected"),
     [
-        ("c1", 1000, {"api": YES, "crashed": UNKNOWN}),
+        ("c1", 1000, {"api": YES, "crashed": NO}),
         ("c2", 2000, {"api": YES, "crashed": UNKNOWN}),
         ("c2", 1000, {"api": YES}),
         ("c2", 5000, {"api": YES}),
@@ -76,7 +76,7 @@ def test_crashed_service_must_keep_the_place_that_it_has(cluster, only_place, me
 
 
 @pytest.mark.parametrize(
-    ("kind", "wait", "reason"), [("service", 0, UNKNOWN), ("batch", MINUTE, UNKNOWN), ("batch", 0, "ok")]
+    ("kind", "wait", "reason"), [("service", 0, NO), ("batch", MINUTE, UNKNOWN), ("batch", 0, "ok")]
 )
 def test_empty_client_may_be_the_only_place_of_a_crashed_job(kind, wait, reason):
     cluster = cluster_with(memory=100)

@@ -29,6 +29,18 @@ def test_promoted_canary_on_the_first_client(clients, status, reason):
     assert reasons(cluster) == {"api": reason}
 
 
+@pytest.mark.parametrize(
+    ("old", "canaries", "progress", "reason"),
+    [("c2", 1, {}, "ok"), ("c1", 1, {}, UNKNOWN), ("c2", 2, {}, UNKNOWN), ("c2", 1, {"AutoPromote": True}, UNKNOWN)],
+)
+def test_canary_that_waits_for_its_promotion(old, canaries, progress, reason):
+    cluster = cluster_with()
+    cluster.put("api", old, old)
+    cluster.update("api", *["c1"] * canaries, group={"Update": {"Canary": canaries}}, progress=progress)
+
+    assert reasons(cluster) == {"api": reason}
+
+
 def test_advice_for_a_lost_canary_is_not_about_room():
     cluster = cluster_with()
     cluster.put("api", "c2")
