@@ -13,7 +13,7 @@ from typing import Generic, NamedTuple, TypeVar
 R = TypeVar("R", bound=Hashable)
 """A resource."""
 
-_MAX_STEPS = 20_000
+_MAX_STEPS = 5000
 """After so many steps, the search for a harmful placement gives up, and assumes that there is one."""
 
 
@@ -62,31 +62,39 @@ def must_fit(demand: Demand[R], number: int, demands: Sequence[Demand[R]], rooms
     That is so if the allocations that can come earlier are too few, or too small, to fill every sure client.
     ``unknown`` is the number of further allocations whose needs are not known. Each of them may fill one client.
     """
+    others = [each for each in demands if each is not demand and not each.possible.isdisjoint(demand.sure)]
+    rivals = [replace(demand, count=number - 1), *others]
+    if _fits_by_sums(demand, rivals, rooms, unknown):
+        return True
+    return not unknown and not _may_fill_all(demand, rivals, rooms)
+
+
+def _fits_by_sums(demand: Demand[R], rivals: Sequence[Demand[R]], rooms: Rooms[R], unknown: int) -> bool:
+    """Return whether the sums of what the rivals need already show that a place is left."""
     # What each sure client can lose, and still take one allocation.
     spare = {
         client: {
             resource: rooms[client][resource].at_least - amount.at_most for resource, amount in demand.need.items()
         }
         for client in demand.sure
+        if _has_room(demand.need, rooms[client])
     }
-    rivals = [replace(demand, count=number - 1)]
-    for other in demands:
-        shared = other.possible & demand.sure
-        if other is demand or not shared:
-            continue
-        if len(shared) > 1:
-            rivals.append(other)
+    if _count_fillable(list(demand.need), spare, rivals) + unknown < len(spare):
+        return True  # With ample room, it does not matter which clients each rival can reach.
+    roaming = []
+    for rival in rivals:
+        shared = rival.possible & spare.keys()
+        if len(shared) != 1:
+            roaming.append(rival)
             continue
         # A rival that can reach only one sure client does the most harm there.
         [client] = shared
         for resource in demand.need:
-            spare[client][resource] -= _total(resource, [other])
+            spare[client][resource] -= _total(resource, [rival])
     left = {client: amounts for client, amounts in spare.items() if min(amounts.values(), default=0) >= 0}
-    if _count_fillable(list(demand.need), left, rivals) + unknown < len(left):
+    if _count_fillable(list(demand.need), left, roaming) + unknown < len(left):
         return True
-    if sum(_outlasts(client, amounts, rivals) for client, amounts in left.items()) > unknown:
-        return True
-    return not unknown and not _may_fill_all(left, rivals)
+    return sum(_outlasts(client, amounts, roaming) for client, amounts in left.items()) > unknown
 
 
 def _total(resource: R, demands: Sequence[Demand[R]]) -> int:
@@ -111,31 +119,48 @@ def _outlasts(client: str, spare: Mapping[R, int], rivals: Sequence[Demand[R]]) 
     return all(_total(resource, arriving) <= amount for resource, amount in spare.items())
 
 
-def _may_fill_all(spare: Mapping[str, Mapping[R, int]], rivals: Sequence[Demand[R]]) -> bool:
-    """Return whether the rivals can be shared out so that each client loses more than is spare.
+def _may_fill_all(demand: Demand[R], rivals: Sequence[Demand[R]], rooms: Rooms[R]) -> bool:
+    """Return whether the rivals can be placed so that no sure client has room for an allocation of the demand.
 
-    Unlike sums, this search knows that an allocation cannot be split, and takes all its resources on one client.
+    Unlike sums, this search knows that an allocation cannot be split, and that it must itself fit on its client.
     """
     steps = 0
     # Each way to fill the clients so far, as the numbers of the allocations of each rival that it leaves over.
     ways = {tuple(rival.count for rival in rivals)}
-    for client, amounts in spare.items():
-        unfinished = [(way, 0, amounts) for way in ways]
+    for client in sorted(demand.sure):
+        unfinished = [(way, 0, rooms[client]) for way in ways]
         ways = set()
         while unfinished:
-            counts, first, free = unfinished.pop()
-            if any(amount < 0 for amount in free.values()):
+            counts, first, room = unfinished.pop()
+            if not _has_room(demand.need, room):
                 ways.add(counts)
                 continue
             steps += len(rivals)
             if steps > _MAX_STEPS:
                 return True
             for position, rival in enumerate(rivals[first:], first):
-                if counts[position] and client in rival.possible:
+                if counts[position] and client in rival.possible and may_fit(rival.need, room):
                     fewer = (*counts[:position], counts[position] - 1, *counts[position + 1 :])
-                    rest = {each: amount - rival.need.get(each, NOTHING).at_most for each, amount in free.items()}
-                    unfinished.append((fewer, position, rest))
+                    unfinished.append((fewer, position, _take(rival.need, room)))
     return bool(ways)
+
+
+def _has_room(need: Mapping[R, Span], room: Mapping[R, Span]) -> bool:
+    """Return whether an allocation certainly fits into a room."""
+    return all(room[resource].at_least >= amount.at_most for resource, amount in need.items())
+
+
+def may_fit(need: Mapping[R, Span], room: Mapping[R, Span]) -> bool:
+    """Return whether an allocation fits into a room at best."""
+    return all(room[resource].at_most >= amount.at_least for resource, amount in need.items())
+
+
+def _take(need: Mapping[R, Span], room: Mapping[R, Span]) -> Mapping[R, Span]:
+    """Return what an allocation leaves of a room."""
+    left = dict(room)
+    for resource, amount in need.items():
+        left[resource] = Span(room[resource].at_least - amount.at_most, room[resource].at_most - amount.at_least)
+    return left
 
 
 def can_overfill(first: Sequence[Demand[R]], second: Sequence[Demand[R]], room: Mapping[R, Span]) -> bool:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from nomad_exporter.cluster.drain.judge.arithmetic import NOTHING, Demand, Rooms, Span, must_fit
+from nomad_exporter.cluster.drain.judge.arithmetic import NOTHING, Demand, Rooms, Span, may_fit, must_fit
 from nomad_exporter.cluster.drain.judge.groups import GroupState
 from nomad_exporter.cluster.drain.judge.needs import Need
 from nomad_exporter.cluster.drain.judge.requirements import requirements_of
@@ -51,9 +51,8 @@ def find_replaced(state: GroupState, layout: Layout) -> list[Allocation]:
     ]
 
 
-def find_claims(needs: Mapping[GroupState, Need], layout: Layout) -> Iterator[Claim]:
-    """Yield the claims of the task groups that have these ``needs``."""
-    rooms = _find_widest_rooms(needs, layout)
+def find_claims(needs: Mapping[GroupState, Need], layout: Layout, rooms: Rooms[Resource]) -> Iterator[Claim]:
+    """Yield the claims of the task groups that have these ``needs``, on the widest ``rooms``."""
     queued = {evaluation.job for evaluation in layout.activity.evaluations}
     # An allocation and its replacement overlap for a moment. That only delays a move, unless a deployment of the moving
     # job keeps Nomad from trying again.
@@ -100,7 +99,7 @@ def _may_grow(state: GroupState, now: float, *, is_queued: bool) -> bool:
     return is_queued or state.newest.type not in BATCH_TYPES
 
 
-def _find_widest_rooms(needs: Mapping[GroupState, Need], layout: Layout) -> Rooms[Resource]:
+def find_widest_rooms(needs: Mapping[GroupState, Need], layout: Layout) -> Rooms[Resource]:
     """Return the rooms if all allocations end that may end. Work that does not fit now may fit then."""
     ending = {each.id for each in layout.allocations if each.job_type in BATCH_TYPES or each.job in layout.jobs}
     for state in needs:
@@ -112,11 +111,7 @@ def _find_widest_rooms(needs: Mapping[GroupState, Need], layout: Layout) -> Room
 
 def _find_clients(state: GroupState, need: Need, layout: Layout, rooms: Rooms[Resource]) -> frozenset[str]:
     """Return the IDs of the clients that are not ruled out for an allocation."""
-    roomy = [
-        client
-        for client in layout.others
-        if all(rooms[client.id][resource].at_most >= amount.at_least for resource, amount in need.items())
-    ]
+    roomy = [client for client in layout.others if may_fit(need, rooms[client.id])]
     found: set[str] = set()
     for variant in state.variants:
         requirements = requirements_of(*variant)

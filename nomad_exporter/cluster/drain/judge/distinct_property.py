@@ -34,6 +34,8 @@ def has_free_value(state: GroupState, layout: Layout, constraint: Constraint) ->
         value = values[client.id]
         if value is None or settled[value] >= limit:
             return False
+        if state.has_one_try and unsettled > 1:
+            return None  # If one plan moves several allocations, Nomad can miscount them at the first attempt.
         return True if settled[value] + unsettled <= limit else None
 
     return is_met

@@ -121,7 +121,7 @@ def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forec
     places = count_places(demand, move.rooms)
 
     def has_place(number: int) -> bool:
-        return not hazard and fits_beside(demand, number, rivals, move.rooms)
+        return not hazard and fits_beside(demand, number, rivals, move.widest_rooms)
 
     def loss(verb: str, why: str) -> Forecast:
         if moving.runs_elsewhere or (places and has_place(1)):
@@ -204,7 +204,7 @@ def _describe_lack(moving: MovingGroup, places: int) -> str:
 def _describe_doubt(moving: MovingGroup, move: Move) -> str:
     rivals = move.rivals_of(moving)
     certain = [claim for claim in rivals if claim.is_move and claim.is_size_known]
-    if fits_beside(moving.demand, moving.demand.count, certain, move.rooms):
+    if fits_beside(moving.demand, moving.demand.count, certain, move.widest_rooms):
         jobs = sorted({str(claim.state.job) for claim in rivals if claim not in certain})
         return f"its room may be taken by new allocations of {format_list(jobs)}"
     if moving.doubts:

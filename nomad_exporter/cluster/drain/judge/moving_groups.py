@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.cluster.drain.judge.arithmetic import Demand, Rooms, Span, can_overfill
-from nomad_exporter.cluster.drain.judge.claims import Claim, find_claims, find_replaced
+from nomad_exporter.cluster.drain.judge.claims import Claim, find_claims, find_replaced, find_widest_rooms
 from nomad_exporter.cluster.drain.judge.distinct_property import has_free_value
 from nomad_exporter.cluster.drain.judge.groups import GroupState, Variant, find_groups
 from nomad_exporter.cluster.drain.judge.needs import Need, need_of
@@ -52,6 +52,8 @@ class Move:
     """The needs of all task groups that Nomad may evaluate."""
     claims: Sequence[Claim]
     rooms: Rooms[Resource]
+    widest_rooms: Rooms[Resource]
+    """The rooms that the claims may find. They have the same lower limits as ``rooms``."""
 
     def rivals_of(self, moving: MovingGroup) -> list[Claim]:
         """Return the claims that can take room on which a task group counts."""
@@ -81,7 +83,8 @@ def find_move(layout: Layout) -> Move:
     """Return what a drain of the client would move."""
     needs = {state: need_of(state) for state in find_groups(layout) if state.variants}
     leaving = [state for state in needs if state.here and state.newest.type == "service" and not state.has_surplus]
-    claims = list(find_claims(needs, layout))
+    widest_rooms = find_widest_rooms(needs, layout)
+    claims = list(find_claims(needs, layout, widest_rooms))
     # A no must not rest on allocations that Nomad is about to take away. An update that is stuck takes none away.
     blocked = {each.job for each in layout.activity.evaluations if each.status == "blocked"}
     placeable = {claim.state for claim in claims if claim.demand.possible}
@@ -89,7 +92,7 @@ def find_move(layout: Layout) -> Move:
     ending = {allocation.id for state in advancing for allocation in find_replaced(state, layout)}
     rooms = find_rooms(layout, {resource for state in leaving for resource in needs[state]}, ending)
     moving_groups = [examine_group(state, needs[state], layout, rooms) for state in leaving]
-    return Move(moving_groups=moving_groups, needs=needs, claims=claims, rooms=rooms)
+    return Move(moving_groups=moving_groups, needs=needs, claims=claims, rooms=rooms, widest_rooms=widest_rooms)
 
 
 def examine_group(state: GroupState, need: Need, layout: Layout, rooms: Rooms[Resource]) -> MovingGroup:

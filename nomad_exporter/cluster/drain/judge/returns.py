@@ -45,10 +45,10 @@ def find_endangered_returns(layout: Layout, move: Move) -> Iterator[EndangeredRe
         rivals = [claim for claim in move.claims if claim.state is not state]
         # The doubtful clients are taken as all unsuitable, and then as all suitable. If doubt alone were enough, one
         # crashing job with a CSI volume would stand in the way of every drain in the region.
-        for clients in (now.sure, now.possible):
+        for clients in dict.fromkeys([now.sure, now.possible]):
             number = count_places(Demand(state.missing, need, clients, clients), rooms)
             afterwards = Demand(number, need, clients - drained, clients - drained)
-            if clients & affected and not fits_beside(afterwards, number, rivals, rooms):
+            if clients & affected and not fits_beside(afterwards, number, rivals, move.widest_rooms):
                 will_return = state.newest.type == "service" and state.deployment is None
                 yield EndangeredReturn(state, is_certain=will_return and now.sure == now.possible == drained)
                 break

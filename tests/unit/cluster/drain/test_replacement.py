@@ -112,6 +112,15 @@ def test_update_may_stop_the_other_allocation_during_the_move(status, reason):
     assert reasons(cluster) == {"api": reason}
 
 
+@pytest.mark.parametrize(("status", "reason"), [("failed", UNKNOWN), ("successful", "ok")])
+def test_distinct_property_may_take_a_second_attempt(status, reason):
+    cluster = cluster_with()
+    cluster.put("api", group={"Count": 2})
+    cluster.update("api", "c1", "c1", status=status, **constraint("${node.datacenter}", "distinct_property", "2"))
+
+    assert reasons(cluster) == {"api": reason}
+
+
 def test_drain_starts_an_update_again_whose_deployment_was_collected():
     cluster = cluster_with()
     cluster.put("api", "c2")[0]["TaskGroup"] = "worker"
