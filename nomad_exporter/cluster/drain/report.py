@@ -89,7 +89,8 @@ def report_drain(region: RegionKey, layout: Layout) -> DrainReport:
         answer = answer._replace(state=CheckState.UNKNOWN, reason=Outcome.NOT_JUDGED, remedy=_JUDGE_BY_HAND)
     opening = _OPENINGS[answer.state].format(client=client)
     if not layout.leaving:
-        opening = f"No service runs on {client}, but {unrest}." if unrest else f"No service runs on {client}."
+        objection = unrest or ("" if answer.ok else "a drain may harm other work")
+        opening = f"No service runs on {client}, but {objection}." if objection else f"No service runs on {client}."
     namespaces = sorted(map(shown, {allocation.namespace for allocation in layout.allocations}))
     sentences = [opening, _count_outcomes(forecasts), _describe_coverage(namespaces)]
     details = {"node_id": layout.drained.id, "namespaces": namespaces}

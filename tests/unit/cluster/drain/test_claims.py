@@ -83,7 +83,10 @@ def test_empty_client_may_be_the_only_place_of_a_crashed_job(kind, wait, reason)
     cluster.put("crashed", kind=kind, group={"Count": 1})
     cluster.evaluate("crashed", "pending", Type=kind, Wait=wait)
 
-    assert cluster.ask().answer.reason == reason
+    answer = cluster.ask().answer
+
+    assert answer.reason == reason
+    assert ("but a drain may harm other work" in answer.message) != answer.ok
 
 
 @pytest.mark.parametrize(("memory", "reason"), [(100, UNKNOWN), (4096, "ok")])
