@@ -28,6 +28,7 @@ class Cluster:
         self.allocations = list(allocations)
         self.jobs = {(job["Namespace"], job["ID"]): job for job in jobs}
         self.old_versions = []
+        self.crashed_on_drained = []
         self.deployments = []
         self.evaluations = []
         self.namespaces = [{"Name": "default"}]
@@ -119,7 +120,7 @@ class Cluster:
             return json_reply({"Versions": [job, *(each for each in self.old_versions if each["ID"] == job["ID"])]})
         lists = {
             "nodes": list(self.nodes.values()),
-            "allocations": self.allocations,
+            "allocations": self.crashed_on_drained if "NodeID" in url.query else self.allocations,
             "deployments": self.deployments,
             "evaluations": self.evaluations,
             "namespaces": self.namespaces,

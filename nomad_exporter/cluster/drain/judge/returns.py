@@ -42,10 +42,12 @@ def find_endangered_returns(layout: Layout, move: Move) -> Iterator[EndangeredRe
     affected = drained.union(*(claim.demand.possible for claim in move.claims if claim.is_move))
     for state, need in needs.items():
         now = examine_group(state, need, undrained, rooms).demand
+        # Nomad has placed the job on the client where it crashed, which settles the doubts about that client.
+        proven = now.possible & drained if state.job in layout.crashed_on_drained else frozenset()
         rivals = [claim for claim in move.claims if claim.state is not state]
         # The doubtful clients are taken as all unsuitable, and then as all suitable. If doubt alone were enough, one
         # crashing job with a CSI volume would stand in the way of every drain in the region.
-        for clients in dict.fromkeys([now.sure, now.possible]):
+        for clients in dict.fromkeys([now.sure | proven, now.possible]):
             number = count_places(Demand(state.missing, need, clients, clients), rooms)
             afterwards = Demand(number, need, clients - drained, clients - drained)
             if clients & affected and not fits_beside(afterwards, number, rivals, move.widest_rooms):

@@ -12,7 +12,14 @@ from msgspec.json import Decoder
 from nomad_exporter.cluster.drain.read.nodes import Cpu, Memory
 from nomad_exporter.cluster.jobs.read.endpoints.allocation_lists import ALLOCATIONS_PATH
 from nomad_exporter.cluster.jobs.read.endpoints.deployments import access_request
-from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, Nanoseconds, escape, job_key, to_seconds
+from nomad_exporter.cluster.jobs.read.endpoints.fields import (
+    Name,
+    Nanoseconds,
+    escape,
+    filter_text,
+    job_key,
+    to_seconds,
+)
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.sizes import MIB
@@ -180,6 +187,20 @@ ALLOCATIONS = JobRequest(
     body_limit=BODY_LIMIT,
     accepts_gzip=True,
 )
+
+_CRASHED_BODY = Decoder(list[OfJob])
+
+
+def crashed_jobs_request(node_id: str) -> JobRequest[frozenset[JobKey]]:
+    """Return the request for the jobs with an allocation that has failed on a client, and has not been replaced."""
+    expression = f'NodeID == "{filter_text(node_id)}" and ClientStatus == "failed" and DesiredStatus == "run"'
+    return JobRequest(
+        f"{ALLOCATIONS_PATH}&filter={escape(expression)}",
+        lambda reply: frozenset(each.job for each in _CRASHED_BODY.decode(reply.body)),
+        Capability.READ_JOB,
+        accepts_gzip=True,
+    )
+
 
 ACCESS_TO_ALL_NAMESPACES = access_request("nomad-exporter-no-such-namespace")
 """A request that is denied unless the token has ``read-job`` through a rule for all namespaces.

@@ -14,6 +14,7 @@ from nomad_exporter.cluster.drain.read.allocations import (
     LASTING_ROLES,
     Allocation,
     OfJob,
+    crashed_jobs_request,
 )
 from nomad_exporter.cluster.drain.read.namespaces import NAMESPACES_WITH_QUOTA
 from nomad_exporter.cluster.drain.read.nodes import Client, client_request
@@ -69,6 +70,8 @@ class Layout:
     allocations: Sequence[Allocation]
     on_drained: Sequence[Allocation]
     """The ``allocations`` on ``drained`` that are not stopping anyway."""
+    crashed_on_drained: frozenset[JobKey] = frozenset()
+    """The jobs with a failed allocation on ``drained``. They are read only if a job returns."""
     jobs: Mapping[JobKey, Sequence[Specification]]
     """The versions of the jobs that are on ``drained``, busy or periodic. They are read only if ``others`` are."""
     namespaces_with_quota: frozenset[str]
@@ -124,10 +127,11 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
         may_try_all_addresses=len(release) < 2 or release >= (1, 8),
     )
     if activity.returning:
-        return _with_details(sessions, layout, nodes.eligible_ids)
-    if layout.leaving:
-        return _with_details(sessions, layout, nodes.eligible_ids - {drained.id})
-    return layout
+        crashed = session.get(crashed_jobs_request(drained.id))
+        if isinstance(crashed, Failure):
+            return crashed
+        return _with_details(sessions, replace(layout, crashed_on_drained=crashed), nodes.eligible_ids)
+    return _with_details(sessions, layout, nodes.eligible_ids - {drained.id}) if layout.leaving else layout
 
 
 def _with_details(sessions: Sequence[JobSession], layout: Layout, node_ids: frozenset[str]) -> Layout | Failure:

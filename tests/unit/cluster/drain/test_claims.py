@@ -89,9 +89,12 @@ def test_empty_client_may_be_the_only_place_of_a_crashed_job(kind, wait, reason)
     assert ("but a drain may harm other work" in answer.message) != answer.ok
 
 
-@pytest.mark.parametrize(("memory", "reason"), [(100, UNKNOWN), (4096, "ok")])
-def test_crashed_job_that_is_not_understood_needs_only_room(memory, reason):
+@pytest.mark.parametrize(
+    ("memory", "was_here", "reason"), [(100, False, UNKNOWN), (4096, False, "ok"), (4096, True, UNKNOWN)]
+)
+def test_job_that_is_not_understood_needs_only_room_if_it_crashed_elsewhere(memory, was_here, reason):
     cluster = cluster_with(memory=memory)
+    cluster.crashed_on_drained = [{"Namespace": "default", "JobID": "crashed"}] if was_here else []
     cluster.put("crashed", group={"Count": 1, "Volumes": {"v": {"Type": "csi"}}})
     cluster.evaluate("crashed", "pending")
 
