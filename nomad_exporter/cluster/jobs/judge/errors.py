@@ -17,7 +17,7 @@ class ErrorRow(NamedTuple):
     """Replaces the advice of the cause."""
 
 
-_RETRY = "After the repair, you can retry each job at once (nomad job eval -force-reschedule JOB)."
+_RETRY = "After the repair, you can retry each service at once (nomad job eval -force-reschedule JOB)."
 
 _OTHER_JOBS = "Tasks that still run can fail within minutes, when their templates give up."
 
