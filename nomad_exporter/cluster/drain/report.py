@@ -82,7 +82,11 @@ def report_drain(region: RegionKey, layout: Layout) -> DrainReport:
     client = layout.drained.name
     answer = Report(client, CheckState.OK, OK_REASON, "", labels={"agent": client, **region_labels(region)})
     unrest = find_unrest(layout)
-    if jobs and not jobs[0].ok:
+    loss = next((job for job in jobs if job.reason is Outcome.FEWER_ALLOCATIONS), None)
+    if loss and jobs[0].reason is Outcome.NOT_JUDGED:
+        # The loss already makes the answer a no. A warning would rule out an outage of the job that is not judged.
+        answer = answer._replace(state=CheckState.CRITICAL, reason=Outcome.DOWN, remedy=loss.remedy)
+    elif jobs and not jobs[0].ok:
         answer = answer._replace(state=jobs[0].state, reason=jobs[0].reason, remedy=jobs[0].remedy)
     elif unrest:
         # Even an empty client may be the place that another drain counts on.

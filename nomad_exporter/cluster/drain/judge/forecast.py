@@ -66,6 +66,7 @@ _SHRINKING = "cannot be judged: it is being stopped, or has more allocations tha
 _ENDANGERED = "cannot be judged: it waits for a new allocation, as after a crash, and the drain may take its place away"
 _COLLISION = "another job may get the same room at the same moment, and its deployment keeps Nomad from trying again"
 _STRANDED = "it waits for a new allocation, as after a crash, and only this client has a place for it"
+_CROWDED = "it waits for a new allocation, as after a crash, and there is no room for both it and the jobs that move"
 _BATCH = "is batch work, for which the drain waits; what still runs at the drain's deadline is killed"
 _SYSTEM = "is a system job, whose allocation stops and does not move"
 
@@ -78,7 +79,9 @@ def forecast_drain(layout: Layout) -> list[Forecast]:
     known = {(moving.state.job, moving.state.name) for moving in move.moving_groups}
     shrinking = {each.job for each in layout.leaving if (each.job, each.task_group) not in known}
     of_groups = [Forecast(job, Outcome.NOT_JUDGED, _SHRINKING) for job in shrinking]
-    of_groups += [_judge(moving, move, unrest, shortages.get(moving.demand, "")) for moving in move.moving_groups]
+    for moving in move.moving_groups:
+        own_unrest = unrest or _find_jam(moving.state, layout)
+        of_groups.append(_judge(moving, move, own_unrest, shortages.get(moving.demand, "")))
     of_groups += [_judge_return(each, layout) for each in find_endangered_returns(layout, move)]
     forecasts = _worst_of_each_job([*of_groups, *_other_than_services(layout)])
     return sorted(forecasts, key=lambda forecast: (forecast.rank, forecast.job))
@@ -98,6 +101,15 @@ def _find_stall(layout: Layout) -> str:
     for each in layout.activity.evaluations:
         if each.type == "service" and each.status == "pending" and layout.activity.now - each.due > STALL_SECONDS:
             return f"the scheduler may be stalled, because an evaluation of {each.job} is overdue"
+    return ""
+
+
+def _find_jam(state: GroupState, layout: Layout) -> str:
+    """Say why Nomad may stop the allocations of a task group late and all at once, or return an empty text."""
+    # Each plan also notes the delayed replacement in the failed allocation, which an ineligible client rejects.
+    has_crashed = state.job in layout.crashed_on_drained and state.job in layout.activity.returning
+    if has_crashed and not layout.drained.eligible:
+        return "it has crashed on this ineligible client, which can hold up its move until Nomad reschedules it"
     return ""
 
 
@@ -147,11 +159,12 @@ def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forec
 def _judge_return(endangered: EndangeredReturn, layout: Layout) -> Forecast:
     state = endangered.state
     is_down = state.newest.type == "service" and not any(map(layout.is_working, state.elsewhere))
-    if not endangered.is_certain:
+    if not endangered.is_certain and not endangered.is_crowded_out:
         return _about(state, Outcome.NOT_JUDGED, _ENDANGERED)._replace(is_sure_to_run=not is_down)
+    verb, why = ("will", _STRANDED) if endangered.is_certain else ("may", _CROWDED)
     if is_down:
-        return _about(state, Outcome.DOWN, f"will stay down: {_STRANDED}")
-    return _about(state, Outcome.FEWER_ALLOCATIONS, f"will run with fewer allocations: {_STRANDED}")
+        return _about(state, Outcome.DOWN, f"{verb} stay down: {why}")
+    return _about(state, Outcome.FEWER_ALLOCATIONS, f"{verb} run with fewer allocations: {why}")
 
 
 def _with_place(moving: MovingGroup) -> Forecast:

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from nomad_exporter.cluster.drain.judge.arithmetic import Demand, count_places
+from nomad_exporter.cluster.drain.judge.arithmetic import Demand, count_places, find_shortages
 from nomad_exporter.cluster.drain.judge.claims import fits_beside
 from nomad_exporter.cluster.drain.judge.groups import GroupState
 from nomad_exporter.cluster.drain.judge.moving_groups import Move, examine_group
-from nomad_exporter.cluster.drain.judge.rooms import find_rooms
+from nomad_exporter.cluster.drain.judge.rooms import Resource, find_rooms
 from nomad_exporter.cluster.drain.read.layout import Layout
 
 
@@ -20,6 +20,8 @@ class EndangeredReturn(NamedTuple):
     state: GroupState
     is_certain: bool
     """Whether it is a service for which only the drained client has a place."""
+    is_crowded_out: bool
+    """Whether the room that it has now cannot take both it and the allocations that move."""
 
 
 def find_endangered_returns(layout: Layout, move: Move) -> Iterator[EndangeredReturn]:
@@ -52,5 +54,13 @@ def find_endangered_returns(layout: Layout, move: Move) -> Iterator[EndangeredRe
             afterwards = Demand(number, need, clients - drained, clients - drained)
             if clients & affected and not fits_beside(afterwards, number, rivals, move.widest_rooms):
                 will_return = state.newest.type == "service" and state.deployment is None
-                yield EndangeredReturn(state, is_certain=will_return and now.sure == now.possible == drained)
+                is_certain = will_return and now.sure == now.possible == drained
+                elsewhere = Demand(1, need, now.sure - drained, now.possible - drained)
+                is_crowded_out = bool(now.sure) and state.deployment is None and _has_shortage(elsewhere, move)
+                yield EndangeredReturn(state, is_certain=is_certain, is_crowded_out=is_crowded_out)
                 break
+
+
+def _has_shortage(returning: Demand[Resource], move: Move) -> bool:
+    demands = [returning, *(moving.demand for moving in move.moving_groups)]
+    return any(returning in users for _, users in find_shortages(demands, move.widest_rooms))

@@ -75,6 +75,27 @@ def test_crashed_service_must_keep_the_place_that_it_has(cluster, only_place, me
     assert reasons(cluster) == expected
 
 
+@pytest.mark.parametrize(("memory", "reason"), [(1096, "ok"), (1097, NO), (5000, "ok")])
+def test_room_that_cannot_take_both_a_crashed_job_and_a_move_is_a_no(memory, reason):
+    cluster = cluster_with()
+    cluster.put("api", "c1", memory=3000)
+    cluster.put("crashed", memory=memory, group={"Count": 1})
+    cluster.evaluate("crashed", "pending")
+
+    assert cluster.ask().answer.reason == reason
+
+
+@pytest.mark.parametrize(("eligibility", "is_judged"), [("eligible", True), ("ineligible", False)])
+def test_crash_on_an_ineligible_client_can_hold_up_the_other_allocations(eligibility, is_judged):
+    cluster = cluster_with()
+    cluster.nodes["id-c1"]["SchedulingEligibility"] = eligibility
+    cluster.put("api", "c1", "c1", group={"Count": 3})
+    cluster.crashed_on_drained = [{"Namespace": "default", "JobID": "api"}]
+    cluster.evaluate("api", "pending")
+
+    assert (reason_of(cluster) != UNKNOWN) == is_judged
+
+
 @pytest.mark.parametrize(
     ("kind", "wait", "reason"), [("service", 0, NO), ("batch", MINUTE, UNKNOWN), ("batch", 0, "ok")]
 )

@@ -66,8 +66,8 @@ def test_each_job_has_a_line_and_the_worst_decides():
     assert by_hand.startswith("  Remedy for default/files: ")
 
 
-@pytest.mark.parametrize(("clients", "reason"), [(["c1"], UNKNOWN), (["c1", "c2"], "fewer_allocations")])
-def test_doubt_outweighs_a_certain_loss_only_if_it_may_be_an_outage(clients, reason):
+@pytest.mark.parametrize(("clients", "reason"), [(["c1"], NO), (["c1", "c2"], "fewer_allocations")])
+def test_certain_loss_is_a_no_that_is_critical_if_a_doubt_may_be_an_outage(clients, reason):
     cluster = cluster_with()
     cluster.put("files", *clients, **volume(Type="csi"))
     cluster.put("web", "c1", "c2", port=443)
