@@ -19,7 +19,7 @@ from nomad_exporter.problems.problem import MAX_NAME_LENGTH, Problem, ProblemKey
 MAX_REASONS = 6
 """The maximum number of errors that a problem names. Each CSI plugin counts as one."""
 
-_KINDS: Mapping[TaskError | None, Kind] = {
+_KINDS: Mapping[TaskError, Kind] = {
     **dict.fromkeys(VAULT_ERRORS, Kind.VAULT_FAILING),
     **dict.fromkeys(REGISTRY_ERRORS, Kind.REGISTRY_FAILING),
     TaskError.CSI_PLUGIN_UNHEALTHY: Kind.CSI_FAILING,

@@ -8,6 +8,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.cluster.drain.read.allocations import Allocation, Lifecycle, Network
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, job_path
+from nomad_exporter.cluster.jobs.read.endpoints.versions import NO_SUCH_JOB
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
@@ -168,6 +169,6 @@ def versions_request(namespace: str, job_id: str) -> JobRequest[list[Specificati
 
 def _decode(reply: Reply) -> list[Specification]:
     # The 404 of a proxy must not make the job disappear.
-    if reply.status == 404 and reply.body.startswith(b"job versions not found"):
+    if reply.status == 404 and reply.body.startswith(NO_SUCH_JOB):
         return []
     return sorted(_BODY.decode(reply.body).versions, key=lambda each: each.version, reverse=True)

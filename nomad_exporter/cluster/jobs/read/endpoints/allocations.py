@@ -221,18 +221,18 @@ def _decode(job: ListedJob, reply: Reply) -> Allocations:
 
 def _images_known_since(entries: Sequence[_EntryWithTasks]) -> Mapping[_TaskVersion, float]:
     """Return the earliest start of each task, or of another task that has downloaded the same image."""
-    states = [
-        (_TaskVersion(entry.task_group, shown(name), entry.job_version), state)
+    starts = [
+        (_TaskVersion(entry.task_group, shown(name), entry.job_version), state.earliest_start, state.images)
         for entry in entries
         for name, state in (entry.task_states or {}).items()
     ]
     by_image: dict[str, float] = defaultdict(lambda: math.inf)
-    for _, state in states:
-        for image in state.images:
-            by_image[image] = min(by_image[image], state.earliest_start)
+    for _, start, images in starts:
+        for image in images:
+            by_image[image] = min(by_image[image], start)
     by_task: dict[_TaskVersion, float] = defaultdict(lambda: math.inf)
-    for task, state in states:
-        by_task[task] = min(by_task[task], state.earliest_start, *(by_image[image] for image in state.images))
+    for task, start, images in starts:
+        by_task[task] = min(by_task[task], start, *(by_image[image] for image in images))
     return by_task
 
 

@@ -13,6 +13,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, escape, filter_text, job_path, shown
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.cluster.jobs.read.endpoints.versions import NO_SUCH_JOB
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_denied
 from nomad_exporter.nomad.failures import Failure
@@ -66,6 +67,6 @@ def _decode_listed(job_id: str, reply: Reply) -> str:
 def _decode_found(namespace: str, reply: Reply) -> str:
     if reply.status == 200:
         return shown(namespace)
-    if not reply.body.startswith(b"job versions not found"):
+    if not reply.body.startswith(NO_SUCH_JOB):
         raise ValueError("the status 404 is not Nomad's")
     return ""

@@ -13,6 +13,9 @@ from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
 
+NO_SUCH_JOB = b"job versions not found"
+"""The beginning of Nomad's own 404 for this endpoint. The 404 of a proxy has another body."""
+
 
 class Version(Struct, frozen=True, kw_only=True, gc=False):
     """A version of a job."""
