@@ -27,7 +27,7 @@ _LOGS_REMOVED = (
     "If Nomad has removed the allocation or its logs, take a newer one (nomad job status), or run the job again."
 )
 
-_AFTER_DRAIN = "You can also make the client that the allocation has left ready and eligible again."
+_AFTER_DRAIN = "You can also make the client ready and eligible again where the allocation ran before."
 
 _OF_PLUGINS = (TaskError.CSI_PLUGIN_UNHEALTHY, TaskError.CSI_PLUGIN_MISSING, TaskError.CSI_PLUGIN_FULL)
 

@@ -29,7 +29,7 @@ START_PATIENCE: Mapping[Cause, float] = {
 """For how many seconds an allocation may wait for one of these causes before it counts as not starting."""
 
 OUTSIDE_WAITS = (Cause.TEMPLATE_WAITING, Cause.VOLUME_WAITING)
-"""The waits that are no part of a job's own work, so that neither a rolling update nor a batch job excuses them."""
+"""The waits for something outside the job. They are reported even during a rolling update, and for batch jobs."""
 
 DEFAULT_START_PATIENCE = DEFAULT_HEALTHY_DEADLINE
 """For how many seconds an allocation may wait for anything else."""

@@ -156,7 +156,7 @@ class Trouble(Struct, frozen=True, kw_only=True, gc=False):
     """The exit code, the signal, the kind of thing for which a template waits, or the ID of a CSI plugin."""
     error: TaskError | None = None
     registry: int | None = None
-    """After a pull that a registry may have failed, a checksum that only tells one registry from another."""
+    """A checksum of the registry's host after a failed pull. None if no pull has failed, or if Docker is at fault."""
     origin: Origin = Origin()
     """After a failure and a replacement, this is the allocation that has failed, because it has the logs."""
     version: int = 0

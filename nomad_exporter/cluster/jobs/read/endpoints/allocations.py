@@ -106,7 +106,7 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     blocker: Blocker | None = None
     """The earlier allocation in the same place for whose end this allocation waits."""
     unprepared_since: float | None = None
-    """Since when no earlier allocation is in the way, if the client has not begun to prepare any task."""
+    """When the client could have begun to prepare the tasks. None if it has begun, or must still wait."""
     client_symptoms: tuple[ClientSymptom, ...] = ()
     """The client symptoms of this allocation and of the earlier allocations in the same place."""
 
@@ -284,7 +284,10 @@ def _failures(allocation: Allocation, *, is_last: bool) -> Iterator[ClientSympto
 
 
 def _unprepared_since(entry: _EntryWithTasks, free_since: float) -> float | None:
-    """Return the field of that name. ``free_since`` is when the earlier allocations in the same place had all ended."""
+    """Return when the client could have begun to prepare the tasks, or None if it has begun or must still wait.
+
+    ``free_since`` is when the earlier allocations in the same place had all ended.
+    """
     if entry.is_unprepared and entry.desired_status == "run" and free_since < math.inf:
         return max(free_since, entry.origin.created)
     return None

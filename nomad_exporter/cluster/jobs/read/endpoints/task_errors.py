@@ -18,7 +18,7 @@ class Classified(NamedTuple):
 
     error: TaskError | None = None
     registry: int | None = None
-    """For a pull that a registry may have failed, a checksum that only tells one registry from another."""
+    """A checksum of the registry's host after a failed pull. None if no pull has failed, or if Docker is at fault."""
 
 
 _Phrases = Sequence[tuple[TaskError | None, Sequence[str]]]
