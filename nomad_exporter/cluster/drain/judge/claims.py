@@ -44,10 +44,13 @@ def fits_beside(demand: Demand[Resource], number: int, claims: Sequence[Claim], 
 
 def find_replaced(state: GroupState, layout: Layout) -> list[Allocation]:
     """Return the allocations on other clients that Nomad may stop and place again."""
+    # If the other allocations have the version of the rollback, it only stops the canaries.
+    regular = [each for each in state.allocations if not state.is_extra(each)]
+    is_at_rest = state.progress.awaits_manual_promotion and not any(map(state.may_update, regular))
     return [
         each
         for each in state.elsewhere
-        if state.may_update(each) or each.is_told_to_move or layout.activity.is_unstable(each)
+        if (state.may_update(each) and not is_at_rest) or each.is_told_to_move or layout.activity.is_unstable(each)
     ]
 
 
@@ -94,7 +97,7 @@ def _may_grow(state: GroupState, now: float, *, is_queued: bool) -> bool:
     periodic = state.newest.periodic
     if periodic:
         launch = next_launch(periodic.crons, periodic.time_zone, now)
-        return periodic.is_enabled and (launch is None or launch <= now + DRAIN_SECONDS)
+        return periodic.enabled and (launch is None or launch <= now + DRAIN_SECONDS)
     # Without an evaluation, what a batch job lacks is work that has ended.
     return is_queued or state.newest.type not in BATCH_TYPES
 

@@ -12,7 +12,7 @@ from nomad_exporter.cluster.drain.judge.arithmetic import Demand, count_places, 
 from nomad_exporter.cluster.drain.judge.claims import fits_beside
 from nomad_exporter.cluster.drain.judge.groups import GroupState
 from nomad_exporter.cluster.drain.judge.moving_groups import Move, MovingGroup, find_move
-from nomad_exporter.cluster.drain.judge.replacement import count_dropped, find_hazard
+from nomad_exporter.cluster.drain.judge.replacement import find_dropped, find_hazard
 from nomad_exporter.cluster.drain.judge.returns import EndangeredReturn, find_endangered_returns
 from nomad_exporter.cluster.drain.judge.rooms import Resource
 from nomad_exporter.cluster.drain.read.allocations import BATCH_TYPES
@@ -140,10 +140,9 @@ def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forec
             return _about(moving.state, Outcome.FEWER_ALLOCATIONS, f"{verb} run with fewer allocations: {why}")
         return _about(moving.state, Outcome.DOWN, f"{'may' if places else verb} be down: {why}")
 
-    deployment = moving.state.deployment
-    if deployment and count_dropped(moving.state):
-        why = f"the client has a canary of its {deployment.status} deployment, which Nomad stops and does not replace"
-        return loss("will", why)._replace(is_caused_by_deployment=True)
+    dropped = find_dropped(moving.state)
+    if dropped.number:
+        return loss("will", dropped.cause)._replace(is_caused_by_deployment=moving.state.is_halted)
     if places < demand.count:
         return loss("will", _describe_lack(moving, places))
     if has_place(demand.count):
@@ -152,7 +151,7 @@ def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forec
         return loss("may", shortage)
     unknown = _about(moving.state, Outcome.NOT_JUDGED, f"cannot be judged: {hazard or _describe_doubt(moving, move)}")
     # Another drain, or an update that starts again, can also stop the allocations on the other clients.
-    is_left_alone = not unrest and (deployment is not None or not moving.state.is_job_outdated)
+    is_left_alone = not unrest and (moving.state.deployment is not None or not moving.state.is_job_outdated)
     return unknown._replace(is_sure_to_run=is_left_alone and (moving.runs_elsewhere or has_place(1)))
 
 
@@ -163,7 +162,7 @@ def _judge_return(endangered: EndangeredReturn, layout: Layout) -> Forecast:
         return _about(state, Outcome.NOT_JUDGED, _ENDANGERED)._replace(is_sure_to_run=not is_down)
     verb, why = ("will", _STRANDED) if endangered.is_certain else ("may", _CROWDED)
     if is_down:
-        return _about(state, Outcome.DOWN, f"{verb} stay down: {why}")
+        return _about(state, Outcome.DOWN, f"{verb} {'be' if state.here else 'stay'} down: {why}")
     return _about(state, Outcome.FEWER_ALLOCATIONS, f"{verb} run with fewer allocations: {why}")
 
 

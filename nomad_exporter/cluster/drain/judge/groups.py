@@ -74,6 +74,12 @@ class GroupState:
         """Whether an allocation stays missing if Nomad does not place its replacement at the first attempt."""
         return self.is_halted or self.progress.awaits_promotion
 
+    @property
+    def is_canary_blocked(self) -> bool:
+        """Whether the running ``deployment`` has found no place for any canary, so that each evaluation tries again."""
+        is_running = self.deployment is not None and self.deployment.status == "running"
+        return is_running and self.progress.awaits_promotion and not self.progress.placed_canaries
+
     def may_update(self, allocation: Allocation) -> bool:
         """Return whether Nomad may replace an allocation with another version, if nobody resumes or promotes."""
         if self.deployment and self.deployment.status == "paused":
@@ -81,8 +87,7 @@ class GroupState:
         if self.rollback and not self.rollback.is_version_of(allocation):
             return True
         # A failed deployment is no obstacle, because the update starts again once Nomad has collected it as garbage.
-        needs_promotion = self.progress.awaits_promotion and not self.progress.has_auto_promote
-        return not needs_promotion and not self.newest.is_version_of(allocation)
+        return not self.progress.awaits_manual_promotion and not self.newest.is_version_of(allocation)
 
     def is_canary(self, allocation: Allocation) -> bool:
         """Return whether the ``deployment`` has placed an allocation as a canary, even if it was promoted since."""

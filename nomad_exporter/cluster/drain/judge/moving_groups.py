@@ -10,8 +10,8 @@ from nomad_exporter.cluster.drain.judge.arithmetic import Demand, Rooms, Span, c
 from nomad_exporter.cluster.drain.judge.claims import Claim, find_claims, find_replaced, find_widest_rooms
 from nomad_exporter.cluster.drain.judge.distinct_property import has_free_value
 from nomad_exporter.cluster.drain.judge.groups import GroupState, Variant, find_groups
-from nomad_exporter.cluster.drain.judge.needs import Need, need_of
-from nomad_exporter.cluster.drain.judge.replacement import count_dropped
+from nomad_exporter.cluster.drain.judge.needs import Need, need_beside_blocked_canary, need_of
+from nomad_exporter.cluster.drain.judge.replacement import find_dropped
 from nomad_exporter.cluster.drain.judge.requirements import Requirement, not_understood, requirements_of
 from nomad_exporter.cluster.drain.judge.rooms import Resource, find_rooms
 from nomad_exporter.cluster.drain.read.layout import Layout
@@ -84,6 +84,7 @@ def find_move(layout: Layout) -> Move:
     needs = {state: need_of(state) for state in find_groups(layout) if state.variants}
     leaving = [state for state in needs if state.here and state.newest.type == "service" and not state.has_surplus]
     widest_rooms = find_widest_rooms(needs, layout)
+    needs |= {state: need_beside_blocked_canary(state, widest_rooms) for state in needs if state.is_canary_blocked}
     claims = list(find_claims(needs, layout, widest_rooms))
     # A no must not rest on allocations that Nomad is about to take away. An update that is stuck takes none away.
     blocked = {each.job for each in layout.activity.evaluations if each.status == "blocked"}
@@ -117,7 +118,7 @@ def examine_group(state: GroupState, need: Need, layout: Layout, rooms: Rooms[Re
     working = [each for each in state.elsewhere if layout.is_working(each) and not state.is_extra(each)]
     return MovingGroup(
         state=state,
-        demand=Demand(len(state.here) - count_dropped(state), need, frozenset(sure), frozenset(possible)),
+        demand=Demand(len(state.here) - find_dropped(state).number, need, frozenset(sure), frozenset(possible)),
         obstacles=obstacles,
         doubts=sorted(doubts),
         steady_here=sum(layout.is_working(each) and not state.may_update(each) for each in state.here),

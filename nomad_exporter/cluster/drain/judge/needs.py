@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
-from nomad_exporter.cluster.drain.judge.arithmetic import NOTHING, Span
+from nomad_exporter.cluster.drain.judge.arithmetic import NOTHING, Rooms, Span, may_fit
 from nomad_exporter.cluster.drain.judge.groups import GroupState, Variant
 from nomad_exporter.cluster.drain.judge.requirements import is_distinct_hosts
 from nomad_exporter.cluster.drain.judge.rooms import (
@@ -29,7 +29,18 @@ _ONE = Span(1, 1)
 
 def need_of(state: GroupState) -> Need:
     """Return the need of one allocation. It leaves out reserved cores, whose MHz depend on the client."""
-    needs = [_need_of_variant(state, variant) for variant in state.variants]
+    return _combine([_need_of_variant(state, variant) for variant in state.variants])
+
+
+def need_beside_blocked_canary(state: GroupState, rooms: Rooms[Resource]) -> Need:
+    """Return the need of one allocation, without the newest version if its canary fits in none of the ``rooms``."""
+    newest, *older = (_need_of_variant(state, variant) for variant in state.variants)
+    if older and not any(may_fit(newest, room) for room in rooms.values()):
+        return _combine(older)
+    return need_of(state)
+
+
+def _combine(needs: Sequence[Need]) -> Need:
     combined = {}
     for resource in dict.fromkeys(resource for need in needs for resource in need):
         amounts = [need.get(resource, NOTHING) for need in needs]

@@ -1,23 +1,41 @@
-"""Why Nomad may not replace an allocation of a service with a working one, however much room there is."""
+"""Why Nomad may not replace an allocation of a service with a working one, although it has a place."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from typing import NamedTuple
 
 from nomad_exporter.cluster.drain.judge.groups import GroupState
 
 
-def count_dropped(state: GroupState) -> int:
-    """Return how many allocations a drain certainly stops without a replacement.
+class Dropped(NamedTuple):
+    """The allocations that a drain certainly stops without a replacement."""
 
-    Nomad does not migrate a canary, even after its promotion. It adds a new one, unless the deployment is halted.
-    """
+    number: int = 0
+    cause: str = ""
+
+
+_BLOCKED = "its deployment finds no place for a canary, and until it does, Nomad replaces no drained allocation"
+
+
+def find_dropped(state: GroupState) -> Dropped:
+    """Return how many allocations on the client the deployment of a task group loses, and why."""
+    # Nomad places the canary first. If that fails, it skips the other placements of the task group.
+    if state.is_canary_blocked and _stays_outdated(state):
+        return Dropped(len(state.here), _BLOCKED)
+    # Nomad does not migrate a canary, even after its promotion. It adds a new one, unless the deployment is halted.
     deployment = state.deployment
     if deployment is None or not deployment.is_halted:
-        return 0
+        return Dropped()
     if deployment.is_active and state.progress.is_promoted:
-        return 0  # Even a paused deployment succeeds as soon as all its allocations are healthy.
-    return sum(map(state.is_canary, state.here))
+        return Dropped()  # Even a paused deployment succeeds as soon as all its allocations are healthy.
+    cause = f"the client has a canary of its {deployment.status} deployment, which Nomad stops and does not replace"
+    return Dropped(sum(map(state.is_canary, state.here)), cause)
+
+
+def _stays_outdated(state: GroupState) -> bool:
+    """Return whether an old allocation does not move. Only for such an allocation does Nomad place a canary."""
+    return not all(map(state.newest.is_version_of, state.elsewhere))
 
 
 def find_hazard(state: GroupState) -> str:
@@ -30,16 +48,15 @@ def _is_out_of_touch(state: GroupState) -> bool:
 
 
 def _has_uncertain_canary(state: GroupState) -> bool:
-    canaries = sum(map(state.is_canary, state.here)) - count_dropped(state)
-    if not canaries:
+    canaries = sum(map(state.is_canary, state.here)) - find_dropped(state).number
+    if canaries <= 0:
         return False
     progress = state.progress
     if progress.is_promoted or progress.has_auto_promote:
         return True  # The deployment may fail after the promotion, and before the move.
     # Old versions of Nomad go on counting a canary that has stopped, so they replace only the first one.
     is_first = canaries == 1 and len(progress.placed_canaries or ()) == progress.desired_canaries
-    # Nomad needs a canary only for an old allocation that is not moving at the same moment.
-    return not is_first or all(map(state.newest.is_version_of, state.elsewhere))
+    return not is_first or not _stays_outdated(state)
 
 
 def _is_left_behind(state: GroupState) -> bool:
@@ -62,6 +79,8 @@ def _gets_unproven_version(state: GroupState) -> bool:
 
 
 def _has_troubled_canaries(state: GroupState) -> bool:
+    if state.is_canary_blocked and len(state.allocations) == 1 and all(group.count == 1 for _, group in state.variants):
+        return False  # While the only old allocation moves, Nomad places no canary.
     # Nomad places canaries first, and drops the migrations if a canary does not fit. New versions also cut all
     # placements down to the count. While canaries wait, no later evaluation makes up for that.
     is_failing = any(each.is_healthy is False for each in state.allocations if state.is_canary(each))

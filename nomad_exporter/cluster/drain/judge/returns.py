@@ -25,28 +25,21 @@ class EndangeredReturn(NamedTuple):
 
 
 def find_endangered_returns(layout: Layout, move: Move) -> Iterator[EndangeredReturn]:
-    """Yield the waiting task groups that have a place now, and may have none after the drain.
-
-    A task group that must move is left out, because its own forecast counts what it lacks.
-    """
+    """Yield the waiting task groups that have a place now, and may have none after the drain."""
     returning = layout.activity.returning
-    moving = {each.state for each in move.moving_groups}
-    needs = {
-        state: need
-        for state, need in move.needs.items()
-        if state.job in returning and state.missing and state not in moving
-    }
+    needs = {state: need for state, need in move.needs.items() if state.job in returning and state.missing}
     if not needs:
         return
     undrained = replace(layout, others=[*layout.others, layout.itself]) if layout.itself else layout
     rooms = find_rooms(undrained, {resource for need in needs.values() for resource in need}, ending=())
+    moving = {each.state for each in move.moving_groups}
     drained = {layout.drained.id}
     affected = drained.union(*(claim.demand.possible for claim in move.claims if claim.is_move))
     for state, need in needs.items():
         now = examine_group(state, need, undrained, rooms).demand
         # Nomad has placed the job on the client where it crashed, which settles the doubts about that client.
         proven = now.possible & drained if state.job in layout.crashed_on_drained else frozenset()
-        rivals = [claim for claim in move.claims if claim.state is not state]
+        rivals = [claim for claim in move.claims if claim.state is not state or (claim.is_move and state in moving)]
         # The doubtful clients are taken as all unsuitable, and then as all suitable. If doubt alone were enough, one
         # crashing job with a CSI volume would stand in the way of every drain in the region.
         for clients in dict.fromkeys([now.sure | proven, now.possible]):
@@ -57,7 +50,9 @@ def find_endangered_returns(layout: Layout, move: Move) -> Iterator[EndangeredRe
                 is_certain = will_return and now.sure == now.possible == drained
                 elsewhere = Demand(1, need, now.sure - drained, now.possible - drained)
                 is_crowded_out = bool(now.sure) and state.deployment is None and _has_shortage(elsewhere, move)
-                yield EndangeredReturn(state, is_certain=is_certain, is_crowded_out=is_crowded_out)
+                # A mere doubt is already in the forecast for a task group that moves.
+                if is_crowded_out or state not in moving:
+                    yield EndangeredReturn(state, is_certain=is_certain, is_crowded_out=is_crowded_out)
                 break
 
 

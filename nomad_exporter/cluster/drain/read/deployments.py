@@ -29,6 +29,11 @@ class Progress(Struct, frozen=True, gc=False, rename="pascal"):
         """Whether the task group needs canaries, and they have not been promoted."""
         return self.desired_canaries > 0 and not self.is_promoted
 
+    @property
+    def awaits_manual_promotion(self) -> bool:
+        """Whether the update goes no further than the canaries until somebody promotes them."""
+        return self.awaits_promotion and not self.has_auto_promote
+
 
 class Deployment(OfJob, frozen=True, kw_only=True):
     """A deployment."""

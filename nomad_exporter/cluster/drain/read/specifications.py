@@ -8,6 +8,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.cluster.drain.read.allocations import Allocation, Lifecycle, Network
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, job_path
+from nomad_exporter.cluster.jobs.read.endpoints.specification import PeriodicBlock
 from nomad_exporter.cluster.jobs.read.endpoints.versions import NO_SUCH_JOB
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
@@ -112,17 +113,6 @@ class Group(Struct, frozen=True, gc=False, rename="pascal"):
         return [*(self.own_networks or ()), *of_tasks]
 
 
-class _Periodic(Struct, frozen=True, gc=False, rename="pascal"):
-    is_enabled: bool = msgspec.field(name="Enabled", default=True)
-    spec: Name = ""
-    specs: list[Name] | None = None
-    time_zone: Name = ""
-
-    @property
-    def crons(self) -> tuple[str, ...]:
-        return (self.spec,) if self.spec else tuple(self.specs or ())
-
-
 class Specification(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
     """A version of a job."""
 
@@ -138,7 +128,7 @@ class Specification(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"
     node_pool: str | None = None
     """None before Nomad 1.6."""
     constraints: list[Constraint] | None = None
-    periodic: _Periodic | None = None
+    periodic: PeriodicBlock | None = None
 
     @property
     def is_on_each_client(self) -> bool:

@@ -85,6 +85,31 @@ def test_room_that_cannot_take_both_a_crashed_job_and_a_move_is_a_no(memory, rea
     assert cluster.ask().answer.reason == reason
 
 
+@pytest.mark.parametrize(("memory", "reason"), [(2048, YES), (2049, NO)])
+def test_job_that_moves_needs_room_for_its_own_crashed_allocation(memory, reason):
+    cluster = cluster_with()
+    cluster.put("api", "c1", memory=memory, group={"Count": 2})
+    cluster.evaluate("api", "pending")
+
+    assert reason_of(cluster) == reason
+
+
+@pytest.mark.parametrize(("memory", "reason"), [(4096, UNKNOWN), (4097, YES)])
+def test_canary_that_fits_nowhere_claims_no_room(cluster, memory, reason):
+    cluster.put("other", "c3")
+    cluster.update("other", memory=memory, group={"Update": {"Canary": 1}})
+
+    assert reason_of(cluster) == reason
+
+
+@pytest.mark.parametrize(("old_version", "reason"), [(0, YES), (-1, UNKNOWN)])
+def test_rollback_before_the_promotion_only_stops_the_canary(cluster, old_version, reason):
+    cluster.put("other", "c3", memory=1200)[0]["JobVersion"] = old_version
+    cluster.update("other", "c3", memory=1200, group={"Update": {"Canary": 1, "AutoRevert": True}})
+
+    assert reason_of(cluster) == reason
+
+
 @pytest.mark.parametrize(("eligibility", "is_judged"), [("eligible", True), ("ineligible", False)])
 def test_crash_on_an_ineligible_client_can_hold_up_the_other_allocations(eligibility, is_judged):
     cluster = cluster_with()

@@ -41,6 +41,24 @@ def test_canary_that_waits_for_its_promotion(old, canaries, progress, reason):
     assert reasons(cluster) == {"api": reason}
 
 
+@pytest.mark.parametrize(
+    ("clients", "job", "reason"),
+    [
+        (["c1", "c2"], {}, "fewer_allocations"),
+        (["c1", "c1"], {}, UNKNOWN),
+        (["c1"], {}, YES),
+        (["c1"], {"memory": 5000}, NO),
+        (["c1"], {"group": {"Count": 2}}, UNKNOWN),
+    ],
+)
+def test_blocked_canary_costs_the_replacement_unless_the_only_allocation_moves(clients, job, reason):
+    cluster = cluster_with()
+    cluster.put("api", *clients, **job)
+    cluster.update("api", memory=9000, group=CANARY)
+
+    assert reasons(cluster) == {"api": reason}
+
+
 def test_advice_for_a_lost_canary_is_not_about_room():
     cluster = cluster_with()
     cluster.put("api", "c2")

@@ -50,20 +50,33 @@ _UNKNOWN_SCHEDULE = Schedule(crons=())
 _UNKNOWN = Specification(_UNKNOWN_SCHEDULE, {}, {}, {})
 
 
-class _Periodic(Struct, rename="pascal"):
+class PeriodicBlock(Struct, frozen=True, gc=False, rename="pascal"):
+    """A ``periodic`` block."""
+
     enabled: bool = True
     prohibit_overlap: bool = False
     spec_type: Name = "cron"
     spec: Name = ""
-    specs: Annotated[list[Name], msgspec.Meta(max_length=CRONS_LIMIT)] | None = None
+    specs: list[Name] | None = None
     time_zone: Name = ""
+
+    @property
+    def crons(self) -> tuple[str, ...]:
+        """The cron expressions. Nomad 1.6.2 has added the list Specs, and the single Spec still takes precedence."""
+        if self.spec_type != "cron":
+            return ()
+        return (self.spec,) if self.spec else tuple(self.specs or ())
+
+
+class _KeptPeriodic(PeriodicBlock, frozen=True):
+    specs: Annotated[list[Name], msgspec.Meta(max_length=CRONS_LIMIT)] | None = None
 
 
 class _SpecificationBody(Struct, rename="pascal"):
     id: Name = msgspec.field(name="ID", default="")
     version: Count = 0
     stable: bool = False
-    periodic: _Periodic | None = None
+    periodic: _KeptPeriodic | None = None
     task_groups: list[GroupBlock] | None = None
 
 
@@ -116,22 +129,12 @@ def _drivers(group: GroupBlock) -> tuple[str, ...]:
     return tuple(sorted({shown(task.driver) for task in group.tasks or () if task.driver}))
 
 
-def _schedule(periodic: _Periodic | None) -> Schedule:
+def _schedule(periodic: PeriodicBlock | None) -> Schedule:
     if periodic is None:
         return _UNKNOWN_SCHEDULE
     return Schedule(
-        crons=_crons(periodic),
+        crons=tuple(map(printable, periodic.crons)),
         time_zone=printable(periodic.time_zone) or "UTC",
         is_enabled=periodic.enabled,
         prohibits_overlap=periodic.prohibit_overlap,
     )
-
-
-def _crons(periodic: _Periodic) -> tuple[str, ...]:
-    if periodic.spec_type != "cron":
-        return ()
-    # Nomad 1.6.2 has added the list Specs. The single Spec still takes precedence.
-    expressions = periodic.specs or []
-    if periodic.spec:
-        expressions = [periodic.spec]
-    return tuple(printable(expression) for expression in expressions)
