@@ -44,7 +44,7 @@ def fits_beside(demand: Demand[Resource], number: int, claims: Sequence[Claim], 
 
 def find_replaced(state: GroupState, layout: Layout) -> list[Allocation]:
     """Return the allocations on other clients that Nomad may stop and place again."""
-    # If the other allocations have the version of the rollback, it only stops the canaries.
+    # If the regular allocations still have the stable version, a rollback only stops the canaries.
     regular = [each for each in state.allocations if not state.is_extra(each)]
     is_at_rest = state.progress.awaits_manual_promotion and not any(map(state.may_update, regular))
     return [

@@ -34,7 +34,7 @@ def find_dropped(state: GroupState) -> Dropped:
 
 
 def _stays_outdated(state: GroupState) -> bool:
-    """Return whether an old allocation does not move. Only for such an allocation does Nomad place a canary."""
+    """Return whether an old allocation stays on another client. Nomad places no canary for one that moves."""
     return not all(map(state.newest.is_version_of, state.elsewhere))
 
 

@@ -69,6 +69,8 @@ class PeriodicBlock(Struct, frozen=True, gc=False, rename="pascal"):
 
 
 class _KeptPeriodic(PeriodicBlock, frozen=True):
+    """A block whose expressions stay in memory between polls, and therefore have a limit."""
+
     specs: Annotated[list[Name], msgspec.Meta(max_length=CRONS_LIMIT)] | None = None
 
 
