@@ -37,7 +37,7 @@ def need_beside_blocked_canary(state: GroupState, rooms: Rooms[Resource]) -> Nee
     newest, *older = (_need_of_variant(state, variant) for variant in state.variants)
     if older and not any(may_fit(newest, room) for room in rooms.values()):
         return _combine(older)
-    return need_of(state)
+    return _combine([newest, *older])
 
 
 def _combine(needs: Sequence[Need]) -> Need:

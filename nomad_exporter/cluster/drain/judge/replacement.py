@@ -19,7 +19,7 @@ _BLOCKED = "its deployment finds no place for a canary, and until it does, Nomad
 
 
 def find_dropped(state: GroupState) -> Dropped:
-    """Return how many allocations on the client the deployment of a task group loses, and why."""
+    """Return how many allocations Nomad will not replace because of the task group's deployment, and why."""
     # Nomad places the canary first. If that fails, it skips the other placements of the task group.
     if state.is_canary_blocked and _stays_outdated(state):
         return Dropped(len(state.here), _BLOCKED)

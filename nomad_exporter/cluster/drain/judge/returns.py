@@ -50,7 +50,7 @@ def find_endangered_returns(layout: Layout, move: Move) -> Iterator[EndangeredRe
                 is_certain = will_return and now.sure == now.possible == drained
                 elsewhere = Demand(1, need, now.sure - drained, now.possible - drained)
                 is_crowded_out = bool(now.sure) and state.deployment is None and _has_shortage(elsewhere, move)
-                # A mere doubt is already in the forecast for a task group that moves.
+                # If a task group moves, its own forecast already says that its place is in doubt.
                 if is_crowded_out or state not in moving:
                     yield EndangeredReturn(state, is_certain=is_certain, is_crowded_out=is_crowded_out)
                 break
