@@ -7,7 +7,7 @@ from functools import partial
 from typing import NamedTuple
 
 from nomad_exporter.cluster.jobs.judge.causes import CAUSES, WhereToLook, advice_about
-from nomad_exporter.cluster.jobs.judge.states import JOB_STATES, JobState
+from nomad_exporter.cluster.jobs.judge.states import JOB_STATES, LOGS_MAY_BE_GONE, JobState
 from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, VAULT_ERRORS, TaskError, Trouble
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
@@ -24,7 +24,7 @@ _COLLECTED = (
 )
 
 _LOGS_REMOVED = (
-    "If Nomad has removed the allocation or its logs, take a newer one (nomad job status), or run the job again."
+    f"{LOGS_MAY_BE_GONE} If they are gone, take a newer allocation (nomad job status), or run the job again."
 )
 
 _AFTER_DRAIN = "You can also make the client ready and eligible again where the allocation ran before."

@@ -6,6 +6,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
+LOGS_MAY_BE_GONE = (
+    "Nomad deletes the logs of ended allocations, by default at once if the client's disk is over 80% full."
+)
+"""Follows each advice to read the logs of an allocation that may have ended."""
+
 
 class Condition(StrEnum):
     """How much of a job is affected, the worst first. The value is the label ``condition`` of ``nomad_job_state``."""
@@ -165,7 +170,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         _BY_COUNTS,
         "A task or a sidecar has failed at least twice, and has not run well since. The state also lasts through the "
         "moments in which the task runs.",
-        "Read the events of the allocation, and the log of the task that fails.",
+        f"Read the events of the allocation, and the log of the task that fails. {LOGS_MAY_BE_GONE}",
         "If a new version is to blame, revert the job.",
     ),
     JobState.NOT_STARTING: StateRow(
@@ -216,7 +221,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         _BY_COUNTS,
         "Allocations did not become healthy when they started, nothing shows that they work by now, and no deployment "
         "is known. Without read-job, a failed deployment looks like this.",
-        "A deployment has probably failed. Read the checks and the logs of the unhealthy allocations.",
+        "A deployment has probably failed. Read the checks and the logs of the unhealthy allocations. "
+        f"{LOGS_MAY_BE_GONE}",
     ),
     JobState.DEPLOYMENT_STUCK: StateRow(
         _BY_COUNTS,
@@ -236,7 +242,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         _FAULTY,
         "A batch job has failed, or a run of a periodic or parameterized job has failed and no later run has "
         "succeeded.",
-        "Read the logs of the failed allocation before Nomad collects it as garbage.",
+        f"Read the logs of the failed allocation soon. {LOGS_MAY_BE_GONE}",
     ),
     JobState.INTERRUPTED: StateRow(
         _FAULTY,

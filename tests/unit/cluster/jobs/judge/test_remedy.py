@@ -1,4 +1,4 @@
-"""The commands in the remedies for jobs have all their arguments."""
+"""The commands in the remedies for jobs have all their arguments, and the advice says why a log may be gone."""
 
 from __future__ import annotations
 
@@ -8,7 +8,10 @@ import pytest
 from msgspec.structs import replace
 
 from nomad_exporter.cluster.jobs.judge.one_job import judge_job
+from nomad_exporter.cluster.jobs.judge.remedy import advice_for
+from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.cluster.jobs.read.troubles import Cause, Trouble
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from tests.support.job_facts import HOUR, NOON, deployment, group, service
 from tests.support.job_reports import PAYMENTS, ask_jobs, region_of
@@ -46,3 +49,11 @@ def test_command_of_a_report_names_the_region(other, query):
     remedy = json.loads(ask_jobs(regions, query).body)["remedy"]
 
     assert remedy.endswith("nomad job status -region=east -namespace=shop payments")
+
+
+@pytest.mark.parametrize("state", [JobState.FAILED, JobState.CRASH_LOOPING, JobState.UNHEALTHY])
+@pytest.mark.parametrize(
+    "trouble", [None, Trouble(cause=Cause.EXITED, group="web", last_failure=NOON)], ids=["no cause", "exit"]
+)
+def test_advice_to_read_a_log_says_once_why_it_may_be_gone(state, trouble):
+    assert advice_for(state, trouble).count("if the client's disk is over 80% full") == 1
