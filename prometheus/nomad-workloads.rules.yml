@@ -1,4 +1,4 @@
-# Rules for Nomad's own telemetry: jobs, tasks, evaluations and the machines of clients.
+# Rules for Nomad's own telemetry: jobs, tasks, evaluations and the machines of agents.
 # To change an alert, use nomad-exporter init --alerts-file.
 #
 # They need the scrape jobs that nomad-exporter init writes, which add the labels agent, nomad_cluster and nomad_region.
@@ -18,6 +18,9 @@
 #   [1h]        NomadTaskOutOfMemory: how long a kill counts. By default, Nomad delays a replacement for up to an hour.
 #   0.05        NomadNodeMemoryLow: the share of the memory that is available.
 #   90          NomadNodeDiskLow: the percentage of the space or of the inodes that is used.
+#   250         NomadServerDiskSlow: the mean milliseconds of a write to the Raft log. A healthy disk needs a few.
+#   0.8         NomadAgentOpenFilesHigh: the share of its limit of open files that an agent uses.
+#   [1h]        NomadServerDiskSlow, NomadAgentOpenFilesHigh: how long the last value holds if the agent reports none.
 #   [7d]        NomadTelemetryMissing: how long the telemetry of a region is missed after its last successful scrape.
 #   [3h]        NomadTelemetryMissing, NomadTelemetryIncomplete: how long they last while no exporter is there.
 #
@@ -498,6 +501,7 @@ groups:
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeMemoryLow'
 
       # Mounted images, such as snaps and CDs, are always full.
+      # Nomad deletes logs from 80 %, but only on the disk of the allocations, and no series says which disk that is.
       - alert: NomadNodeDiskLow
         expr: |
           max by (nomad_cluster, nomad_region, agent, disk) (
@@ -514,8 +518,61 @@ groups:
             is {{ $value | printf "%.0f" }}% full.
           description: >-
             Tasks may fail when the space or the inodes run out. Nomad's scheduler does not consider how full a disk is.
+            If this disk holds the allocations, Nomad deletes the logs of failed allocations at once, by default above 80% of
+            the space or 70% of the inodes.
             First look: `df -h; df -i` on the client.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDiskLow'
+
+  - name: nomad-workloads-agents
+    rules:
+      # Raft times the write to the server's own log under one name on the leader, and under another on a follower.
+      # Both exist with any log store, unlike nomad_raft_boltdb_*. The quantiles cover only ten seconds, and an idle
+      # cluster writes once a minute. The 3m must stay well below the `for`, or one slow write would fire the alert.
+      # A disk that hangs completes no write. So the last mean holds while the server runs, or a hang would end the alert.
+      - alert: NomadServerDiskSlow
+        expr: |
+          last_over_time(
+            max by (nomad_cluster, nomad_region, agent) (
+              rate(nomad_raft_leader_dispatchLog_sum[3m]) / (rate(nomad_raft_leader_dispatchLog_count[3m]) > 0)
+              or rate(nomad_raft_rpc_appendEntries_storeLogs_sum[3m]) / (rate(nomad_raft_rpc_appendEntries_storeLogs_count[3m]) > 0)
+            )[1h:1m]
+          ) > 250
+          and on (nomad_cluster, nomad_region, agent) max_over_time(up{agent!=""}[3m]) == 1
+        for: 10m
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Server {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has a slow disk:
+            a write to its Raft log takes {{ $value | printf "%.0f" }} ms on average.
+          description: >-
+            Every change in the region waits for the disks of the leader and of a majority of the servers. Running tasks
+            are not affected. First look: `iostat -x 5 3` on the server.
+          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadServerDiskSlow'
+
+      # Many programs have these series, but only the targets from the exporter's /sd have both labels.
+      # An agent at its limit cannot open /proc to count its files. The long range keeps that from ending the alert.
+      - alert: NomadAgentOpenFilesHigh
+        expr: |
+          max by (nomad_cluster, nomad_region, agent) (
+            last_over_time(process_open_fds{agent!="", nomad_region!=""}[1h])
+              / last_over_time(process_max_fds{agent!="", nomad_region!=""}[1h])
+          ) > 0.8
+        for: 10m
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            Agent {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} uses
+            {{ $value | humanizePercentage }} of its limit of open files.
+          description: >-
+            At the limit, an agent accepts no new connections, and a client cannot start tasks.
+            First look: `sudo lsof -nP -p "$(systemctl show -p MainPID --value nomad)"` on the agent's machine.
+          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentOpenFilesHigh'
 
   # Otherwise the rules above are silent without a word. If Prometheus scrapes no telemetry at all, nothing fires.
   - name: nomad-workloads-monitoring

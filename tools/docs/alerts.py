@@ -37,6 +37,9 @@ _WAITS = {
 }
 """The seconds before the ``for`` of a rule begins, where the alert's row does not tell them."""
 
+_LATEST_ENDS = {"NomadAllocationsFailing": "4m", "NomadServerDiskSlow": "9m"}
+"""How long an alert can outlast the repair, if a range in its expression delays its end."""
+
 _ALERTS_BY_NEED = {
     "servers": (
         "NomadQuorumLost",
@@ -104,6 +107,8 @@ _ALERTS_BY_NEED = {
         "NomadTaskRestarting",
         "NomadTaskOutOfMemory",
         "NomadEvaluationsWaiting",
+        "NomadServerDiskSlow",
+        "NomadAgentOpenFilesHigh",
     ),
     "telemetry with node metrics": ("NomadNodeMemoryLow", "NomadNodeDiskLow"),
     "telemetry and agent": ("NomadTelemetryMissing", "NomadTelemetryIncomplete"),
@@ -155,8 +160,8 @@ def _awaits_all_clear(rule: Rule) -> bool:
 def _resolves_after(rule: Rule) -> str:
     if _awaits_all_clear(rule):
         return durations.text(SETTLE)
-    if rule["alert"] == "NomadAllocationsFailing":
-        return "up to 4m"
+    if rule["alert"] in _LATEST_ENDS:
+        return f"up to {_LATEST_ENDS[rule['alert']]}"
     return _format_wait(durations.seconds(rule.get("keep_firing_for", "0s")))
 
 

@@ -79,6 +79,8 @@ WITHOUT_PROBLEM = {
     "NomadEvaluationsWaiting": _TELEMETRY,
     "NomadNodeMemoryLow": _TELEMETRY,
     "NomadNodeDiskLow": _TELEMETRY,
+    "NomadServerDiskSlow": _TELEMETRY,
+    "NomadAgentOpenFilesHigh": _TELEMETRY,
     "NomadTelemetryMissing": _TELEMETRY,
     "NomadTelemetryIncomplete": _TELEMETRY,
 }

@@ -99,6 +99,8 @@ NOT_SIMULATED = {
     "NomadEvaluationsWaiting",
     "NomadNodeMemoryLow",
     "NomadNodeDiskLow",
+    "NomadServerDiskSlow",
+    "NomadAgentOpenFilesHigh",
     "NomadTelemetryMissing",
 }
 """Alerts about Nomad's own telemetry that no incident names. promtool tests them with the series of real agents."""

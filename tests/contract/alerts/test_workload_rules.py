@@ -2,6 +2,7 @@
 
 import re
 import shlex
+from itertools import accumulate
 
 import pytest
 
@@ -38,6 +39,7 @@ QUEUED, PENDING, FAILING, RESTARTING, WAITING, MEMORY, DISK, MISSING = (
 UNKNOWN, KILLED, INCOMPLETE = (
     {(f"Nomad{name}", "warning"): 1} for name in ("AllocationsUnknown", "TaskOutOfMemory", "TelemetryIncomplete")
 )
+SLOW_DISK, OPEN_FILES = ({(f"Nomad{name}", "warning"): 1} for name in ("ServerDiskSlow", "AgentOpenFilesHigh"))
 LOST = {("NomadAllocationsLost", "info"): 1}
 
 
@@ -445,10 +447,70 @@ TIMELINES = [
     ),
 ]
 
+
+def raft_writes(role, milliseconds, *, at=0, per_minute=1):
+    """Return a server's series if its writes take the next of these times in each minute. Then Nomad drops them."""
+    recorded = scraped(f"workloads/{role}", "s1")
+    [up] = only(recorded, "^up")
+    [total, count] = only(recorded, "(dispatchLog|appendEntries_storeLogs)_(sum|count)")
+    increases = {total: milliseconds, count: [1] * len(milliseconds)}
+    return {up: steps(1)} | {
+        key: [(None, at), *((per_minute * value, 1) for value in accumulate(values)), *GONE]
+        for key, values in increases.items()
+    }
+
+
+def open_files(*percentages):
+    """Return the series of a client that uses these parts of its limit, each for some minutes."""
+    [limit, used] = only(scraped("workloads/client", "c1"), "process_(max|open)_fds")
+    return {limit: steps(100), used: [(1, START), *percentages]}
+
+
+SLOW_FOR_A_WHILE = [5] * 5 + [1400] * 15 + [5] * 21
+ONE_WARNING = {14: {}, **always(SLOW_DISK, 15, 25), **always({}, 28)}
+SLOW_LEADER = raft_writes("leader", [400] * 15)
+
+EARLY_WARNINGS = [
+    case("slow disk of an idle leader", raft_writes("leader", SLOW_FOR_A_WHILE), ONE_WARNING),
+    case("slow disk of a busy follower", raft_writes("follower", SLOW_FOR_A_WHILE, per_minute=600), ONE_WARNING),
+    case("one slow write raises nothing", raft_writes("leader", [5] * 5 + [50_000] + [5] * 35), always({})),
+    case("many quick writes raise nothing", raft_writes("leader", [200] * 41, per_minute=200), always({})),
+    case(
+        "slow disk is told on time if its summary restarts",
+        {key: [*values[:6], *GONE, *values[1:]] for key, values in without(SLOW_LEADER, "^up").items()}
+        | with_failed_scrape(only(SLOW_LEADER, "^up"), 5),
+        always(SLOW_DISK, 11),
+    ),
+    case(
+        "slow disk is one alert if the leader steps down",
+        SLOW_LEADER | raft_writes("follower", [400] * 27, at=14),
+        always(SLOW_DISK, 11),
+    ),
+    case(
+        "disk that is slow in waves is one alert",
+        raft_writes("leader", ([400] * 14 + [5] * 3) * 3),
+        always(SLOW_DISK, 11),
+    ),
+    case("slow disk that then hangs stays", SLOW_LEADER, always(SLOW_DISK, 11)),
+    case("slow disk ends with its server", ended(SLOW_LEADER, 15, "^up"), {15: SLOW_DISK, **always({}, 24)}),
+    case(
+        "open files near the threshold are one alert",
+        open_files((81, 12), (79, 3), (81, 5), (79, LONG)),
+        {14: {}, **always(OPEN_FILES, 15, 29), **always({}, 30)},
+    ),
+    case("agent that can no longer count its files is told", ended(open_files((90, LONG)), 8), always(OPEN_FILES, 15)),
+    case(
+        "open files of another program raise nothing",
+        renamed(open_files((90, LONG)), ',nomad_region="global"', ""),
+        always({}),
+    ),
+]
+
 ALL = [
     *(each for name, fault in FAULTS.items() for each in situations(name, *fault)),
     *(case(f"{name} raises nothing", series, always({})) for name, series in HARMLESS.items()),
     *TIMELINES,
+    *EARLY_WARNINGS,
 ]
 
 TESTS = {test.name: test for test in ALL}

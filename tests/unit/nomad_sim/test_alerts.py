@@ -25,6 +25,10 @@ def test_only_durations_are_divided() -> None:
     assert speed_up(RULES, 20) == RULES.replace("[2m]", "[6000ms]").replace("90s", "4500ms").replace("1h", "180000ms")
 
 
+def test_range_and_step_of_a_subquery_are_divided() -> None:
+    assert speed_up("up[1h:1m]", 20) == "up[180000ms:3000ms]"
+
+
 def test_every_duration_of_the_rules_is_divided() -> None:
     faster = speed_up("".join(map(production_rules, RULE_FILES)), 10)
 
