@@ -1071,7 +1071,7 @@ groups:
             `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAclOff'
 
-      # A warning comes seven days before the expiry, and a critical alert one day before.
+      # Without the label agent, the alert is about a CA. The exporter decides how early it warns, by the lifetime.
       - alert: NomadCertificateExpiring
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (nomad_internal:cluster_alerts:due{alert="NomadCertificateExpiring", severity="critical"})
@@ -1081,15 +1081,19 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: &certificate_expires >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{kind=~"certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query -}}
+            {{ with printf `nomad_problem_start_timestamp_seconds{kind="certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}`
+            $labels.job $labels.nomad_cluster (or $labels.nomad_region "unknown") $labels.agent | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            The certificate of {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
+            The certificate of {{ or $labels.member $labels.agent "a CA" }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
             {{- end }}
           description: &renew_certificate >-
-            Whoever verifies the certificate cannot connect to this agent after the expiry. Renew the certificate, then run
-            `systemctl reload nomad` on the agent's machine. No restart is needed.
+            {{ with printf `nomad_problem_start_timestamp_seconds{kind="certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}`
+            $labels.job $labels.nomad_cluster (or $labels.nomad_region "unknown") $labels.agent | query -}}
+            {{ . | first | label "remedy" }}
+            {{- else -}}
+            After the expiry, nobody can connect to an agent that depends on this certificate.
+            {{- end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCertificateExpiring'
 
       - alert: NomadCertificateExpiring
@@ -1112,16 +1116,20 @@ groups:
           severity: critical
           alert_source: nomad-exporter
         annotations:
-          summary: &client_certificate_expires >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{kind=~"exporter_certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
+          summary: &exporter_certificate_expires >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{kind="exporter_certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q}`
+            $labels.job $labels.nomad_cluster (or $labels.nomad_region "unknown") | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            The exporter's client certificate for {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
+            The exporter's certificate for {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
             {{- end }}
-          description: &replace_client_certificate >-
-            Agents that verify the certificate reject all polls after the expiry. Replace the files of the certificate and its
-            key. No restart is needed.
+          description: &replace_exporter_certificate >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{kind="exporter_certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q}`
+            $labels.job $labels.nomad_cluster (or $labels.nomad_region "unknown") | query -}}
+            {{ . | first | label "remedy" }}
+            {{- else -}}
+            Replace the files of the certificate and its key. No restart is needed.
+            {{- end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
 
       - alert: NomadExporterCertificateExpiring
@@ -1132,8 +1140,8 @@ groups:
           severity: warning
           alert_source: nomad-exporter
         annotations:
-          summary: *client_certificate_expires
-          description: *replace_client_certificate
+          summary: *exporter_certificate_expires
+          description: *replace_exporter_certificate
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
 
       - alert: NomadExporterTokenExpiring

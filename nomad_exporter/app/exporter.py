@@ -24,6 +24,7 @@ from nomad_exporter.app.warnings import (
     warn_of_required_restart,
 )
 from nomad_exporter.base import logs
+from nomad_exporter.base.certificates import Chain
 from nomad_exporter.cluster.discovery.discoverer import CLIENT_CHANGE_SECONDS, SERVER_CHANGE_SECONDS, Discoverer
 from nomad_exporter.cluster.discovery.discoverer import poll_name as discovery_poll_name
 from nomad_exporter.cluster.discovery.fleet import whole_fleet, without_duplicates
@@ -78,6 +79,7 @@ class Exporter:
     ``dropped_lines`` returns how many lines the log has dropped. ``file_limit`` is the limit of open files of the
     process, and ``max_descriptor`` is the highest file descriptor that polls may use. ``notify`` sends a message to
     systemd. ``on_fleet`` is called for each new fleet, and is told whether healthy clients are polled less often.
+    ``web_chain`` returns the certificates of the exporter's own port.
     """
 
     def __init__(
@@ -86,6 +88,7 @@ class Exporter:
         load_config: LoadConfig,
         *,
         dropped_lines: Callable[[], int] = lambda: 0,
+        web_chain: Callable[[], Chain] = tuple,
         max_descriptor: float = math.inf,
         file_limit: float = math.inf,
         notify: Notify = lambda _: True,
@@ -95,6 +98,7 @@ class Exporter:
     ) -> None:
         self._runtime = runtime
         self._clock = runtime.clock
+        self._web_chain = web_chain
         self._notify = notify
         self._on_fleet = on_fleet
         self._has_reported_ready = False
@@ -349,6 +353,7 @@ class Exporter:
             fleet_state=self._watch.fleet_state,
             discoveries=self._discoveries,
             failed_reloads=self.self_metrics.failed_reloads,
+            web_chain=self._web_chain,
             record_of=self._recorder.record,
             problems_text=self._problems_text,
             pacer=self._pacer if config.has_large_fleet else None,

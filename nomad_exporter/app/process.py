@@ -41,6 +41,7 @@ def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None)
         config,
         load_config,
         dropped_lines=lambda: log.dropped,
+        web_chain=lambda: web.value.chain,
         max_descriptor=files.polls,
         file_limit=files.limit,
         notify=notifier(os.environ),

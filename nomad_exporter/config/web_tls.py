@@ -11,7 +11,15 @@ from typing import Any
 
 from nomad_exporter.config import parsers
 from nomad_exporter.config.yaml import Node
-from nomad_exporter.http_server.tls import CIPHERS, CURVES, TLS13_CIPHERS, ServerTls, TlsError, build_context
+from nomad_exporter.http_server.tls import (
+    CIPHERS,
+    CURVES,
+    TLS13_CIPHERS,
+    ServerContext,
+    ServerTls,
+    TlsError,
+    build_context,
+)
 
 CLIENT_AUTH_TYPES = {
     "NoClientCert": ssl.CERT_NONE,
@@ -28,7 +36,7 @@ _CLIENT_NAME = re.compile(r"(?!(DNS|IP|IP Address|URI|email):)[!-~]+")
 """Visible ASCII, without a prefix such as ``DNS:`` that OpenSSL prints before a name."""
 
 
-def read_context(section: Node, entries: Mapping[str, Node]) -> ssl.SSLContext:
+def read_context(section: Node, entries: Mapping[str, Node]) -> ServerContext:
     """Return the TLS context that the ``entries`` of the ``section`` describe. Raises DocumentError."""
     credentials = {name: _read_credential(entries, name) for name in _CREDENTIALS}
     for name in ("cert", "key"):

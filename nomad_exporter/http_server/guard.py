@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import base64
 import math
-import ssl
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from nomad_exporter.base.certificates import Chain
 from nomad_exporter.base.fingerprints import Fingerprint
 from nomad_exporter.http_server.http import Request, Respond, Response, text
 from nomad_exporter.http_server.passwords import Passwords
+from nomad_exporter.http_server.tls import ServerContext
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,7 +28,7 @@ class RateLimit:
 class WebConfig:
     """The content of a web configuration file. With the defaults, everyone is served over plain HTTP."""
 
-    context: ssl.SSLContext | None = None
+    context: ServerContext | None = None
     """The TLS context, or None for plain HTTP."""
     headers: Mapping[str, str] = field(default_factory=dict)
     """The headers that are added to every response."""
@@ -44,6 +45,11 @@ class WebConfig:
     """Messages to log as errors. The configuration is used nevertheless."""
     warnings: tuple[str, ...] = ()
     """Messages to log as warnings."""
+
+    @property
+    def chain(self) -> Chain:
+        """The certificates that the server presents."""
+        return self.context.chain if self.context else ()
 
 
 class Guard:

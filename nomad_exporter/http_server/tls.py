@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, cast
 
 from nomad_exporter.base import logs
+from nomad_exporter.base.certificates import Chain, read_chain
 from nomad_exporter.base.credential_files import CredentialError, as_file, check_key, load_ca_file, load_key_pair
 from nomad_exporter.http_server.http import serialize_last, text
 
@@ -109,6 +110,8 @@ class ServerContext(ssl.SSLContext):
     sslobject_class = _ServerConnection
     allowed_sans: frozenset[str] = frozenset()
     """A client certificate must have one of these subject alternative names. If empty, any name is allowed."""
+    chain: Chain = ()
+    """The certificates that the server presents."""
 
     def wrap_bio(self, incoming: ssl.MemoryBIO, outgoing: ssl.MemoryBIO, *args: Any, **kwargs: Any) -> ssl.SSLObject:
         connection = super().wrap_bio(incoming, outgoing, *args, **kwargs)
@@ -146,12 +149,13 @@ def _choose_algorithms(context: ssl.SSLContext, tls: ServerTls) -> None:
         context.set_ecdh_curve(tls.curve_preferences)
 
 
-def _load_certificate(context: ssl.SSLContext, tls: ServerTls) -> None:
+def _load_certificate(context: ServerContext, tls: ServerTls) -> None:
     with as_file(tls.cert) as cert_file, as_file(tls.key) as key_file:
         with _blaming("key"):
             check_key(key_file)
         with _blaming("cert"):
             load_key_pair(context, cert_file, key_file)
+        context.chain = read_chain(cert_file.read_bytes())
 
 
 def _verify_clients(context: ServerContext, tls: ServerTls) -> None:

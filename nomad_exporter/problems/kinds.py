@@ -311,6 +311,10 @@ class Kind(Enum):
         Severity.NOTICE, Fault.MONITORING, _JOBS, SymptomGroup.ALONE, wait=NEVER, normal_starts=ANY_NUMBER,
         of_one="not all service checks{place} are monitored", of_several="",
     )
+    CERTIFICATES_NOT_MONITORED = KindRow(
+        Severity.NOTICE, Fault.MONITORING, _NONE, SymptomGroup.ALONE, wait=NEVER, normal_starts=ANY_NUMBER,
+        of_one="certificates for RPC{place} are not monitored", of_several="",
+    )
     # fmt: on
 
     # Every key of a problem has a kind, and an enum's own hash function is written in Python.
@@ -346,5 +350,6 @@ NOT_MONITORED = (
     Kind.NODES_NOT_MONITORED,
     Kind.JOBS_NOT_MONITORED,
     Kind.CHECKS_NOT_MONITORED,
+    Kind.CERTIFICATES_NOT_MONITORED,
 )
 """The notices that limit what "nothing is wrong" means. Whoever reassures must mention them."""

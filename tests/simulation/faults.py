@@ -19,6 +19,7 @@ from nomad_sim.model.state_machine import OVERLOADED
 from nomad_sim.setup import Setup
 from tests.simulation.machines import new_id
 from tests.simulation.watched import WatchedCluster
+from tests.support.certificates import yearly
 from tests.support.clusters import leader
 
 Fault = Callable[[WatchedCluster], AbstractContextManager[None]]
@@ -137,9 +138,9 @@ def failing(watched: WatchedCluster, reason: FailureReason, *names: str) -> Iter
 def expiring(watched: WatchedCluster, name: str, days: float) -> Iterator[None]:
     """Let the certificates at both ends of the connections to an agent expire in some days."""
     host = _setup(watched, name).host
-    watched.connections.certificates[host] = Certificates(days * 86400, days * 86400)
+    watched.connections.certificates[host] = Certificates(yearly(days * 86400), yearly(days * 86400))
     yield
-    watched.connections.certificates[host] = Certificates(90 * 86400, 90 * 86400)
+    watched.connections.certificates[host] = Certificates(yearly(90 * 86400), yearly(90 * 86400))
 
 
 @_fault

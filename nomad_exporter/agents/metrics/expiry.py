@@ -19,14 +19,14 @@ EXPIRY: tuple[Family[Snapshot], ...] = (
         "nomad_agent_certificate_expiry_timestamp_seconds",
         "Expiry time of the agent's certificate.",
         "polls",
-        lambda snapshot: one(snapshot.certificates.peer),
+        lambda snapshot: one(snapshot.certificates.peer_expiry),
         is_essential=True,
     ),
     Family(
         "nomad_exporter_client_certificate_expiry_timestamp_seconds",
         "Expiry time of the client certificate presented to the agent.",
         "polls",
-        lambda snapshot: one(snapshot.certificates.own),
+        lambda snapshot: one(snapshot.certificates.own_expiry),
         is_essential=True,
     ),
     Family(

@@ -19,7 +19,7 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.proxy import connect_to_proxy, open_tunnel
 from nomad_exporter.nomad.client.resolver import resolve
 from nomad_exporter.nomad.client.sockets import connect, remaining
-from nomad_exporter.nomad.client.tls import Certificates, Trust, not_after, unverified_context
+from nomad_exporter.nomad.client.tls import Certificates, Trust, read_certificates, unverified_context
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.statuses import is_at_connection_limit
 
@@ -42,7 +42,7 @@ class Connections(HTTPAdapter):
 
     Between requests, one connection stays open until it expires. Without ``can_keep``, no connection stays open.
 
-    ``trust`` is None without TLS. ``certificates`` has the expiry times of the newest connection's certificates.
+    ``trust`` is None without TLS. ``certificates`` are those of the newest connection.
     ``closures`` is how often the agent has closed an idle connection, as it does when its process ends.
     """
 
@@ -133,16 +133,14 @@ class Connections(HTTPAdapter):
     def read_unverified_certificate(self, deadline: float) -> bool:
         """Record in ``certificates`` when the agent's certificate expires, although it could not be verified.
 
-        Return False if the time ran out at ``deadline``. After any failure, the expiry time is None.
+        Return False if the time ran out at ``deadline``. After any failure, the agent's chain is empty.
         The connection is for the handshake only. It carries no client certificate, token or request.
         """
-        self._record_certificate(None)
         try:
             self._open(unverified_context(), deadline).close()
-        except TimeoutError:
-            return False
-        except Exception:  # noqa: BLE001, S110  # Anything can be wrong with a certificate that could not be verified.
-            pass
+        except Exception as error:  # noqa: BLE001  # Anything can be wrong with a certificate that was not verified.
+            self.certificates = Certificates(own=self.trust.own if self.trust else ())
+            return not isinstance(error, TimeoutError)
         return True
 
     def _request_target(self, url: str) -> str:
@@ -239,12 +237,9 @@ class Connections(HTTPAdapter):
             except CLOSED_ERRORS:
                 raise Dropped from None
         self._track(tls_socket)
-        self._record_certificate(tls_socket.getpeercert(binary_form=True))
+        if self.trust:
+            self.certificates = read_certificates(tls_socket, self.trust)
         return tls_socket
-
-    def _record_certificate(self, peer_certificate: bytes | None) -> None:
-        own_not_after = self.trust.own_not_after if self.trust else None
-        self.certificates = Certificates(not_after(peer_certificate), own_not_after)
 
     def _track(self, sock: socket.socket) -> None:
         """Make a socket known to ``abort``."""

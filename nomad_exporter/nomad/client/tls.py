@@ -1,11 +1,13 @@
-"""TLS material: contexts made from credential files, and expiry times of certificates."""
+"""TLS material: contexts made from credential files, and the certificates of a connection."""
 
 from __future__ import annotations
 
 import ssl
+import sys
 from dataclasses import dataclass
 from pathlib import Path
 
+from nomad_exporter.base.certificates import Chain, read_chain
 from nomad_exporter.base.credential_files import CredentialError, load_ca_file, load_key_pair
 from nomad_exporter.base.fingerprints import Fingerprint, fingerprint
 from nomad_exporter.nomad.agent import Tls
@@ -13,30 +15,23 @@ from nomad_exporter.nomad.agent import Tls
 
 @dataclass(frozen=True, slots=True)
 class Certificates:
-    """Expiry times, in Unix time, of the agent's certificate (``peer``) and of the exporter's (``own``).
+    """The chains of the agent's certificate (``peer``) and of the exporter's client certificate (``own``).
 
-    The agent's certificate counts even if it could not be verified. A time is None if there is no such certificate, or
-    if the certificate cannot be parsed.
+    The agent's certificate counts even if it could not be verified.
     """
 
-    peer: float | None = None
-    own: float | None = None
+    peer: Chain = ()
+    own: Chain = ()
 
+    @property
+    def peer_expiry(self) -> float | None:
+        """When the agent's certificate itself expires, in Unix time."""
+        return self.peer[0].expires if self.peer else None
 
-def not_after(certificate: bytes | None) -> float | None:
-    """Return the expiry time of a PEM or DER certificate, in Unix time, or None if it cannot be parsed."""
-    from cryptography import x509  # Imported here, because the library takes 10 MB and only TLS needs it.
-
-    if not certificate:
-        return None
-    try:
-        if b"-----BEGIN" in certificate:
-            parsed = x509.load_pem_x509_certificate(certificate)
-        else:
-            parsed = x509.load_der_x509_certificate(certificate)
-        return parsed.not_valid_after_utc.timestamp()
-    except (ValueError, x509.InvalidVersion):
-        return None
+    @property
+    def own_expiry(self) -> float | None:
+        """When the exporter's certificate itself expires, in Unix time."""
+        return self.own[0].expires if self.own else None
 
 
 def context(tls: Tls) -> ssl.SSLContext:
@@ -96,10 +91,13 @@ def _files_below(directory: Path) -> list[Path]:
 
 @dataclass(frozen=True, slots=True)
 class Trust:
-    """The loaded TLS files of an agent: the SSL context, and when the exporter's client certificate expires."""
+    """The loaded TLS files of an agent: the SSL context, and the certificates in it."""
 
     context: ssl.SSLContext
-    own_not_after: float | None
+    cas: tuple[bytes, ...]
+    """The trusted CAs, in DER form."""
+    own: Chain
+    """The chain of the exporter's client certificate."""
     files: Fingerprint
     """The state of the files from which the context was loaded."""
 
@@ -114,5 +112,27 @@ def load_trust(tls: Tls, previous: Trust | None = None) -> Trust:
         return previous
     # The context is replaced instead of extended, because a CA cannot be removed from a context.
     ssl_context = context(tls)
-    own_certificate = tls.cert_file.read_bytes() if tls.cert_file else None
-    return Trust(ssl_context, not_after(own_certificate), files)
+    cas = tuple(ssl_context.get_ca_certs(binary_form=True))
+    own = read_chain(tls.cert_file.read_bytes(), cas) if tls.cert_file else ()
+    return Trust(ssl_context, cas, own, files)
+
+
+def read_certificates(connection: ssl.SSLSocket, trust: Trust) -> Certificates:
+    """Return the certificates on which a connection depends, even if the connection was opened without verification."""
+    leaf = connection.getpeercert(binary_form=True) or b""
+    pem = "".join(_chain_of_handshake(connection)) or ssl.DER_cert_to_PEM_cert(leaf)
+    # OpenSSL's chain alone is not enough. It lacks the root on an unverified connection, which is all that is possible
+    # after an expiry. It can also have the old certificate of a CA whose renewed certificate is trusted, too.
+    return Certificates(read_chain(pem.encode(), trust.cas), trust.own)
+
+
+def _chain_of_handshake(connection: ssl.SSLSocket) -> list[str]:
+    """Return the chain that OpenSSL has built, in PEM form, or an empty list if Python does not reveal it."""
+    if sys.version_info >= (3, 13):
+        return [ssl.DER_cert_to_PEM_cert(certificate) for certificate in connection.get_verified_chain()]
+    try:
+        # Older versions have only this private method, and no other way leads to the intermediate CAs of an agent.
+        chain = connection._sslobj.get_verified_chain()  # type: ignore[attr-defined]
+        return [certificate.public_bytes() for certificate in chain]
+    except (AttributeError, TypeError):
+        return []

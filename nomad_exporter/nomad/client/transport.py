@@ -116,7 +116,7 @@ class Transport:
 
     @property
     def certificates(self) -> Certificates:
-        """The expiry times of the certificates of the newest connection."""
+        """The certificates of the newest connection."""
         if self._connections is None:
             return _NO_CERTIFICATES
         return self._connections.certificates

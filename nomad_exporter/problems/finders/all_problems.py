@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from nomad_exporter.problems.finders.access import problems_of_access
 from nomad_exporter.problems.finders.agents import problems_of_agents
 from nomad_exporter.problems.finders.causes import connect_causes
+from nomad_exporter.problems.finders.certificates import problems_of_certificates
 from nomad_exporter.problems.finders.checks import problems_of_checks
 from nomad_exporter.problems.finders.clusters import problems_of_clusters
 from nomad_exporter.problems.finders.coverage import problems_of_coverage
@@ -40,6 +41,7 @@ def _ask_finders(situation: Situation, earlier: Iterable[Problem]) -> Iterator[P
     yield from problems_of_clusters(situation)
     yield from problems_of_servers(situation)
     yield from problems_of_agents(situation)
+    yield from problems_of_certificates(situation)
     yield from problems_of_access(situation)
     yield from problems_of_nodes(situation)
     yield from problems_of_failing_clients(situation)

@@ -13,7 +13,7 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.nomad.token_excess import Excess
-from nomad_exporter.problems.situation.expiry import expiring_certificate, expiring_token
+from nomad_exporter.problems.situation.expiry import Renewal, expiring_token, find_renewals, has_unseen_certificate
 
 
 class ClientProfile(NamedTuple):
@@ -24,8 +24,11 @@ class ClientProfile(NamedTuple):
     token_excess: Excess | None
     token_expiry: float | None
     """When the exporter's token expires, if that is soon."""
-    certificate_expiry: float | None
-    """When the exporter's certificate expires, if that is soon."""
+    exporter_renewals: tuple[Renewal, ...]
+    """What needs renewal in the chain of the exporter's certificate."""
+    ca_renewals: tuple[Renewal, ...]
+    """The client's CA, if that needs renewal."""
+    has_unseen_certificate: bool
 
 
 class AgentsToInspect(NamedTuple):
@@ -46,14 +49,17 @@ def profile_of(evaluation: Evaluation, now: Instant) -> ClientProfile | None:
         return None
     if any(state.failure for state in snapshot.states.values()):
         return None
-    if expiring_certificate(snapshot.certificates.peer, now) is not None:
+    renewals = find_renewals(snapshot.certificates.peer, now)
+    if not all(renewal.is_ca for renewal in renewals):
         return None
     return ClientProfile(
         RegionKey(snapshot.agent.cluster, snapshot.known_region),
         snapshot.acl_enabled,
         snapshot.token_excess,
         expiring_token(snapshot.token, now),
-        expiring_certificate(snapshot.certificates.own, now),
+        find_renewals(snapshot.certificates.own, now),
+        renewals,
+        has_unseen_certificate(snapshot),
     )
 
 

@@ -8,6 +8,7 @@ from typing import Any
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.store import Store
+from nomad_exporter.base.certificates import Chain
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.discovery.cluster import Discovery
 from nomad_exporter.cluster.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_OFF, RegionJobs
@@ -34,6 +35,9 @@ class Knowledge:
 
     failed_reloads: Callable[[], Collection[str]] = tuple
     """Returns the kinds of configuration files whose last reload has failed."""
+
+    web_chain: Callable[[], Chain] = tuple
+    """Returns the certificates of the exporter's own port."""
 
     are_jobs_switched_off: bool = False
     """Whether the user has switched jobs off, rather than not switched them on."""

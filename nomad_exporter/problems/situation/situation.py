@@ -11,6 +11,7 @@ from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry
+from nomad_exporter.base.certificates import Chain
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.discovery.cluster import Discovery
 from nomad_exporter.cluster.jobs.judge.region import RegionJobs
@@ -68,6 +69,9 @@ class Situation:
     discoveries: Sequence[Discovery] = ()
     failed_reloads: Collection[str] = ()
     """The kinds of configuration files whose last reload has failed."""
+
+    web_chain: Chain = ()
+    """The certificates of the exporter's own port."""
 
     fleet_state: FleetState = field(default_factory=FleetState)
     """The verdicts at the last check. Only their timelines are used, which show when a state began."""
@@ -157,6 +161,7 @@ def situation_of_fleet(known: Knowledge, agents: Sequence[Evaluation], now: Inst
         jobs=known.jobs(now),
         discoveries=known.discoveries,
         failed_reloads=known.failed_reloads(),
+        web_chain=known.web_chain(),
     )
 
 

@@ -41,7 +41,8 @@ def find_incidents(ended: Iterable[EndedProblem]) -> list[EndedIncident]:
         if incident:
             incident.effects.append(each)
         else:
-            fault = (problem.kind, problem.region, problem.reason, problem.about.driver)
+            is_of_region = not problem.name
+            fault = (problem.kind, problem.region, is_of_region, problem.reason, problem.about.driver)
             incident = newest.get(fault)
             if incident is None or not _is_further_machine(each, incident):
                 incident = EndedIncident([], [])

@@ -11,11 +11,13 @@ from nomad_exporter.agents.judge.verdict import humanize
 from nomad_exporter.agents.nomad_names import nomad_name
 from nomad_exporter.agents.replication import stored_index
 from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.certificates import Chain
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.nodes.judge.texts import describe_node
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.problems.situation.expiry import has_unseen_certificate
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.machines import ListedNode, Machine
 from nomad_exporter.web.status.stats import Stats, agent_stats
@@ -86,8 +88,11 @@ def agent_facts(snapshot: Snapshot, leader: Snapshot | None, now: Instant) -> Ma
         facts["Last heartbeat"] = _last_heartbeat(answer)
     if leader:
         facts["Entries behind the leader"] = _entries_behind(snapshot, leader)
-    facts["Agent's certificate"] = _expiry(snapshot.certificates.peer, now)
-    facts["Exporter's certificate"] = _expiry(snapshot.certificates.own, now)
+    facts["Agent's certificate"] = _expiry(snapshot.certificates.peer_expiry, now)
+    facts["Agent's CA"] = _first_ca_to_expire(snapshot.certificates.peer, now)
+    if has_unseen_certificate(snapshot):
+        facts["Agent's certificate for RPC"] = "not monitored, because the exporter does not see it"
+    facts["Exporter's certificate"] = _expiry(snapshot.certificates.own_expiry, now)
     if snapshot.token:
         facts["Exporter's token"] = _expiry(snapshot.token.expires, now)
     facts["Newest answers"] = _newest_answers(snapshot, now)
@@ -135,6 +140,11 @@ def _entries_behind(snapshot: Snapshot, leader: Snapshot) -> str:
     if committed is None or stored is None:
         return ""
     return str(max(0, int(committed - stored)))
+
+
+def _first_ca_to_expire(chain: Chain, now: Instant) -> str:
+    ca = min(chain[1:], key=lambda each: each.expires, default=None)
+    return f'"{ca.name}" {_expiry(ca.expires, now)}' if ca else ""
 
 
 def _expiry(expires_at: float | None, now: Instant) -> str:

@@ -48,7 +48,8 @@ def headline(problems: Sequence[Problem], if_fine: str, *, has_several_regions: 
     if first.severity is Severity.UNKNOWN and first.cause:
         # "The state is unknown" helps less than its cause, such as a missing token file. So lead with the cause.
         first = first.cause
-    worst = [problem for problem in faults if problem.kind is first.kind]
+    # One title cannot name both agents and a region, as with the certificates of agents and that of their CA.
+    worst = [problem for problem in faults if problem.kind is first.kind and bool(problem.name) == bool(first.name)]
     causes = _causes_of(worst, problems)
     named = {problem.key for problem in (*worst, *causes)}
     # An effect counts with its cause.

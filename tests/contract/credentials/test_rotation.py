@@ -452,6 +452,10 @@ def test_no_request_fails_during_repeated_rotations(files: Files, ca: trustme.CA
 # Expiry times of certificates.
 
 
+def expiries(wire):
+    return wire.certificates.peer_expiry, wire.certificates.own_expiry
+
+
 def test_expiry_is_unknown_before_the_first_connection(files: Files) -> None:
     with transport(Address("https", LOOPBACK, 1), files.tls) as wire:
         assert wire.certificates == Certificates()
@@ -470,7 +474,7 @@ def test_expiry_of_both_certificates_is_reported(files: Files, ca: trustme.CA) -
     with TlsAgent(server_side(ca, not_after=AGENT_EXPIRY)) as agent, transport(agent.address, files.tls) as wire:
         wire.get(SELF.path, PATIENCE)
 
-        assert wire.certificates == Certificates(AGENT_EXPIRY.timestamp(), CLIENT_EXPIRY.timestamp())
+        assert expiries(wire) == (AGENT_EXPIRY.timestamp(), CLIENT_EXPIRY.timestamp())
 
 
 def test_only_agent_expiry_without_a_client_certificate(files: Files, ca: trustme.CA) -> None:
@@ -481,7 +485,7 @@ def test_only_agent_expiry_without_a_client_certificate(files: Files, ca: trustm
     ):
         wire.get(SELF.path, PATIENCE)
 
-        assert wire.certificates == Certificates(peer=AGENT_EXPIRY.timestamp())
+        assert expiries(wire) == (AGENT_EXPIRY.timestamp(), None)
 
 
 def test_expiry_of_an_unverified_certificate_is_reported(ca: trustme.CA) -> None:
@@ -490,21 +494,21 @@ def test_expiry_of_an_unverified_certificate_is_reported(ca: trustme.CA) -> None
         transport(agent.address, Tls(skip_verify=True)) as wire,
     ):
         assert wire.get(SELF.path, PATIENCE) == ANSWER
-        assert wire.certificates == Certificates(peer=AGENT_EXPIRY.timestamp())
+        assert expiries(wire) == (AGENT_EXPIRY.timestamp(), None)
 
 
 def test_expiry_follows_the_rotation_of_both_certificates(files: Files, ca: trustme.CA) -> None:
     replace_file(files.ca, ca.cert_pem.bytes())
     files.replace_pair(ca.issue_cert("cli.global.nomad", not_after=CLIENT_EXPIRY))
     side = server_side(ca, not_after=AGENT_EXPIRY)
-    later = Certificates(peer=CLIENT_EXPIRY.timestamp(), own=AGENT_EXPIRY.timestamp())
+    later = (CLIENT_EXPIRY.timestamp(), AGENT_EXPIRY.timestamp())
     with TlsAgent(side) as agent, transport(agent.address, files.tls) as wire:
         wire.get(SELF.path, PATIENCE)
         ca.issue_cert(LOOPBACK, not_after=CLIENT_EXPIRY).configure_cert(side)
         files.replace_pair(ca.issue_cert("cli.global.nomad", not_after=AGENT_EXPIRY))
         wire.get(SELF.path, PATIENCE)
 
-        assert wire.certificates == later
+        assert expiries(wire) == later
 
 
 @pytest.mark.parametrize(("age", "expiry"), [(0.0, CLIENT_EXPIRY), (60.0, AGENT_EXPIRY)], ids=["old", "young"])
@@ -519,7 +523,7 @@ def test_renewed_certificate_is_read_once_the_connection_is_old(
         ca.issue_cert(LOOPBACK, not_after=CLIENT_EXPIRY).configure_cert(side)
         wire.get(SELF.path, PATIENCE)
 
-        assert wire.certificates.peer == expiry.timestamp()
+        assert wire.certificates.peer_expiry == expiry.timestamp()
 
 
 def test_incomplete_new_pair_keeps_the_expiry_of_the_old_pair(files: Files, ca: trustme.CA) -> None:
@@ -530,4 +534,4 @@ def test_incomplete_new_pair_keeps_the_expiry_of_the_old_pair(files: Files, ca: 
         replace_file(files.cert, ca.issue_cert("cli.global.nomad", not_after=AGENT_EXPIRY).cert_chain_pems[0].bytes())
         wire.get(SELF.path, PATIENCE)
 
-        assert wire.certificates.own == CLIENT_EXPIRY.timestamp()
+        assert wire.certificates.own_expiry == CLIENT_EXPIRY.timestamp()

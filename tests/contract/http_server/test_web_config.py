@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -216,3 +217,17 @@ def test_start_with_a_file_that_protects_nothing_is_an_error_in_the_log(tmp_path
     error = f"{file} demands neither TLS nor a password: everyone is served"
     assert error in logged
     assert (checked.returncode, checked.stderr) == (0, f"nomad-exporter: {error}\n")
+
+
+def test_expiring_certificate_of_the_port_is_a_problem(exporter, folder, ca):
+    expiring = ca.issue_cert("localhost", "127.0.0.1", not_after=datetime.now(UTC) + timedelta(days=3))
+    expiring.private_key_pem.write_to_path(folder / "server.key")
+    expiring.cert_chain_pems[0].write_to_path(folder / "server.crt")
+
+    def is_reported():
+        with client(folder) as session:
+            return (
+                "certificate of its own port expires" in session.get(f"{exporter.url}/metrics", timeout=PATIENCE).text
+            )
+
+    eventually(is_reported)

@@ -14,6 +14,7 @@ from nomad_exporter.nomad.models import AgentSelf, Autopilot, Members
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Reply, Source
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from tests.support.answers import REFUSED, START, FakeClock, FakeWire, recorded
+from tests.support.certificates import yearly
 
 LEADER = "2.0.5/healthy/s2-leader"
 
@@ -70,9 +71,9 @@ def test_lateness_is_zero_by_default() -> None:
 
 def test_reading_has_certificates_as_of_after_the_poll() -> None:
     wire = FakeWire({SELF.path: REFUSED})
-    wire.certificates = Certificates(peer=1.0, own=2.0)
+    wire.certificates = Certificates(peer=yearly(1.0), own=yearly(2.0))
 
-    assert poll(SELF, wire, FakeClock(), 4.0).certificates == Certificates(peer=1.0, own=2.0)
+    assert poll(SELF, wire, FakeClock(), 4.0).certificates == Certificates(peer=yearly(1.0), own=yearly(2.0))
 
 
 def test_duration_ignores_step_of_wall_clock() -> None:

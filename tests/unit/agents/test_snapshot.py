@@ -20,6 +20,7 @@ from nomad_exporter.nomad.models import Autopilot, Health, Members, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.nomad.stats import Kind
 from tests.support.answers import AGENT, HEALTHY, REFUSED, START, health, self_answer
+from tests.support.certificates import yearly
 
 LEADER = {"nomad.leader": 1}
 
@@ -258,9 +259,9 @@ def test_members_are_kept_while_roles_are_unknown() -> None:
 
 @pytest.mark.parametrize("outcome", [None, REFUSED], ids=["answer", "failure"])
 def test_certificates_come_from_the_newest_reading(outcome: object) -> None:
-    newest = Certificates(peer=2.0, own=3.0)
+    newest = Certificates(peer=yearly(2.0), own=yearly(3.0))
     snapshot = after(
-        structs.replace(reading(SELF), certificates=Certificates(peer=1.0)),
+        structs.replace(reading(SELF), certificates=Certificates(peer=yearly(1.0))),
         structs.replace(reading(HEALTH, outcome), certificates=newest),
     )
 

@@ -300,7 +300,7 @@ def test_ca_added_to_directory_is_trusted(
 
 
 def test_expiry_is_none_without_client_certificate() -> None:
-    assert load_trust(Tls(skip_verify=True)).own_not_after is None
+    assert load_trust(Tls(skip_verify=True)).own == ()
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can switch to a user without permission")

@@ -9,17 +9,19 @@ import threading
 import warnings
 from datetime import UTC, datetime
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import trustme
 
 from nomad_exporter.nomad.agent import Tls
-from nomad_exporter.nomad.client.tls import Certificates
+from nomad_exporter.nomad.client.tls import Certificates, load_trust, read_certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import Mistake
 from nomad_exporter.nomad.sources import SELF
 from tests.support.agents import RecordedAgent, Script, scripted, sending
 from tests.support.answers import recorded
+from tests.support.certificates import ca_until, new_year, years_of
 from tests.support.sentences import UNVERIFIED
 from tests.support.transports import (
     CLOSED,
@@ -62,21 +64,31 @@ def test_skip_verify_sends_request_without_warning(server_context: ServerContext
         assert send_request(address, tls=Tls(skip_verify=True)) == recorded(SERVER)
 
 
-def test_expiry_times_of_both_certificates_are_known(
-    ca: trustme.CA, ca_file: Path, tmp_path: Path, server_context: ServerContext
-) -> None:
-    peer, own = datetime(2040, 1, 1, tzinfo=UTC), datetime(2039, 1, 1, tzinfo=UTC)
+@pytest.mark.parametrize(("root_year", "intermediate_year"), [(2070, 2060), (2020, 2060), (2070, 2020)])
+def test_chains_of_both_ends_are_known_even_after_a_ca_has_expired(tmp_path, root_year, intermediate_year):
+    root = ca_until(root_year)
+    intermediate = ca_until(intermediate_year, name="Intermediate", parent=root)
+    of_agent = intermediate.issue_cert(LOOPBACK, not_after=new_year(2050)).private_key_and_cert_chain_pem
+    of_exporter = root.issue_cert("cli.global.nomad", not_after=new_year(2049)).private_key_and_cert_chain_pem
+    (tmp_path / "agent.pem").write_bytes(of_agent.bytes() + intermediate.cert_pem.bytes())
+    (tmp_path / "cli.pem").write_bytes(of_exporter.bytes())
+    (tmp_path / "ca.pem").write_bytes(root.cert_pem.bytes())
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    ca.issue_cert(LOOPBACK, not_after=peer).configure_cert(context)
-    cert_file = tmp_path / "cli.pem"
-    ca.issue_cert("cli.global.nomad", not_after=own).private_key_and_cert_chain_pem.write_to_path(cert_file)
-    tls = Tls(ca_file=ca_file, cert_file=cert_file, key_file=cert_file)
+    context.load_cert_chain(tmp_path / "agent.pem")
+    tls = Tls(ca_file=tmp_path / "ca.pem", cert_file=tmp_path / "cli.pem", key_file=tmp_path / "cli.pem")
+
     with tls_agent(context) as address, transport(address, tls=tls) as wire:
-        before = wire.certificates
         wire.get(SELF.path, PATIENCE)
 
-    assert before == Certificates()
-    assert wire.certificates == Certificates(peer=peer.timestamp(), own=own.timestamp())
+    assert years_of(wire.certificates.peer) == [2050, intermediate_year, root_year]
+    assert years_of(wire.certificates.own) == [2049, root_year]
+
+
+def test_trusted_ca_is_known_if_python_does_not_reveal_the_chain(ca, ca_file):
+    leaf = ssl.PEM_cert_to_DER_cert(ca.issue_cert(LOOPBACK).cert_chain_pems[0].bytes().decode())
+    connection = SimpleNamespace(getpeercert=lambda **_: leaf, get_verified_chain=list)
+
+    assert len(read_certificates(connection, load_trust(Tls(ca_file=ca_file))).peer) == 2
 
 
 def test_plain_http_has_no_certificates() -> None:

@@ -1,4 +1,4 @@
-"""The problems of certificates, tokens and ACLs."""
+"""The problems of tokens and ACLs."""
 
 from dataclasses import replace
 
@@ -7,13 +7,12 @@ from msgspec import structs
 
 from nomad_exporter.cluster.jobs.subject import JOBS
 from nomad_exporter.cluster.regions.reader import Receipt
-from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.nomad.token_validity import Validity
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead, reading
-from tests.support.situations import findings_of, overview_of, problems_of
+from tests.support.situations import problems_of
 
 HOUR = 3600.0
 DAY = 24 * HOUR
@@ -29,28 +28,6 @@ def token(left, lifetime):
 
 def with_acls(snapshot, *, is_enabled):
     return after_poll(snapshot, SELF, replace(snapshot[SELF].answer, acl_enabled=is_enabled))
-
-
-@pytest.mark.parametrize(
-    ("side", "kind"), [("peer", Kind.CERTIFICATE_EXPIRING), ("own", Kind.EXPORTER_CERTIFICATE_EXPIRING)]
-)
-@pytest.mark.parametrize(("days", "severities"), [(8, []), (6, ["warning"]), (0.9, ["critical"]), (-1, ["critical"])])
-def test_certificate_is_a_warning_for_a_week_and_critical_on_its_last_day(side, kind, days, severities):
-    problems = problems_of(with_c1(certificates=Certificates(**{side: AT.wall + days * DAY})))
-
-    assert [(problem.kind, problem.alert_severity) for problem in problems] == [(kind, each) for each in severities]
-
-
-def test_page_is_critical_while_a_certificate_expires_within_a_day():
-    fleet = with_c1(certificates=Certificates(peer=1_800_003_600.0))
-
-    [finding] = findings_of(fleet)
-
-    assert overview_of(fleet).tone == "bad"
-    assert (finding.fault, finding.summary) == (
-        "clients",
-        "The certificate of c1 needs renewal in default/global: it expires at 2027-01-15 09:00 UTC.",
-    )
 
 
 @pytest.mark.parametrize(
@@ -89,16 +66,8 @@ def test_agents_without_acls_are_a_problem_only_beside_one_with_acls(have_server
     assert [problem.name for problem in problems_of(to_inspect)] == names
 
 
-@pytest.mark.parametrize(
-    "fields",
-    [
-        {"certificates": Certificates(peer=AT.wall)},
-        {"certificates": Certificates(own=AT.wall)},
-        {"token": token(1, HOUR)},
-    ],
-)
-def test_healthy_client_with_an_expiring_credential_is_inspected(fields):
-    fleet = [client("c1"), client("c2"), structs.replace(client("c3"), **fields)]
+def test_healthy_client_with_an_expiring_token_is_inspected():
+    fleet = [client("c1"), client("c2"), structs.replace(client("c3"), token=token(1, HOUR))]
 
     to_inspect = next_state(FleetState(), fleet, {"default"}, AT, THRESHOLDS).to_inspect
 

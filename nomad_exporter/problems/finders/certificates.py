@@ -1,0 +1,140 @@
+"""The problems of certificates that need renewal, and the notice about certificates that the exporter cannot see."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.base.certificates import Certificate
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.cluster.jobs.judge.texts import format_time
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.sources import HEALTH
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.problems.finders.agents import about_agent
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.situation.expiry import Renewal, find_renewals, has_unseen_certificate
+from nomad_exporter.problems.situation.situation import Situation
+from nomad_exporter.problems.traits import Severity
+
+_RENEW_ON_AGENT = Remedy(
+    "Whoever verifies the certificate cannot connect to the agent after the expiry. Renew the certificate, and then "
+    "reload Nomad on the agent's machine. No restart is needed.",
+    "systemctl reload nomad",
+    is_action=True,
+)
+
+_ROTATE_CA = Remedy(
+    "After the expiry, nobody can connect to the agents whose certificates depend on this CA. First add a new CA to "
+    "the CA file of every agent, and of all programs that connect to agents. Then give each of them a certificate "
+    "from the new CA. Reload Nomad after each step."
+)
+
+_RENEW_CLIENT_CERTIFICATE = Remedy(
+    "Agents that verify the certificate reject all polls after the expiry. Replace the files of the certificate and "
+    "its key. No restart is needed."
+)
+
+_RENEW_WEB_CERTIFICATE = Remedy(
+    "Prometheus cannot scrape the exporter after the expiry. Replace the certificate and the key that "
+    "--web.config.file names. No restart is needed."
+)
+
+_UNSEEN = (
+    "Agents use TLS for RPC, but the exporter does not reach them over their own HTTPS port. So it cannot see when "
+    "their certificates expire."
+)
+
+_USE_HTTPS = Remedy(
+    "Monitor the files of the certificates and of the CA in another way. Or set http = true in the block tls of "
+    "these agents, and give the exporter an address with https://."
+)
+
+
+def problems_of_certificates(situation: Situation) -> Iterator[Problem]:
+    """Yield the problems of single agents, and for each region at most one about a CA and one about the exporter."""
+    regions: dict[RegionKey, list[Evaluation]] = defaultdict(list)
+    for evaluation in situation.agents_in_service:
+        regions[situation.region_of(evaluation.snapshot)].append(evaluation)
+    for region, agents in regions.items():
+        yield from _problems_of_region(region, agents, situation)
+
+
+def _problems_of_region(region: RegionKey, agents: Sequence[Evaluation], situation: Situation) -> Iterator[Problem]:
+    now = situation.now
+    dependents: dict[Renewal, str] = {}
+    for evaluation in agents:
+        snapshot = evaluation.snapshot
+        for renewal in find_renewals(snapshot.certificates.peer, _last_seen(evaluation, now)):
+            if renewal.is_ca:
+                dependents.setdefault(renewal, snapshot.agent.name)
+            else:
+                problem = _expiry(Kind.CERTIFICATE_EXPIRING, region, "it", renewal, _RENEW_ON_AGENT, now)
+                yield replace(problem, name=snapshot.agent.name, about=about_agent(snapshot))
+
+    if dependents:
+        first = min(dependents, key=_by_urgency)
+        yield _problem_of_ca(region, first, dependents[first], now)
+
+    yield from _problem_of_exporter(region, agents, {renewal.certificate for renewal in dependents}, situation)
+
+    if any(has_unseen_certificate(evaluation.snapshot) for evaluation in agents):
+        yield Problem(kind=Kind.CERTIFICATES_NOT_MONITORED, region=region, message=_UNSEEN, remedy=_USE_HTTPS)
+
+
+def _last_seen(evaluation: Evaluation, now: Instant) -> Instant:
+    """Return the time at which to judge an agent's certificate. A silent agent may have renewed it unseen."""
+    answered = evaluation.snapshot[HEALTH].answered
+    return answered if answered and evaluation.is_silent else now
+
+
+def _problem_of_ca(region: RegionKey, renewal: Renewal, dependent: str, now: Instant) -> Problem:
+    subject = f'the CA "{renewal.certificate.name}"'
+    problem = _expiry(Kind.CERTIFICATE_EXPIRING, region, subject, renewal, _ROTATE_CA, now)
+    return replace(
+        problem,
+        own_title="a CA of {regions} needs renewal",
+        own_plural_title="CAs of {regions} need renewal",
+        message=f"{problem.message} One of the agents that depend on it is {dependent}.",
+    )
+
+
+def _problem_of_exporter(
+    region: RegionKey, agents: Sequence[Evaluation], reported_cas: set[Certificate], situation: Situation
+) -> Iterator[Problem]:
+    """Yield a problem about the exporter's most urgent certificate, if any needs renewal."""
+    now = situation.now
+    # What a dead agent has last received may have been renewed long ago.
+    client_chains = {each.snapshot.certificates.own for each in agents if not each.is_silent}
+    uses = [(chain, "its client certificate", _RENEW_CLIENT_CERTIFICATE) for chain in client_chains]
+    uses.append((situation.web_chain, "the certificate of its own port", _RENEW_WEB_CERTIFICATE))
+
+    problems: dict[Renewal, Problem] = {}
+    for chain, use, remedy in uses:
+        for renewal in find_renewals(chain, now):
+            if renewal.certificate not in reported_cas:
+                subject = f'the CA "{renewal.certificate.name}" of {use}' if renewal.is_ca else use
+                problems[renewal] = _expiry(Kind.EXPORTER_CERTIFICATE_EXPIRING, region, subject, renewal, remedy, now)
+    if problems:
+        yield problems[min(problems, key=_by_urgency)]
+
+
+def _by_urgency(renewal: Renewal) -> tuple[bool, float]:
+    return not renewal.is_urgent, renewal.certificate.expires
+
+
+def _expiry(kind: Kind, region: RegionKey, subject: str, renewal: Renewal, remedy: Remedy, now: Instant) -> Problem:
+    expires = renewal.certificate.expires
+    verb = "expires" if expires > now.wall else "expired"
+    details = f"{subject} {verb} at {format_time(expires)}."
+    return Problem(
+        kind=kind,
+        own_severity=Severity.CRITICAL if renewal.is_urgent else None,
+        region=region,
+        message=details[0].upper() + details[1:],
+        details=details,
+        remedy=remedy,
+    )

@@ -1,0 +1,170 @@
+"""The problems of certificates and of their CAs."""
+
+from dataclasses import replace
+
+import pytest
+from msgspec import structs
+
+from nomad_exporter.base.certificates import Certificate
+from nomad_exporter.nomad.client.tls import Certificates
+from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.problems.finders.certificates import problems_of_certificates
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
+from nomad_exporter.web.status.facts import agent_facts
+from tests.support.certificates import DAY
+from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead
+from tests.support.situations import findings_of, overview_of, problems_of, situation_of
+
+
+def certificate(days_left, lifetime=365, name="agent"):
+    expires = AT.wall + days_left * DAY
+    return Certificate(name, expires - lifetime * DAY, expires)
+
+
+LEAF = certificate(300)
+OLD_CA = certificate(20, name="Old CA")
+NEW_CA = certificate(360, name="New CA")
+
+
+def having(snapshot, **chains):
+    return structs.replace(snapshot, certificates=Certificates(**chains))
+
+
+def with_c1(**chains):
+    return {**cluster(3), "c1": having(client(), **chains)}
+
+
+def all_with(**chains):
+    return {name: having(snapshot, **chains) for name, snapshot in with_c1().items()}
+
+
+def with_tls(snapshot, *, rpc, http, scheme):
+    agent = replace(snapshot.agent, address=replace(snapshot.agent.address, scheme=scheme))
+    answer = replace(snapshot[SELF].answer, tls_rpc=rpc, tls_http=http)
+    return after_poll(structs.replace(snapshot, agent=agent), SELF, answer)
+
+
+def summaries(fleet, **fields):
+    return [finding.summary for finding in findings_of(fleet, **fields)]
+
+
+@pytest.mark.parametrize(
+    ("side", "kind"), [("peer", Kind.CERTIFICATE_EXPIRING), ("own", Kind.EXPORTER_CERTIFICATE_EXPIRING)]
+)
+@pytest.mark.parametrize(
+    ("chain", "severities"),
+    [
+        pytest.param([certificate(8)], [], id="more than a week"),
+        pytest.param([certificate(6, lifetime=90)], ["warning"], id="last week"),
+        pytest.param([certificate(0.9)], ["critical"], id="last day"),
+        pytest.param([certificate(-1)], ["critical"], id="expired"),
+        pytest.param([certificate(0.049, lifetime=1)], [], id="daily, renewed at the latest time"),
+        pytest.param([certificate(1.6, lifetime=32)], [], id="monthly, renewed at the latest time"),
+        pytest.param([certificate(0.03, lifetime=1)], ["warning"], id="daily, overdue"),
+        pytest.param([certificate(0.01, lifetime=1)], ["critical"], id="daily, long overdue"),
+        pytest.param([LEAF, certificate(31)], [], id="CA with more than 30 days"),
+        pytest.param([LEAF, certificate(29)], ["warning"], id="CA in its last 30 days"),
+        pytest.param([LEAF, certificate(0.9, lifetime=1), NEW_CA], ["critical"], id="CA that ends before its leaf"),
+        pytest.param([certificate(1, 1), certificate(5, 7), NEW_CA], [], id="CA that is renewed with its leaf"),
+        pytest.param([certificate(1, 1), certificate(5, 7)], ["warning"], id="short-lived root"),
+    ],
+)
+def test_severity_follows_the_time_that_is_left(side, kind, chain, severities):
+    problems = problems_of(with_c1(**{side: tuple(chain)}))
+
+    assert [(problem.kind, problem.alert_severity) for problem in problems] == [(kind, each) for each in severities]
+
+
+def test_page_is_critical_while_a_certificate_expires_within_a_day():
+    fleet = with_c1(peer=(Certificate("agent", 0.0, 1_800_003_600.0),))
+
+    [finding] = findings_of(fleet)
+
+    assert overview_of(fleet).tone == "bad"
+    assert (finding.fault, finding.summary) == (
+        "clients",
+        "The certificate of c1 needs renewal in default/global: it expires at 2027-01-15 09:00 UTC.",
+    )
+
+
+def test_shared_ca_is_one_problem_that_names_the_first_to_expire():
+    chain = (certificate(3), OLD_CA, certificate(3, name="Root"))
+
+    [summary] = summaries(all_with(peer=chain, own=chain))
+
+    assert summary.startswith('A CA of default/global needs renewal: the CA "Root" expires at 2027-01-18')
+
+
+def test_certificate_that_expires_before_its_ca_is_a_problem_beside_it():
+    headline = overview_of(with_c1(peer=(certificate(3), OLD_CA))).headline
+
+    assert (headline.main, headline.remarks) == ("The certificate of c1 needs renewal", ["1 more problem"])
+
+
+def test_rotation_names_who_still_depends_on_the_old_ca():
+    fleet = all_with(peer=(LEAF, NEW_CA), own=(LEAF, OLD_CA))
+
+    [of_agent] = problems_of(fleet | {"c1": having(client(), peer=(LEAF, OLD_CA))})
+    [of_exporter] = problems_of(fleet)
+
+    assert of_agent.message.endswith("One of the agents that depend on it is c1.")
+    assert of_exporter.message.startswith('The CA "Old CA" of its client certificate expires')
+
+
+@pytest.mark.parametrize(("days", "named"), [(2, "the certificate of its own port"), (4, "its client certificate")])
+def test_problem_of_the_exporter_names_its_first_certificate_to_expire(days, named):
+    [summary] = summaries(all_with(own=(certificate(3),)), web_chain=(certificate(days),))
+
+    assert f"needs renewal: {named} expires" in summary
+
+
+@pytest.mark.parametrize(("days_left", "count"), [(0.5, 0), (0.03, 1)])
+def test_silence_neither_begins_nor_ends_the_problem_of_a_certificate(days_left, count):
+    c1 = having(dead(client()), peer=(certificate(days_left, lifetime=1),))
+    a_day_later = replace(situation_of({**cluster(3), "c1": c1}), now=AT + DAY)
+
+    assert len(list(problems_of_certificates(a_day_later))) == count
+
+
+@pytest.mark.parametrize(
+    ("rpc", "http", "scheme", "is_unseen"),
+    [
+        pytest.param(True, False, "http", True, id="only RPC"),
+        pytest.param(True, False, "https", True, id="behind a proxy"),
+        pytest.param(True, True, "unix", True, id="task API"),
+        pytest.param(True, True, "https", False, id="HTTPS"),
+        pytest.param(False, False, "http", False, id="no TLS"),
+    ],
+)
+def test_page_says_that_a_certificate_cannot_be_seen(rpc, http, scheme, is_unseen):
+    c1 = with_tls(client(), rpc=rpc, http=http, scheme=scheme)
+
+    overview = overview_of({**cluster(3), "c1": c1})
+
+    assert overview.tone == "ok"
+    assert overview.headline.remarks == ["certificates for RPC are not monitored"] * is_unseen
+    assert ("Agent's certificate for RPC" in agent_facts(c1, None, AT)) is is_unseen
+
+
+def test_facts_of_an_agent_name_its_first_ca_to_expire():
+    facts = agent_facts(having(client(), peer=(certificate(3), NEW_CA, OLD_CA)), None, AT)
+
+    assert facts["Agent's CA"].startswith('"Old CA" expires')
+
+
+@pytest.mark.parametrize(
+    ("change", "inspected"),
+    [
+        pytest.param(lambda each: having(each, peer=(certificate(0),)), {"c1", "c2", "c3"}, id="agent"),
+        pytest.param(lambda each: having(each, peer=(LEAF, OLD_CA)), {"c1", "c2"}, id="CA"),
+        pytest.param(lambda each: having(each, own=(certificate(0),)), {"c1", "c2"}, id="exporter"),
+        pytest.param(lambda each: with_tls(each, rpc=True, http=False, scheme="http"), {"c1", "c2"}, id="unseen"),
+    ],
+)
+def test_one_healthy_client_is_inspected_for_all_that_share_a_problem(change, inspected):
+    fleet = [client("c1"), change(client("c2")), change(client("c3"))]
+
+    to_inspect = next_state(FleetState(), fleet, {"default"}, AT, THRESHOLDS).to_inspect
+
+    assert {snapshot.agent.name for snapshot in to_inspect.snapshots} == inspected
