@@ -7,19 +7,14 @@ from grafana_foundation_sdk.models import units
 from nomad_exporter.problems.kinds import Kind
 from tools.dashboards.board import Board, Row
 from tools.dashboards.minimal import FLAG, MINIMAL_CLIENTS
-from tools.dashboards.panels.frame import ANY_IS_BAD, BELOW
+from tools.dashboards.panels.frame import ANY_IS_BAD
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import SMALL_TEXT, name_tile, problem_tile, tile
 from tools.dashboards.queries import AGENT, CLUSTER_NAME, OF_EXPORTERS, missing
 from tools.dashboards.shared import agents, needs, problems
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
-from tools.dashboards.states import YES_NO, Color
-
-DAY = 86400
-
-CERTIFICATE_STEPS = {BELOW: Color.BAD, DAY: Color.WARNING, 7 * DAY: Color.GOOD}
-"""The colors of the time until a certificate expires, as in the alerts."""
+from tools.dashboards.states import YES_NO
 
 FAILING = f"max by ({AGENT}, source, reason) (nomad_exporter_poll_failing)"
 
@@ -63,13 +58,13 @@ NOW = Row(
         ),
         tile(
             "Certificates expire in",
-            "Time until the first certificate of an agent expires, and the exporter's own certificate for the agents.",
+            "Time until the first certificate of an agent expires, and the exporter's own certificate for the agents. "
+            "CAs are not counted here. The alert NomadCertificateExpiring judges these certificates and their CAs.",
             {
                 "agents": "min(nomad_agent_certificate_expiry_timestamp_seconds) - time()",
                 "exporter": "min(nomad_exporter_client_certificate_expiry_timestamp_seconds) - time()",
             },
             unit=units.Seconds,
-            steps=CERTIFICATE_STEPS,
             needs="an agent that is polled over TLS",
             text_size=SMALL_TEXT,
             has_names=True,  # If one of the metrics is missing, the other value must not seem to stand for both.
