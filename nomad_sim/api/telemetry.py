@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from uuid import UUID, uuid5
 
 from nomad_sim.api.http import ApiRequest, ApiResponse, error_response
-from nomad_sim.model.agents import Agent
+from nomad_sim.model.agents import Agent, Server
 from nomad_sim.model.jobs.specs import TaskKind
 from nomad_sim.model.jobs.state import COMPLETE, DEAD, FAILED, PENDING, RUNNING, Job
 from nomad_sim.model.nodes import DISCONNECTED, DOWN, READY
@@ -25,6 +25,13 @@ MIB = 2**20
 # In MHz and MiB.
 NODE_CPU, NODE_MEMORY = 8000, 16384
 TASK_CPU, TASK_MEMORY = 500, 512
+AGENT_MEMORY = 110
+
+# In milliseconds.
+STORE_TIME, COMMIT_TIME = 2, 5
+
+THROTTLED_SHARE = 0.05
+"""The share of the time in which the hard CPU limit of ``LOAD`` holds its tasks back."""
 
 
 def metrics(world: World, agent: Agent, request: ApiRequest) -> ApiResponse:
@@ -34,6 +41,7 @@ def metrics(world: World, agent: Agent, request: ApiRequest) -> ApiResponse:
     lines = list(_server(world, agent)) if agent.server else []
     if agent.client:
         lines += (*_machine(world, agent, agent.client.allocations), *_tasks(world, agent, agent.client.allocations))
+    lines.append(f"process_resident_memory_bytes {AGENT_MEMORY * MIB}\n")
     blocked = tuple(prefix.replace(".", "_") for prefix in agent.setup.blocked_metrics)
     allowed = (line for line in lines if not line.startswith(blocked))
     return ApiResponse(200, "".join(sorted(allowed)).encode(), "text/plain; version=0.0.4")
@@ -59,6 +67,7 @@ def _server(world: World, agent: Agent) -> Iterator[str]:
         "broker_total_waiting": 0,
     }
     yield from _lines("nomad", queues)
+    yield from _raft_timers(world.server(agent.name))
     if is_leader:
         load = {
             status: sum(node.allocations for node in nodes if node.status == of_node)
@@ -68,6 +77,15 @@ def _server(world: World, agent: Agent) -> Iterator[str]:
         yield from _summary(LOAD, "default", "main", **load)
     for job in jobs:
         yield from _job(job)
+
+
+def _raft_timers(server: Server) -> Iterator[str]:
+    """Yield the timers of a server's role, as if each entry of its log had taken the same time."""
+    of_leader = {"leader_dispatchLog": STORE_TIME, "commitTime": COMMIT_TIME}
+    timers = of_leader if server.is_leader else {"rpc_appendEntries_storeLogs": STORE_TIME}
+    writes = server.raft.last_log_index
+    for name, milliseconds in timers.items():
+        yield from _lines(f"raft_{name}", {"sum": writes * milliseconds, "count": writes})
 
 
 def _jobs(world: World, region: str) -> list[Job]:
@@ -125,8 +143,13 @@ def _machine(world: World, agent: Agent, running: int) -> Iterator[str]:
 
 def _tasks(world: World, agent: Agent, running: int) -> Iterator[str]:
     # Each task uses half of what it has asked for.
-    cpu = {"cpu_allocated": TASK_CPU, "cpu_total_ticks": TASK_CPU // 2}
-    memory = {"memory_allocated": TASK_MEMORY * MIB, "memory_rss": TASK_MEMORY * MIB // 2}
+    throttled = round(1e9 * THROTTLED_SHARE * (world.now - agent.started))
+    cpu = {"cpu_allocated": TASK_CPU, "cpu_total_ticks": TASK_CPU // 2, "cpu_throttled_time": throttled}
+    memory = {
+        "memory_allocated": TASK_MEMORY * MIB,
+        "memory_max_allocated": 2 * TASK_MEMORY * MIB,
+        "memory_rss": TASK_MEMORY * MIB // 2,
+    }
     for number in range(running):
         id_ = str(uuid5(UUID(int=0), f"{agent.setup.id} {number}"))
         yield from _task(LOAD, "default", "main", TaskKind.MAIN, id_, **cpu, **memory)

@@ -19,6 +19,9 @@ FILES = sorted((Path(__file__).parents[2] / "grafana").glob("*.json"))
 WORKLOAD_BOARDS = ("Nomad / Jobs", "Nomad / Node")
 """The dashboards that show Nomad's own telemetry."""
 
+SERVER_TELEMETRY = ("Nomad / Server / Resident memory", "Nomad / Server / Time to store and to commit")
+"""The panels of the other dashboards that show that telemetry."""
+
 GAP = 0.5
 """The value that a tile shows as "Unknown"."""
 

@@ -9,10 +9,15 @@ from prometheus_client.samples import Sample
 
 from tests.support.recordings import FOLDER
 
-METRIC = re.compile(r"\bnomad_(?:nomad|client)_\w+[a-z]\b")
+METRIC = re.compile(r"\bnomad_(?:nomad|client|raft)_\w+[a-z]\b")
 
-NOT_RECORDED = {"nomad_client_allocs_complete", "nomad_client_allocs_memory_usage", "nomad_client_allocs_oom_killed"}
-"""On the recorded client, no task had just ended well or run out of memory, and none had a cgroup of its own."""
+NOT_RECORDED = {
+    "nomad_client_allocs_complete",
+    "nomad_client_allocs_memory_max_allocated",
+    "nomad_client_allocs_memory_usage",
+    "nomad_client_allocs_oom_killed",
+}
+"""On the recorded client, no task had just ended well or run out of memory, and none had memory_max or its own cgroup."""
 
 
 def parse(text: str) -> list[Sample]:
@@ -29,7 +34,11 @@ def recorded(name):
 
 def recorded_labels():
     """Return the names of the labels of each recorded metric."""
-    return {each.name: set(each.labels) for role in ("leader", "client") for each in recorded(f"workloads/{role}")}
+    return {
+        each.name: set(each.labels)
+        for role in ("leader", "follower", "client")
+        for each in recorded(f"workloads/{role}")
+    }
 
 
 def scraped(name, agent):

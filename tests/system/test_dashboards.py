@@ -15,7 +15,17 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from tests.support.dashboards import FILES, WORKLOAD_BOARDS, Query, Variables, expand, load, readings, select_all
+from tests.support.dashboards import (
+    FILES,
+    SERVER_TELEMETRY,
+    WORKLOAD_BOARDS,
+    Query,
+    Variables,
+    expand,
+    load,
+    readings,
+    select_all,
+)
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
 from tests.support.prometheus import Prometheus, Row, scraping
@@ -52,7 +62,11 @@ groups:
 """The record by which dashboards know that rules are loaded, and an alert that fires at once."""
 
 QUERIES = tuple(
-    query for query in readings() if query.board not in WORKLOAD_BOARDS and not query.title.endswith("/ Summary")
+    query
+    for query in readings()
+    if query.board not in WORKLOAD_BOARDS
+    and not query.title.startswith(SERVER_TELEMETRY)
+    and not query.title.endswith("/ Summary")
 )
 
 COUNTS = tuple(query for query in QUERIES if query.title.count(" / ") == 2 and re.search(r"(sum|count)\(", query.expr))

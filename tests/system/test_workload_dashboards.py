@@ -1,11 +1,11 @@
-"""The dashboards Jobs and Node on the demo's own Prometheus, while one job does not fit and another one crashes."""
+"""The panels of Nomad's telemetry on the demo's Prometheus, while one job does not fit and another one crashes."""
 
 import time
 from pathlib import Path
 
 import pytest
 
-from tests.support.dashboards import FILES, WORKLOAD_BOARDS, expand, load, readings, select_all
+from tests.support.dashboards import FILES, SERVER_TELEMETRY, WORKLOAD_BOARDS, expand, load, readings, select_all
 from tests.support.demo import running_demo
 from tests.support.prometheus import Prometheus
 from tests.support.real_tools import require_tool
@@ -13,13 +13,18 @@ from tests.support.waiting import PATIENCE, eventually, eventually_equal
 
 pytestmark = [pytest.mark.full, pytest.mark.alone, pytest.mark.timeout(300)]
 
-QUERIES = {str(each): each for each in readings() if each.board in WORKLOAD_BOARDS and "annotation" not in str(each)}
+QUERIES = {
+    str(each): each
+    for each in readings()
+    if each.title.startswith((*WORKLOAD_BOARDS, *SERVER_TELEMETRY)) and "annotation" not in str(each)
+}
 
 OF_ENDED_RUNS = ("Nomad / Jobs / Periodic jobs / Last success", "Nomad / Jobs / Periodic jobs / Last failure")
 """Queries that have a result only after a minute. contract/test_jobs_dashboard.py tests them without waiting."""
 
 OF_OTHER_FAULTS = (
     *("/ Summary", "Deployments / B", "Deployments / C", "/ Lacking memory"),
+    *("Allocated CPU and memory / C", "Most free memory on one client / B"),
     *(f"Problems over time / {letter}" for letter in "BCEF"),
 )
 """The ends of the titles of queries that need an empty table, or other faults, such as jobs that cannot be read."""

@@ -44,7 +44,7 @@ def firing(*matchers: str) -> str:
 
 
 WITHOUT_PROBLEM = (
-    "Nomad(Allocations.+|Task.+|Evaluations.+|Telemetry.+|Node.+Low"
+    "Nomad(Allocations.+|Task.+|Evaluations.+|Telemetry.+|Node.+Low|ServerDiskSlow|AgentOpenFilesHigh"
     "|ExporterDown|ExportersDisagree|ClientsNotPolled|VersionSkew)"
 )
 """The pattern of our alerts about what no exporter reports as a problem."""

@@ -11,6 +11,7 @@ from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD
 from tools.dashboards.panels.graphs import MAX_LINES, highest, ranking_graph
 from tools.dashboards.panels.tables import Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile, tile, worst_tile
+from tools.dashboards.pools import POOLS
 from tools.dashboards.queries import AGENT, CLUSTER, WHOLE_RANGE, Parts, limited, single
 from tools.dashboards.shared import needs, tasks
 from tools.dashboards.shared.agents import of_clients
@@ -121,7 +122,7 @@ NOW = Row(
             "The worst state in the table below. The other tiles leave out the machines that have no telemetry.",
             {**MACHINE_STATE, **UNNAMED_MACHINES},
             MACHINE_STATES,
-            width=5,
+            width=6,
         ),
         problem_tile(
             "Pending allocations",
@@ -129,30 +130,15 @@ NOW = Row(
             f"sum({PENDING})",
             gaps=tasks.GAPS,
             needs=needs.NODE_TELEMETRY,
+            width=6,
         ),
-        tasks.restarting_tasks(),
+        tasks.restarting_tasks(width=6),
         tile(
             "Running allocations",
             "Allocations that run on the selected nodes.",
             f"sum({RUNNING})",
             needs=needs.NODE_TELEMETRY,
-        ),
-        tile(
-            "Fullest memory",
-            "The share that is not available, on the node that has least left.",
-            f"max({MEMORY})",
-            unit=units.PercentUnit,
-            steps=MEMORY_STEPS,
-            needs=needs.NODE_TELEMETRY,
-        ),
-        tile(
-            "Fullest disk",
-            "The used share of the space or of the inodes, whichever is higher.",
-            f"max({DISK})",
-            unit=units.PercentUnit,
-            steps=DISK_STEPS,
-            needs=needs.NODE_TELEMETRY,
-            width=3,
+            width=6,
         ),
         table(
             "Nodes, the worst first",
@@ -223,6 +209,6 @@ NODE = Board(
     "Node",
     "The workload of the selected Nomad clients, and what their machines have left, by Nomad's own telemetry.",
     role="client",
-    rows=[NOW, Row("Workload", [tasks.restarts_table(), tasks.tasks_table()]), OVER_TIME],
+    rows=[NOW, POOLS, Row("Workload", [tasks.restarts_table(), tasks.tasks_table()]), OVER_TIME],
     annotations=[RESTARTS],
 )

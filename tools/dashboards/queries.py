@@ -45,6 +45,9 @@ JOINED = ", ".join(TARGET)
 The other selector already applies the dashboard's variables, so repeating them would only make the query longer.
 """
 
+OF_NOMAD = 'agent!=""'
+"""The matcher that selects Nomad's own series of a metric that the exporter has, too, such as those of a process."""
+
 CLUSTER_NAME = (*TARGET, 'nomad_cluster=~"$nomad_cluster"')
 CLUSTER_AND_REGION = (*CLUSTER_NAME, 'nomad_region=~"$nomad_region"')
 _SELECTED_JOB = (*CLUSTER_AND_REGION, 'nomad_namespace=~"$nomad_namespace"', 'nomad_job=~"$nomad_job"')
@@ -56,11 +59,14 @@ _PROBLEM_OF_SELECTED_JOB = (*_PROBLEM, 'nomad_namespace=~"$nomad_namespace|"', '
 """A problem that lacks one of these labels concerns every value of that label."""
 
 _SELECTOR = re.compile(
-    r"\b(nomad_(?:agent|cluster|exporter|job|node|problem|nomad|client)_\w+|nomad:[\w:]+|process_\w+|scrape_\w+|up)\b"
+    r"\b(nomad_(?:agent|cluster|exporter|job|node|problem|nomad|client|raft)_\w+|nomad:[\w:]+|process_\w+|scrape_\w+|up)\b"
     r"(?:\{([^}]*)\})?"
 )
 
 _ON_OWN_LINE = re.compile(rf"{_SELECTOR.pattern}|\bALERTS\w*")
+
+_ONLY_JOINED = re.compile(rf"{ALIASES}|nomad_client_allocs_memory_(max_)?allocated|nomad_raft_\w+_count")
+"""The metrics that need no matchers, because they are only joined to series that have them."""
 
 _OF_TARGETS = frozenset(
     {
@@ -85,7 +91,7 @@ def select(expr: str, *, role: str = "", has_jobs: bool = False) -> str:
     def add_matchers(found: re.Match[str]) -> str:
         name, own = found.groups()
         matchers = [own] if own else []
-        of_variables = _matchers(name, role, has_jobs)
+        of_variables = _matchers(name, own or "", role, has_jobs)
         if JOINED not in (own or ""):
             matchers += of_variables
         return f"{name}{{{', '.join(matchers)}}}" if matchers else name
@@ -101,13 +107,13 @@ def finish(query: str, *, role: str = "", has_jobs: bool = False) -> str:
     return "\n".join([*comments, select(lay_out(expr, _ON_OWN_LINE), role=role, has_jobs=has_jobs)])
 
 
-def _matchers(name: str, role: str, has_jobs: bool) -> tuple[str, ...]:
+def _matchers(name: str, own: str, role: str, has_jobs: bool) -> tuple[str, ...]:
     selected_agent = [f'agent=~"${role}"'] if role else []
-    if name in _OF_TARGETS:
+    if name in _OF_TARGETS and OF_NOMAD not in own:
         return TARGET
-    if name == ALIASES:
-        return ()  # It is only joined to series that have the matchers.
-    if name.startswith(("nomad_nomad_", "nomad_client_", "nomad:")):
+    if _ONLY_JOINED.fullmatch(name):
+        return ()
+    if name.startswith(("nomad_nomad_", "nomad_client_", "nomad_raft_", "process_", "nomad:")):
         # Nomad's own telemetry and its rules: job and instance are those of an agent, not of an exporter.
         return (*_SCRAPED_CLUSTER, *selected_agent)
     if name not in _NAMES:

@@ -8,7 +8,7 @@ from nomad_exporter.agents.judge.reasons import Question
 from tools.dashboards.board import LEADER_CHANGES, RESTARTS, Board, Row
 from tools.dashboards.panels.graphs import graph, timeline
 from tools.dashboards.panels.tables import Label, Value, table
-from tools.dashboards.queries import AGENT, OF_MONITORED, single
+from tools.dashboards.queries import AGENT, OF_MONITORED, OF_NOMAD, single
 from tools.dashboards.shared import agents, needs
 from tools.dashboards.shared.agents import of_servers
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
@@ -29,6 +29,19 @@ def transitions(metric: str) -> dict[str, str]:
         "{{agent}}: {{from}} to {{to}}": changes,
     }
 
+
+def mean_seconds(*timers: str) -> str:
+    """Return the mean duration on each server, by the first of Nomad's ``timers`` that has measured something."""
+    # The comparison drops the NaN of a timer that is idle. Nomad's timers count milliseconds.
+    means = " or ".join(f"rate({timer}_sum[{STEP}]) / rate({timer}_count[{STEP}]) > 0" for timer in timers)
+    return of_servers(f"max by ({AGENT}) ({means}) / 1000")
+
+
+STORE_TIMERS = ("nomad_raft_leader_dispatchLog", "nomad_raft_rpc_appendEntries_storeLogs")
+"""The time to store entries on a leader and on a follower. Raft itself measures both, so every log store has them."""
+
+SLOW_STORE_SECONDS = 0.25
+"""The limit of the alert NomadServerDiskSlow."""
 
 LAST_ANSWER = 'nomad_exporter_poll_last_success_timestamp_seconds{source="self"}'
 
@@ -99,10 +112,17 @@ RAFT = Row(
     [
         *replication_graphs(),
         graph(
-            "Entries since the newest snapshot",
-            "What a server applies again when it restarts. A snapshot sets it back.",
-            each_server("nomad_agent_raft_last_log_index - nomad_agent_raft_last_snapshot_index"),
-            needs=needs.SERVER,
+            "Time to store and to commit",
+            "The mean time of a Raft write. Each server stores it on its disk, and the leader commits it when a "
+            "majority has done so. If only the commit is slow, look at the network. "
+            "A disk that stays above the dashed line raises NomadServerDiskSlow. Without writes, a line has a gap.",
+            {
+                "{{agent}}: store": mean_seconds(*STORE_TIMERS),
+                "{{agent}}: commit": mean_seconds("nomad_raft_commitTime"),
+            },
+            unit=units.Seconds,
+            limit=SLOW_STORE_SECONDS,
+            needs=f"recent writes, and {needs.SERVER_TELEMETRY}",
         ),
         graph(
             "Term",
@@ -157,22 +177,22 @@ RUNTIME = Row(
     "Runtime",
     [
         graph(
+            "Resident memory",
+            "A server keeps the whole state of its region in memory. Compare this with the memory of its machine, "
+            "which a server does not report.",
+            each_server(f"max_over_time(process_resident_memory_bytes{{{OF_NOMAD}}}[{STEP}])"),
+            is_coarse=True,
+            unit=units.BytesIEC,
+            needs=needs.SERVER_TELEMETRY,
+        ),
+        graph(
             "Goroutines",
             "They rise with the number of clients and of blocking queries. A steady rise is a leak.",
             each_server("nomad_agent_runtime_goroutines"),
             is_coarse=True,
             needs=needs.SERVER,
         ),
-        graph(
-            "Response time",
-            "Duration of the newest poll of each source.",
-            {"{{agent}}: {{source}}": of_servers(f"max by ({AGENT}, source) (nomad_exporter_poll_duration_seconds)")},
-            is_coarse=True,
-            unit=units.Seconds,
-            needs=needs.SERVER,
-        ),
     ],
-    is_closed=True,
 )
 
 SERVER = Board(
@@ -180,6 +200,6 @@ SERVER = Board(
     "Server",
     "Raft, gossip and runtime of the selected Nomad servers.",
     role="server",
-    rows=[NOW, RAFT, GOSSIP, RUNTIME],
+    rows=[NOW, RAFT, RUNTIME, GOSSIP],
     annotations=[LEADER_CHANGES, RESTARTS],
 )

@@ -63,7 +63,7 @@ def test_panels_notice_exactly_the_metrics_that_are_missing(name: str, tmp_path:
 
 @pytest.mark.parametrize(
     ("title", "shown"),
-    [("Fullest disk", {}), ("Worst machine", {"{}": list(MACHINE_STATES).index("unknown")})],
+    [("Nodes, the worst first / Disk used", {}), ("Worst machine", {"{}": list(MACHINE_STATES).index("unknown")})],
 )
 @pytest.mark.parametrize("dropped", ["disk_used_percent", "disk_inodes_percent"])
 def test_disk_is_not_well_by_one_of_its_shares(

@@ -215,9 +215,10 @@ def test_client_with_minimal_metrics_is_counted_and_noted(expect):
     expect(minimal_client("c1"), results)
 
 
-def test_tasks_of_a_real_client_have_a_value_in_every_column(tmp_path):
+def test_tasks_of_a_real_client_have_their_memory_and_cpu(tmp_path):
     first, *others = (
-        QUERIES[f"Node / Tasks, the largest first / {column}"].expr for column in ("Memory", "Memory %", "CPU")
+        QUERIES[f"Node / Tasks, the nearest to their limit first / {column}"].expr
+        for column in ("Memory", "Memory %", "Limit %", "CPU")
     )
     results = {f"count({other}) / count({first})": {"{}": 1} for other in others}
 

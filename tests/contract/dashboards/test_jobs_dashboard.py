@@ -215,9 +215,10 @@ def test_task_is_listed_once_under_the_id_of_its_job(expect: Expect, name: str) 
     expect(
         series,
         {
-            "Tasks, the largest first / Memory": {row: 10},
-            "Tasks, the largest first / Memory %": {row: 0.25},
-            "Tasks, the largest first / CPU": {row: 2e6},
+            "Tasks, the nearest to their limit first / Memory": {row: 10},
+            "Tasks, the nearest to their limit first / Memory %": {row: 0.25},
+            "Tasks, the nearest to their limit first / Limit %": {row: 0.25},
+            "Tasks, the nearest to their limit first / CPU": {row: 2e6},
             "Restarts of tasks / Restarts": {row.replace("namespace", "nomad_namespace"): 1},
         },
     )

@@ -49,16 +49,17 @@ def graph(
     is_from_zero: bool = True,
     is_coarse: bool = False,
     left_out: str = "",
+    note: str = NOTE,
     needs: str = NEEDS_EXPORTER,
     width: int = 12,
 ) -> TimeSeries:
     """Return a graph of values over time, with a dashed line at ``limit``.
 
     Series with ``colors`` by their name are parts of a whole, and are stacked. A graph that ``is_coarse`` has
-    ``COARSE_POINTS``. While the query ``left_out`` returns clients, the legend has the ``NOTE``.
+    ``COARSE_POINTS``. While the query ``left_out`` returns clients, the legend has the ``note``.
     """
     if left_out:
-        queries = {**frame.by_name(queries), NOTE: f"count(group by ({AGENT}) ({left_out}))"}
+        queries = {**frame.by_name(queries), note: f"count(group by ({AGENT}) ({left_out}))"}
     panel = (
         TimeSeries()
         .targets([query.range() for query in frame.targets(queries)])
@@ -85,7 +86,7 @@ def graph(
         for name, color in colors.items():
             panel.override_by_name(name, [DynamicConfigValue("color", {"mode": "fixed", "fixedColor": color})])
     if left_out:
-        panel.override_by_name(NOTE, [DynamicConfigValue(name, value) for name, value in _ONLY_IN_LEGEND.items()])
+        panel.override_by_name(note, [DynamicConfigValue(name, value) for name, value in _ONLY_IN_LEGEND.items()])
     frame.shorten_names(panel, queries)
     return frame.framed(panel, title, description, needs, width, 8)
 

@@ -16,6 +16,8 @@ _SCRAPED = "which the scrape job nomad-agents collects"
 
 LEADER_TELEMETRY = f"at least one job, and the leader's telemetry, {_SCRAPED}"
 LEADER_RULES = f"nomad-workloads.rules.yml, and the leader's telemetry, {_SCRAPED}"
+SERVER_TELEMETRY = f"the servers' telemetry, {_SCRAPED}"
+POOLS = f"a leader, a token that may list nodes, and the clients' telemetry, {_SCRAPED}"
 NODE_TELEMETRY = f"publish_node_metrics in the clients' telemetry, {_SCRAPED}"
 TASK_TELEMETRY = f"a running task, and publish_allocation_metrics in its client's telemetry, {_SCRAPED}"
 TASK_RULES = f"nomad-workloads.rules.yml, and the clients' telemetry, {_SCRAPED}"

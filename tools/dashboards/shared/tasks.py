@@ -10,6 +10,7 @@ from grafana_foundation_sdk.models import units
 from grafana_foundation_sdk.models.dashboard import Panel
 
 from tools.dashboards.links import row_link
+from tools.dashboards.panels.frame import BELOW
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile
 from tools.dashboards.queries import AGENT, ALIASES, CLUSTER, JOINED, Parts, missing, with_copy, with_job_name
@@ -17,6 +18,7 @@ from tools.dashboards.shared import needs
 from tools.dashboards.shared.agents import of_clients
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
 from tools.dashboards.shared.jobs import NAMESPACE_COLUMN
+from tools.dashboards.states import STEP, Color
 
 MONITORED_CLIENTS = of_clients("nomad_exporter_agent_info")
 
@@ -44,6 +46,8 @@ _WITHOUT_RESTARTS = missing(
 
 _ROWS = 200
 
+_LIMIT_STEPS = {BELOW: Color.GOOD, 0.9: Color.WARNING}
+
 _TASK = f"{AGENT}, nomad_job, task, alloc_id"
 
 _JOB_LINK = row_link("Show the job", "jobs", nomad_cluster="Cluster", nomad_namespace="Namespace", nomad_job="Job")
@@ -67,38 +71,54 @@ def _task_columns(namespace_label: str) -> tuple[Label, ...]:
 def tasks_table(scraped: str = "", recorded: str = "") -> Builder[Panel]:
     """Return a table of what running tasks use. The matchers select among Nomad's series and those of the rules."""
     same_name = f"on ({CLUSTER}, namespace, exported_job)"
-    largest = f"topk({_ROWS}, {_memory(scraped)})"
     aliases = f"{ALIASES}{{{recorded}}}"
-    largest_by_name = f"topk({_ROWS}, ({_memory()}) and {same_name} {aliases})"
 
-    def by_task(value: Callable[[str], str]) -> Parts:
-        by_id = with_job_name(f"{value(largest)} unless {same_name} {ALIASES}")
-        by_name = f"({value(largest_by_name)}) * {same_name} group_left (nomad_job) {ALIASES}"
+    def by_task(ranking: Callable[[str], str], value: Callable[[str], str] = lambda tasks: tasks) -> Parts:
+        """Return the ``value`` of the highest tasks of ``ranking``, which makes a query of matchers for the job."""
+        highest = f"topk({_ROWS}, {ranking(scraped)})"
+        highest_by_name = f"topk({_ROWS}, ({ranking('')}) and {same_name} {aliases})"
+        by_id = with_job_name(f"{value(highest)} unless {same_name} {ALIASES}")
+        by_name = f"({value(highest_by_name)}) * {same_name} group_left (nomad_job) {ALIASES}"
         return {_BY_ID: f"max by (namespace, {_TASK}) ({by_id})", _BY_NAME: f"max by (namespace, {_TASK}) ({by_name})"}
 
-    memory = by_task(lambda tasks: tasks)
     # Only series with the labels of these tasks are used, so the other metrics need no matchers for the job.
-    share = by_task(lambda tasks: f"{tasks} / (nomad_client_allocs_memory_allocated > 0)")
-    cpu = by_task(lambda tasks: f"1e6 * nomad_client_allocs_cpu_total_ticks and {tasks}")
+    share = by_task(_memory, lambda tasks: f"{tasks} / (nomad_client_allocs_memory_allocated > 0)")
+    cpu = by_task(_memory, lambda tasks: f"1e6 * nomad_client_allocs_cpu_total_ticks and {tasks}")
     return table(
-        "Tasks, the largest first",
-        f"The {_ROWS} tasks that use most memory. Memory % is the share of what the job has asked for. "
-        "A task stays here for a minute after it has ended.",
+        "Tasks, the nearest to their limit first",
+        "Memory % is the used share of the task's `memory`. Limit % is that of `memory_max`, or of `memory` if Nomad "
+        "reports no maximum. Throttled is the share of the time in which a hard CPU limit held the task back, added "
+        "up over the cores. It is empty if the task was never throttled, or if its driver does not measure that.\n\n"
+        f"Limit % and Throttled have their {_ROWS} highest values, and the other columns have the {_ROWS} tasks that "
+        "use most memory. A task stays here for a minute after it has ended.",
         [
             *_task_columns("namespace"),
-            Value("Memory", memory, units.BytesIEC),
+            Value("Memory", by_task(_memory), units.BytesIEC),
             Value("Memory %", share, units.PercentUnit),
+            Value("Limit %", by_task(_share_of_limit), units.PercentUnit, _LIMIT_STEPS),
             Value("CPU", cpu, units.Hertz),
+            Value("Throttled", by_task(_throttled_share), units.PercentUnit),
         ],
-        sort=["Memory"],
+        sort=["Limit %", "Memory"],
         needs=needs.TASK_TELEMETRY,
         height=10,
     )
 
 
-def _memory(matchers: str = "") -> str:
+def _memory(matchers: str) -> str:
     # Docker with cgroups v2 reports no RSS, and raw_exec may report nothing else.
     return " or ".join(f"nomad_client_allocs_memory_{name}{{{matchers}}} > 0" for name in ("rss", "usage"))
+
+
+def _share_of_limit(matchers: str) -> str:
+    limit = "nomad_client_allocs_memory_max_allocated or nomad_client_allocs_memory_allocated"
+    return f"({_memory(matchers)}) / ({limit})"
+
+
+def _throttled_share(matchers: str) -> str:
+    # This gauge adds up nanoseconds with either version of cgroups. A driver that does not measure them reports 0.
+    total = f"nomad_client_allocs_cpu_throttled_time{{{matchers}}}"
+    return f"rate({total}[{STEP}]) / 1e9 and {total} > 0"
 
 
 def _restarts(time: str, matchers: str) -> Parts:
@@ -136,7 +156,7 @@ def restarting(matchers: str = "") -> Parts:
     return {"Quick restarts.": f"({recent}) >= 2", "Many restarts.": f"nomad:task_restarting:count{{{matchers}}}"}
 
 
-def restarting_tasks(matchers: str = "") -> Builder[Panel]:
+def restarting_tasks(matchers: str = "", width: int = 4) -> Builder[Panel]:
     """Return the number of tasks that keep restarting. ``matchers`` select among the series of the rules."""
     return problem_tile(
         "Restarting tasks",
@@ -148,4 +168,5 @@ def restarting_tasks(matchers: str = "") -> Builder[Panel]:
         evidence=_EVIDENCE,
         gaps={**GAPS, **_WITHOUT_RESTARTS},
         needs=needs.TASK_RULES,
+        width=width,
     )
