@@ -17,7 +17,7 @@ NOT_RECORDED = {
     "nomad_client_allocs_memory_usage",
     "nomad_client_allocs_oom_killed",
 }
-"""On the recorded client, no task had just ended well or run out of memory, and none had memory_max or its own cgroup."""
+"""No recorded task had just ended well or run out of memory, and none had memory_max or its own cgroup."""
 
 
 def parse(text: str) -> list[Sample]:
