@@ -314,7 +314,7 @@ class Legend(Strict):
     show_legend: bool
     display_mode: Literal["list", "table"]
     placement: Literal["bottom", "right"]
-    calcs: list[Literal["lastNotNull", "max"]]
+    calcs: list[Literal["lastNotNull", "max", "min"]]
     sort_by: Literal["Max"] = "Max"
     sort_desc: bool = False
 

@@ -24,7 +24,7 @@ OF_ENDED_RUNS = ("Nomad / Jobs / Periodic jobs / Last success", "Nomad / Jobs / 
 
 OF_OTHER_FAULTS = (
     *("/ Summary", "Deployments / B", "Deployments / C", "/ Lacking memory"),
-    *("Allocated CPU and memory / C", "Most free memory on one client / B"),
+    *("CPU allocated / B", "Memory allocated / B", "Most free memory on one client / B"),
     *(f"Problems over time / {letter}" for letter in "BCEF"),
 )
 """The ends of the titles of queries that need an empty table, or other faults, such as jobs that cannot be read."""

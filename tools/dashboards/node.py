@@ -10,7 +10,7 @@ from tools.dashboards.links import row_link
 from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD
 from tools.dashboards.panels.graphs import MAX_LINES, highest, ranking_graph
 from tools.dashboards.panels.tables import Label, Value, table
-from tools.dashboards.panels.tiles import problem_tile, tile, worst_tile
+from tools.dashboards.panels.tiles import problem_tile, worst_tile
 from tools.dashboards.pools import POOLS
 from tools.dashboards.queries import AGENT, CLUSTER, WHOLE_RANGE, Parts, limited, single
 from tools.dashboards.shared import needs, tasks
@@ -122,7 +122,7 @@ NOW = Row(
             "The worst state in the table below. The other tiles leave out the machines that have no telemetry.",
             {**MACHINE_STATE, **UNNAMED_MACHINES},
             MACHINE_STATES,
-            width=6,
+            width=8,
         ),
         problem_tile(
             "Pending allocations",
@@ -130,16 +130,9 @@ NOW = Row(
             f"sum({PENDING})",
             gaps=tasks.GAPS,
             needs=needs.NODE_TELEMETRY,
-            width=6,
+            width=8,
         ),
-        tasks.restarting_tasks(width=6),
-        tile(
-            "Running allocations",
-            "Allocations that run on the selected nodes.",
-            f"sum({RUNNING})",
-            needs=needs.NODE_TELEMETRY,
-            width=6,
-        ),
+        tasks.restarting_tasks(width=8),
         table(
             "Nodes, the worst first",
             "Allocated is what jobs have asked for, and decides what still fits. Used is what the machine reports.",

@@ -7,7 +7,7 @@ from grafana_foundation_sdk.models import units
 from grafana_foundation_sdk.models.dashboard import Panel
 
 from tools.dashboards.board import Row
-from tools.dashboards.panels.graphs import graph
+from tools.dashboards.panels.graphs import graph, legend_with
 from tools.dashboards.queries import AGENT, CLUSTER, JOINED
 from tools.dashboards.shared import needs
 
@@ -40,36 +40,35 @@ def _allocated_share(resource: str) -> str:
 _MOST_FREE_MEMORY = f"max without (agent) ({_of_ready_nodes('nomad_client_unallocated_memory', 'min')})"
 
 
-def _pool_graph(title: str, description: str, resources: dict[str, str], unit: str) -> Builder[Panel]:
-    """Return a graph with a line for each pool and each of the ``resources``, which are queries by their names."""
-    # Before Nomad 1.6, there are no pools, so the name of a line must also make sense without one.
-    name = "{{node_pool}} %s in {{nomad_cluster}}/{{nomad_region}}"
+def _pool_graph(title: str, description: str, expr: str, unit: str, worst: str) -> Builder[Panel]:
+    """Return a graph with a line for each pool. The legend has its ``worst`` value, which is ``min`` or ``max``."""
     return graph(
         title,
-        f"{description} Only the selected clients that are ready and eligible count. A pool without any has no line.",
-        {name % resource: expr for resource, expr in resources.items()},
+        f"{description} Only the selected clients that are ready and eligible, and that have telemetry, count. "
+        "A pool without such a client has no line.",
+        {"{{nomad_cluster}}/{{nomad_region}}: {{node_pool}}": expr},
         unit=unit,
         is_coarse=True,
         left_out=_WITHOUT_TELEMETRY,
-        note="clients without telemetry are left out",
+        note="clients left out for lack of telemetry",
         needs=needs.POOLS,
-    )
+        width=8,
+    ).legend(legend_with(worst))
 
+
+_ALLOCATED = "The share of each node pool that jobs have asked for, whether or not they use it."
 
 POOLS = Row(
     "Room in the node pools",
     [
-        _pool_graph(
-            "Allocated CPU and memory",
-            "The share of each node pool that jobs have asked for, whether or not they use it.",
-            {"CPU": _allocated_share("cpu"), "memory": _allocated_share("memory")},
-            units.PercentUnit,
-        ),
+        _pool_graph("CPU allocated", _ALLOCATED, _allocated_share("cpu"), units.PercentUnit, "max"),
+        _pool_graph("Memory allocated", _ALLOCATED, _allocated_share("memory"), units.PercentUnit, "max"),
         _pool_graph(
             "Most free memory on one client",
             "Memory that is not allocated. A task group that asks for more fits on no client of the node pool.",
-            {"memory": f"2^20 * {_MOST_FREE_MEMORY}"},
+            f"2^20 * {_MOST_FREE_MEMORY}",
             units.BytesIEC,
+            "min",
         ),
     ],
 )

@@ -10,7 +10,8 @@ REGION = 'nomad_cluster="prod", nomad_region="east"'
 POOL = f'{{{REGION}, node_pool="web"}}'
 MIB = 2**20
 
-CPU, MEMORY, LEFT_OUT = (f"Node / Allocated CPU and memory / {letter}" for letter in "ABC")
+CPU = "Node / CPU allocated / A"
+MEMORY, LEFT_OUT = (f"Node / Memory allocated / {letter}" for letter in "AB")
 FREE = "Node / Most free memory on one client / A"
 STORE, COMMIT = (f"Server / Time to store and to commit / {letter}" for letter in "AB")
 TASKS = "Node / Tasks, the nearest to their limit first"

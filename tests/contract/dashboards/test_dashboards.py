@@ -266,19 +266,19 @@ def test_queries_use_only_what_nomad_exports():
 
 
 @pytest.mark.parametrize(
-    ("title", "number"),
+    ("title", "shown"),
     [
-        ("Jobs / Jobs without a place", 1),
-        ("Jobs / Running allocations", 3),
-        ("Node / Running allocations", 2),
+        ("Jobs / Jobs without a place", {"{}": 1}),
+        ("Jobs / Running allocations", {"{}": 3}),
+        ("Node / Nodes, the worst first / Running", {'{nomad_cluster="prod", agent="c1"}': 2}),
     ],
 )
-def test_old_series_of_real_agents_do_not_count(title, number, tmp_path):
+def test_old_series_of_real_agents_do_not_count(title, shown, tmp_path):
     agents = {"s1": "workloads-no-leader/candidate", "s2": "workloads/leader", "c1": "workloads/client"}
     series = {key: value for agent, name in agents.items() for key, value in telemetry.scraped(name, agent).items()}
     old = {key: 9 for key in series if re.search('summary.*"s1"|allocations_running.*initializing', key)}
 
-    expect(f"Nomad / {title}", series | old, {"{}": number}, tmp_path)
+    expect(f"Nomad / {title}", series | old, shown, tmp_path)
 
 
 def test_cluster_without_a_summary_does_not_look_healthy(tmp_path):

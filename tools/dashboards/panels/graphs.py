@@ -164,5 +164,10 @@ def timeline(
     return frame.framed(panel, title, description, needs, FULL_WIDTH, height)
 
 
+def legend_with(calculation: str) -> parts.VizLegendOptions:
+    """Return a legend that has a value of each line, such as its ``max``."""
+    return _legend().calcs([calculation])
+
+
 def _legend() -> parts.VizLegendOptions:
     return parts.VizLegendOptions().show_legend(show_legend=True).placement(common.LegendPlacement.BOTTOM)
