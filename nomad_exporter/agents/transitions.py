@@ -67,7 +67,8 @@ def _is_repeated_health(before: Snapshot, after: Snapshot, reading: Reading[Any]
     """Return whether a poll of ``health`` got exactly the answer of the previous poll, and so changes nothing."""
     health = before[HEALTH]
     is_same_answer = reading.source is HEALTH and not health.failure and reading.outcome == health.answer
-    return is_same_answer and after.roles == before.roles and not reading.was_closed
+    is_same_agent = after.roles == before.roles and after.certificates == before.certificates
+    return is_same_answer and is_same_agent and not reading.was_closed
 
 
 def _restart_proofs(before: Snapshot, after: Snapshot) -> tuple[str, ...]:

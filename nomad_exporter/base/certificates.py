@@ -42,7 +42,7 @@ Chain = tuple[Certificate, ...]
 def read_chain(pem: bytes, trusted_cas: Sequence[bytes] = ()) -> Chain:
     """Return the chain of the first certificate in ``pem``, as far as its certificates can be parsed.
 
-    The CAs are the other certificates in ``pem``, and ``trusted_cas`` in DER form. A trusted CA ends the chain.
+    Each CA is taken from ``trusted_cas``, which are in DER form, or else from the other certificates in ``pem``.
     A CA that has expired still belongs to the chain, unless it has a renewed certificate for the same key.
     """
     from cryptography import x509
@@ -55,21 +55,19 @@ def read_chain(pem: bytes, trusted_cas: Sequence[bytes] = ()) -> Chain:
 
 
 def _follow_issuers(pem: bytes, trusted_cas: Sequence[bytes]) -> Iterator[x509.Certificate]:
+    """Yield the first certificate in ``pem`` and then its CAs, up to the root, which has signed itself."""
     from cryptography import x509
 
     path = [x509.load_pem_x509_certificate(pem)]
     yield path[0]
     intermediates = x509.load_pem_x509_certificates(pem)
-    while True:
-        trusted = _find_issuer(path, _parse_with_name(trusted_cas, path[-1].issuer))
-        if trusted:
-            yield trusted
+    while not _has_signed(path[-1], path[-1]):
+        trusted = _parse_with_name(trusted_cas, path[-1].issuer)
+        issuer = _find_issuer(path, trusted) or _find_issuer(path, intermediates)
+        if issuer is None:
             return
-        intermediate = _find_issuer(path, intermediates)
-        if intermediate is None:
-            return
-        yield intermediate
-        path.append(intermediate)
+        yield issuer
+        path.append(issuer)
 
 
 def _parse_with_name(cas: Iterable[bytes], name: x509.Name) -> list[x509.Certificate]:

@@ -216,6 +216,8 @@ class Transport:
             self._last_failure = None
             if previous:
                 self._earlier_closures += previous.closures
+                # New files of the exporter do not renew the agent's certificate, so they must not end its problem.
+                self._connections.certificates = Certificates(peer=previous.certificates.peer)
                 previous.close()
             return self._connections
 

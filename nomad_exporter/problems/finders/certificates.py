@@ -28,9 +28,14 @@ _RENEW_ON_AGENT = Remedy(
 )
 
 _ROTATE_CA = Remedy(
-    "After the expiry, nobody can connect to the agents whose certificates depend on this CA. First add a new CA to "
-    "the CA file of every agent, and of all programs that connect to agents. Then give each of them a certificate "
-    "from the new CA. Reload Nomad after each step."
+    "After the expiry, nobody can connect to the agents that depend on this CA. Before then, make sure that all "
+    "agents, and all programs that connect to them, trust a new CA. Only then give each of them a certificate from "
+    "that CA. Reload Nomad after each step."
+)
+
+_REPLACE_EXPIRED_CA = Remedy(
+    "Do not reload or restart any agent yet, because only its open connections still work. Give all agents, and all "
+    "programs that connect to them, the files of a new CA and a new certificate. Then reload all agents at once."
 )
 
 _RENEW_CLIENT_CERTIFICATE = Remedy(
@@ -44,13 +49,13 @@ _RENEW_WEB_CERTIFICATE = Remedy(
 )
 
 _UNSEEN = (
-    "Agents use TLS for RPC, but the exporter does not reach them over their own HTTPS port. So it cannot see when "
-    "their certificates expire."
+    "Agents such as {agent} have certificates for RPC, but the exporter sees only certificates for HTTPS. So no alert "
+    "warns before they expire."
 )
 
 _USE_HTTPS = Remedy(
-    "Monitor the files of the certificates and of the CA in another way. Or set http = true in the block tls of "
-    "these agents, and give the exporter an address with https://."
+    "Monitor the files of the certificates and of the CA in another way. Or set http = true in the agents' tls block, "
+    "and give the exporter an address with https://."
 )
 
 
@@ -81,8 +86,10 @@ def _problems_of_region(region: RegionKey, agents: Sequence[Evaluation], situati
 
     yield from _problem_of_exporter(region, agents, {renewal.certificate for renewal in dependents}, situation)
 
-    if any(has_unseen_certificate(evaluation.snapshot) for evaluation in agents):
-        yield Problem(kind=Kind.CERTIFICATES_NOT_MONITORED, region=region, message=_UNSEEN, remedy=_USE_HTTPS)
+    unseen = [each.snapshot.agent.name for each in agents if has_unseen_certificate(each.snapshot)]
+    if unseen:
+        message = _UNSEEN.format(agent=unseen[0])
+        yield Problem(kind=Kind.CERTIFICATES_NOT_MONITORED, region=region, message=message, remedy=_USE_HTTPS)
 
 
 def _last_seen(evaluation: Evaluation, now: Instant) -> Instant:
@@ -93,10 +100,12 @@ def _last_seen(evaluation: Evaluation, now: Instant) -> Instant:
 
 def _problem_of_ca(region: RegionKey, renewal: Renewal, dependent: str, now: Instant) -> Problem:
     subject = f'the CA "{renewal.certificate.name}"'
-    problem = _expiry(Kind.CERTIFICATE_EXPIRING, region, subject, renewal, _ROTATE_CA, now)
+    has_expired = renewal.certificate.expires <= now.wall
+    remedy = _REPLACE_EXPIRED_CA if has_expired else _ROTATE_CA
+    problem = _expiry(Kind.CERTIFICATE_EXPIRING, region, subject, renewal, remedy, now)
     return replace(
         problem,
-        own_title="a CA of {regions} needs renewal",
+        own_title="a CA of {regions} has expired" if has_expired else "a CA of {regions} needs renewal",
         own_plural_title="CAs of {regions} need renewal",
         message=f"{problem.message} One of the agents that depend on it is {dependent}.",
     )
@@ -110,7 +119,7 @@ def _problem_of_exporter(
     # What a dead agent has last received may have been renewed long ago.
     client_chains = {each.snapshot.certificates.own for each in agents if not each.is_silent}
     uses = [(chain, "its client certificate", _RENEW_CLIENT_CERTIFICATE) for chain in client_chains]
-    uses.append((situation.web_chain, "the certificate of its own port", _RENEW_WEB_CERTIFICATE))
+    uses.append((situation.web_chain, "the certificate of its web server", _RENEW_WEB_CERTIFICATE))
 
     problems: dict[Renewal, Problem] = {}
     for chain, use, remedy in uses:

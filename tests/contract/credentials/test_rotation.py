@@ -6,6 +6,7 @@ import contextlib
 import ssl
 import threading
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler
@@ -535,3 +536,17 @@ def test_incomplete_new_pair_keeps_the_expiry_of_the_old_pair(files: Files, ca: 
         wire.get(SELF.path, PATIENCE)
 
         assert wire.certificates.own_expiry == CLIENT_EXPIRY.timestamp()
+
+
+def test_new_files_keep_the_expiry_of_an_agent_that_is_down(files: Files, ca: trustme.CA) -> None:
+    replace_file(files.ca, ca.cert_pem.bytes())
+    files.replace_pair(ca.issue_cert("cli.global.nomad"))
+    with ExitStack() as running:
+        agent = running.enter_context(TlsAgent(server_side(ca, not_after=AGENT_EXPIRY)))
+        with transport(agent.address, files.tls) as wire:
+            wire.get(SELF.path, PATIENCE)
+            running.close()
+            files.replace_pair(ca.issue_cert("cli.global.nomad"))
+            wire.get(SELF.path, PATIENCE)
+
+            assert expiries(wire) == (AGENT_EXPIRY.timestamp(), None)

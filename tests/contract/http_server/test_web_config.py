@@ -227,7 +227,7 @@ def test_expiring_certificate_of_the_port_is_a_problem(exporter, folder, ca):
     def is_reported():
         with client(folder) as session:
             return (
-                "certificate of its own port expires" in session.get(f"{exporter.url}/metrics", timeout=PATIENCE).text
+                "certificate of its web server expires" in session.get(f"{exporter.url}/metrics", timeout=PATIENCE).text
             )
 
     eventually(is_reported)

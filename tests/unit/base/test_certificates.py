@@ -45,7 +45,7 @@ def test_other_content_of_the_file_is_ignored(before):
     [
         pytest.param(INTERMEDIATE, [INTERMEDIATE], [ROOT], [2031, 2035, 2040], id="intermediate"),
         pytest.param(INTERMEDIATE, [ROOT, INTERMEDIATE], [], [2031, 2035, 2040], id="file in another order"),
-        pytest.param(INTERMEDIATE, [], [ROOT, INTERMEDIATE], [2031, 2035], id="trusted intermediate"),
+        pytest.param(INTERMEDIATE, [], [ROOT, INTERMEDIATE], [2031, 2035, 2040], id="trusted intermediate"),
         pytest.param(ROOT, [], [ca_until(2030), ROOT, ca_until(2050)], [2031, 2040], id="unused CAs of the same name"),
         pytest.param(ROOT, [ROOT], [ROOT, ca_until(2050, key_of=ROOT)], [2031, 2050], id="renewed with its key"),
     ],
@@ -57,9 +57,11 @@ def test_chain_has_only_the_cas_on_which_the_certificate_depends(issuer, in_file
 
 
 def test_endless_chain_is_cut():
-    copies = [ca_until(2040, key_of=ROOT).cert_pem.bytes() for _ in range(MAX_CHAIN_LENGTH + 1)]
+    cas = [ROOT]
+    for level in range(MAX_CHAIN_LENGTH):
+        cas.insert(0, ca_until(2040, name=f"Level {level}", parent=cas[0]))
 
-    assert len(read_chain(PEM + b"".join(copies))) == MAX_CHAIN_LENGTH
+    assert len(read_chain(b"".join(ca.cert_pem.bytes() for ca in cas))) == MAX_CHAIN_LENGTH
 
 
 def test_unreadable_ca_does_not_hide_the_certificate():

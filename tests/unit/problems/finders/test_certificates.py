@@ -5,15 +5,16 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
+from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.certificates import Certificate
 from nomad_exporter.nomad.client.tls import Certificates
-from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.problems.finders.certificates import problems_of_certificates
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from nomad_exporter.web.status.facts import agent_facts
 from tests.support.certificates import DAY
-from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead
+from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead, reading
 from tests.support.situations import findings_of, overview_of, problems_of, situation_of
 
 
@@ -96,6 +97,13 @@ def test_shared_ca_is_one_problem_that_names_the_first_to_expire():
     assert summary.startswith('A CA of default/global needs renewal: the CA "Root" expires at 2027-01-18')
 
 
+def test_remedy_for_an_expired_ca_protects_the_open_connections():
+    [finding] = findings_of(all_with(peer=(LEAF, certificate(-0.1))))
+
+    assert finding.summary.startswith("A CA of default/global has expired")
+    assert finding.remedy.advice.startswith("Do not reload")
+
+
 def test_certificate_that_expires_before_its_ca_is_a_problem_beside_it():
     headline = overview_of(with_c1(peer=(certificate(3), OLD_CA))).headline
 
@@ -112,7 +120,7 @@ def test_rotation_names_who_still_depends_on_the_old_ca():
     assert of_exporter.message.startswith('The CA "Old CA" of its client certificate expires')
 
 
-@pytest.mark.parametrize(("days", "named"), [(2, "the certificate of its own port"), (4, "its client certificate")])
+@pytest.mark.parametrize(("days", "named"), [(2, "the certificate of its web server"), (4, "its client certificate")])
 def test_problem_of_the_exporter_names_its_first_certificate_to_expire(days, named):
     [summary] = summaries(all_with(own=(certificate(3),)), web_chain=(certificate(days),))
 
@@ -168,3 +176,13 @@ def test_one_healthy_client_is_inspected_for_all_that_share_a_problem(change, in
     to_inspect = next_state(FleetState(), fleet, {"default"}, AT, THRESHOLDS).to_inspect
 
     assert {snapshot.agent.name for snapshot in to_inspect.snapshots} == inspected
+
+
+def test_client_with_a_new_ca_no_longer_stands_for_those_with_the_old_ca():
+    c1, c2 = (having(client(name), peer=(LEAF, OLD_CA)) for name in ("c1", "c2"))
+    before = next_state(FleetState(), [c1, c2], {"default"}, AT, THRESHOLDS)
+    rotated, _ = apply(c1, having(reading(HEALTH, c1[HEALTH].answer), peer=(LEAF, NEW_CA)))
+
+    after = next_state(before, [rotated, c2], {"default"}, AT, THRESHOLDS)
+
+    assert c2 in after.to_inspect.snapshots
