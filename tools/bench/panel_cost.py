@@ -112,6 +112,7 @@ def _seconds(prometheus: Prometheus, panel: Json, end: int) -> float:
     step = int(max(INTERVAL, RANGE_SECONDS / panel.get("maxDataPoints", RANGE_SECONDS)))
     times = {"__range": RANGE_SECONDS, "__interval": step, "__rate_interval": max(step + INTERVAL, 4 * INTERVAL)}
     variables = {name: f"{seconds:g}s" for name, seconds in times.items()}
+    variables["__from"] = str(1000 * (end - RANGE_SECONDS))
     began = time.perf_counter()
     for target in panel["targets"]:
         query = expand_to_all(target["expr"], variables)
