@@ -553,7 +553,7 @@ groups:
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadServerDiskSlow'
 
       # Many programs have these series, but only the targets from the exporter's /sd have both labels.
-      # An agent at its limit cannot open /proc to count its files. The long range keeps that from ending the alert.
+      # An agent at its limit cannot open files in /proc, so these series can vanish. The long range keeps the alert.
       - alert: NomadAgentOpenFilesHigh
         expr: |
           max by (nomad_cluster, nomad_region, agent) (
