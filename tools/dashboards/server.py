@@ -123,7 +123,6 @@ RAFT = Row(
             unit=units.Seconds,
             limit=SLOW_STORE_SECONDS,
             needs=f"recent writes, and {needs.SERVER_TELEMETRY}",
-            width=24,
         ),
         graph(
             "Term",
@@ -137,6 +136,7 @@ RAFT = Row(
             "From follower to candidate and so on, also those between two polls.",
             transitions("nomad_agent_raft_state_transitions_total"),
             needs=needs.SERVER,
+            width=24,
         ),
     ],
 )
