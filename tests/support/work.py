@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import sys
 from collections.abc import Callable
 from types import FrameType
@@ -25,10 +26,15 @@ def work(task: Callable[[], object], package: str = "") -> int:
             return trace(frame, event, argument)
         return None
 
+    # A collection would run the finalizers of other tests' garbage in this thread, and their lines would count.
+    was_collecting = gc.isenabled()
+    gc.disable()
     previous = sys.gettrace()
     sys.settrace(trace_call)
     try:
         task()
     finally:
         sys.settrace(previous)
+        if was_collecting:
+            gc.enable()
     return count
