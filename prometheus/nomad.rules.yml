@@ -204,6 +204,7 @@ groups:
           description: >-
             The exporter will soon report all agents as not ready, and a load balancer that asks the exporter will stop using
             them. If the CA has expired, the agents cannot connect to each other either. Do not restart Nomad.
+            Reload it only when all agents have valid files, because a reload closes the connections that still work.
             First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllPollsFailing'
 

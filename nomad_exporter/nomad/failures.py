@@ -255,6 +255,7 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
         "Check the expiry times of the agent's certificate and of its CA, or of --nomad.cert-file if the message names "
         "the client certificate (openssl x509 -noout -enddate -in FILE). "
         "Renew the expired certificate, then reload the agent; the exporter reads its own files again. "
+        "If a CA has expired, reload no agent until all have new files, because only open connections still work. "
         "If none has expired, correct the clock of the agent or the exporter.",
     ),
     FailureReason.CREDENTIALS: FailureRow(
