@@ -75,18 +75,17 @@ def problems_of_access(situation: Situation) -> Iterator[Problem]:
                 region = situation.region_of(snapshot)
                 earliest[region] = min(expires, earliest.get(region, expires))
         for region, expires in earliest.items():
-            yield _expiry(kind, region, expires, now, token.remedy)
+            yield problem_of_expiry(kind, region, "it", expires, token.remedy, now)
 
 
-def _expiry(kind: Kind, region: RegionKey, expires: float, now: Instant, remedy: Remedy) -> Problem:
+def problem_of_expiry(
+    kind: Kind, region: RegionKey, subject: str, expires: float, remedy: Remedy, now: Instant
+) -> Problem:
+    """Return a problem that says when a token or a certificate expires. ``subject`` begins that sentence."""
     verb = "expires" if expires > now.wall else "expired"
-    return Problem(
-        kind=kind,
-        region=region,
-        message=f"It {verb} at {format_time(expires)}.",
-        details=f"it {verb} at {format_time(expires)}.",
-        remedy=remedy,
-    )
+    details = f"{subject} {verb} at {format_time(expires)}."
+    message = details[0].upper() + details[1:]
+    return Problem(kind=kind, region=region, message=message, details=details, remedy=remedy)
 
 
 def _acl_off(snapshot: Snapshot, situation: Situation) -> Problem:

@@ -9,10 +9,10 @@ from dataclasses import replace
 from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.base.certificates import Certificate
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.judge.texts import format_time
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.problems.finders.access import problem_of_expiry
 from nomad_exporter.problems.finders.agents import about_agent
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
@@ -136,14 +136,5 @@ def _by_urgency(renewal: Renewal) -> tuple[bool, float]:
 
 
 def _expiry(kind: Kind, region: RegionKey, subject: str, renewal: Renewal, remedy: Remedy, now: Instant) -> Problem:
-    expires = renewal.certificate.expires
-    verb = "expires" if expires > now.wall else "expired"
-    details = f"{subject} {verb} at {format_time(expires)}."
-    return Problem(
-        kind=kind,
-        own_severity=Severity.CRITICAL if renewal.is_urgent else None,
-        region=region,
-        message=details[0].upper() + details[1:],
-        details=details,
-        remedy=remedy,
-    )
+    problem = problem_of_expiry(kind, region, subject, renewal.certificate.expires, remedy, now)
+    return replace(problem, own_severity=Severity.CRITICAL if renewal.is_urgent else None)

@@ -16,22 +16,22 @@ RENEWAL_SECONDS = 7 * _DAY
 """How long before its expiry a credential needs renewal. A week leaves time for a renewal by hand."""
 
 CA_RENEWAL_SECONDS = 30 * _DAY
-"""How long before its expiry a CA needs renewal. Its rotation changes every agent twice."""
+"""How long before its expiry a CA needs renewal. To replace a CA, you must reload every agent twice."""
 
 URGENT_SECONDS = _DAY
 """How long before its expiry the renewal of a certificate is critical."""
 
 SHORT_LIFETIME = 35 * _DAY
-"""A certificate with a shorter lifetime is taken to be renewed by a program. By default, Vault allows 32 days."""
+"""We assume that a program renews any certificate with a shorter lifetime. Vault's default maximum is 32 days."""
 
 RENEWAL_SHARE = 0.04
-"""The share of its lifetime with which a short-lived certificate needs renewal.
+"""A short-lived certificate needs renewal when less than this share of its lifetime is left.
 
 consul-template renews a certificate when between 15% and 5% are left, and the exporter needs a minute to see that.
 """
 
 URGENT_SHARE = 0.02
-"""The share of its lifetime with which the renewal of a short-lived certificate is critical."""
+"""The renewal of a short-lived certificate is critical when less than this share of its lifetime is left."""
 
 TOKEN_SHARE = 0.2
 """The share of its validity with which a short-lived token needs renewal. Nomad renews an identity after one half."""
@@ -80,7 +80,10 @@ def _renewal_of_ca(chain: Chain, now: Instant) -> Renewal | None:
 
 
 def _is_renewed_with(leaf: Certificate, intermediate: Certificate) -> bool:
-    """Return whether a short-lived CA comes with each new ``leaf``, whose own expiry then gives the warning."""
+    """Return whether an intermediate CA is short-lived, and lasts at least as long as ``leaf``.
+
+    Such a CA is replaced together with the leaf, so the warning about the leaf is enough.
+    """
     return intermediate.lifetime < SHORT_LIFETIME and leaf.expires <= intermediate.expires
 
 
