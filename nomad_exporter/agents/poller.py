@@ -185,6 +185,9 @@ class Poller:
             reading = structs.replace(reading, rest=self.rests[source])
         else:  # In a large fleet, thousands of clients can be cut off at once, and the requests would delay all polls.
             reading = with_rpc_error(reading, before[SELF].answer, wire.get, self.clock, self.seconds)
+        if agent.is_at_seed and source is HEALTH and not isinstance(reading.outcome, Failure):
+            # A load balancer may have switched to another agent without closing the connection. Only self has an ID.
+            self.poll(agent, SELF)
         changes = self.store.record(agent, reading)
         # In a large fleet, new statistics arrive all the time, and would cause a check of all verdicts every second.
         # If such statistics change a verdict, the next regular check finds that.

@@ -253,6 +253,8 @@ class Agent:
     """Whether this is the Consul agent, which gets its token in another header and is not monitored itself."""
     is_discovered: bool = False
     """Whether discovery found the agent. Otherwise the configuration lists it."""
+    is_at_seed: bool = False
+    """Whether a discovered agent is polled at the address of a seed, which may turn out to be a load balancer."""
     id: str = ""
     """The Raft ID or the node ID of a discovered agent. An answer with another ID is from another agent."""
     registration: Registration | None = field(default=None, compare=False)

@@ -14,7 +14,7 @@ server then counts for the quorum:
   a server count as unresponsive.
 - ``redirect``, ``protocol``, ``too_large``, ``decode``, ``other_agent``, and an HTTP status that is not from Nomad:
   nothing, because another program may have answered. A server counts as unknown. But if another agent has taken over
-  its address, the server counts as unresponsive.
+  its address, the server counts as unresponsive, unless that is the address of a seed.
 - ``dns``, ``proxy``, ``credentials`` and ``internal``: nothing, because the fault is on the exporter's side. A server
   counts as unknown.
 

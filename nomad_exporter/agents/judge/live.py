@@ -60,7 +60,7 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     agent. If no recent poll proves anything, the agent counts as live.
 
     The discovered address of a server is only a guess. So a server that has never answered there counts as live until
-    gossip says that the server has failed.
+    gossip says that the server has failed. So does a server that is polled at what may be a load balancer.
     """
     problem = find_missing_polls(Question.LIVE, snapshot, now, thresholds)
     if problem:
@@ -79,6 +79,9 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     silence = _describe_silence(snapshot)
     if may_listen_elsewhere(snapshot):
         message = f"{silence}, but the server's address is a guess, and gossip reports no failure."
+        return Verdict(Question.LIVE, VerdictReason.OK, message)
+    if _may_be_behind_load_balancer(snapshot):
+        message = f"{silence}, but its address may be that of a load balancer, and no server has reported a failure."
         return Verdict(Question.LIVE, VerdictReason.OK, message)
     if failure and failure.counts_against_life:
         return failed_poll_verdict(Question.LIVE, snapshot, failure, f"{silence}.")
@@ -104,6 +107,15 @@ def may_listen_elsewhere(snapshot: Snapshot) -> bool:
     if registration is None or registration.role is not Role.SERVER:
         return False
     return _was_never_reached(snapshot) and not registration.is_given_up
+
+
+def _may_be_behind_load_balancer(snapshot: Snapshot) -> bool:
+    """Return whether one of several servers is polled at a seed on another machine, and gossip has not given it up."""
+    agent = snapshot.agent
+    answer = snapshot.server_answer
+    if not agent.is_at_seed or agent.address.is_local or agent.registration is None or answer is None:
+        return False
+    return len(answer.voters) > 1 and not agent.registration.is_given_up
 
 
 def _was_never_reached(snapshot: Snapshot) -> bool:

@@ -53,8 +53,9 @@ def find_lockout_from_all(servers: Sequence[Snapshot]) -> Failure | None:
 
 def is_unresponsive(snapshot: Snapshot) -> bool:
     """Return whether the agent itself did not respond to its newest poll, not even with an error."""
-    if snapshot.other_agent:  # The responses come from another agent, which has taken over the address.
-        return True
+    if snapshot.other_agent:
+        # Another agent has taken over the address. At a seed, a load balancer may only have chosen that agent.
+        return not snapshot.agent.is_at_seed
     # Not every failure counts. An unknown host name, for example, proves nothing about the agent.
     failure = snapshot[HEALTH].failure
     if failure and failure.counts_as_lost_voter:
@@ -79,6 +80,8 @@ def is_unproven(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> boo
     """
     if is_unresponsive(snapshot):
         return False
+    if snapshot.other_agent:
+        return True
     health = snapshot[HEALTH]
     if health.failure:
         return health.failure.reason in LOCKED_OUT or not health.failure.proves_life

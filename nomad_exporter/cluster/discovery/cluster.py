@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
@@ -11,7 +11,7 @@ from nomad_exporter.cluster.discovery.clones import FormerAddress
 from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent, Roster
 from nomad_exporter.cluster.discovery.inventory import Clients, Inventory
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
-from nomad_exporter.cluster.discovery.trust import Refusal, Seed
+from nomad_exporter.cluster.discovery.trust import Refusal, Seed, admit_at_seed
 from nomad_exporter.cluster.nodes.read.model import OWN_NAMES, NodeNames
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Address, Agent, name_in_region
 from nomad_exporter.nomad.failures import Failure
@@ -225,8 +225,11 @@ def with_admissions(discovery: Discovery, before: Discovery) -> Discovery:
             cached = before.regions[name].admissions
         admissions = {}
         for agent in region.roster.values():
-            if agent.is_selected:
-                admissions[agent] = cached.get(agent) or _admit(discovery, seeds[0], agent)
+            if not agent.is_selected:
+                continue
+            # The cache knows only the rules of the first seed, and an agent can be polled at any seed.
+            unchanged = None if agent.is_at_seed else cached.get(agent)
+            admissions[agent] = unchanged or _admit(discovery, seeds, agent)
         regions[name] = replace(region, admissions=admissions)
     return replace(discovery, regions=regions)
 
@@ -243,9 +246,15 @@ def _has_same_rules(discovery: Discovery, before: Discovery, region: str) -> boo
     return had_several_regions == has_several_regions
 
 
-def _admit(discovery: Discovery, seed: SeedInfo, agent: DiscoveredAgent) -> Agent | Refusal:
+def _admit(discovery: Discovery, seeds: Sequence[SeedInfo], agent: DiscoveredAgent) -> Agent | Refusal:
     """Return the settings, the name and the ID with which a discovered agent is polled, or why it is refused."""
+    seed = seeds[0]
     admission = seed.admit(agent.role, agent.address)
+    if agent.is_at_seed:
+        # After a reload, the seed may be gone. Its address then gets no more trust than any other address.
+        for own_seed in seeds:
+            if own_seed.address == agent.address:
+                admission = admit_at_seed(seed.seed, seed.region, agent.role, own_seed.seed)
     if isinstance(admission, Refusal):
         return admission
     return replace(

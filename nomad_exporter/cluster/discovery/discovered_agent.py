@@ -43,6 +43,8 @@ class DiscoveredAgent(NamedTuple):
     """The name on the roster, which no other agent has. It is ``own_name``, with the ID appended if that is taken."""
     found_at: float = LONG_AGO
     """When the agent came onto the roster."""
+    is_at_seed: bool = False
+    """Whether ``address`` is that of a seed, because the agent answers only there."""
 
     @property
     def role(self) -> Role:

@@ -1,6 +1,7 @@
 """The inventory of a region, as values: its servers and its clients as Nomad reports them.
 
-``server_search.py`` finds the servers, and ``client_search.py`` finds the clients.
+``server_search.py`` finds the servers, ``client_search.py`` the clients, and ``seed_addresses.py`` the agents that
+answer only as a seed.
 """
 
 from __future__ import annotations
@@ -93,6 +94,12 @@ class Inventory:
     """Whether the server that reported the clients knew a leader."""
     failure: Failure | None = None
     """Why a part of the inventory is missing or out of date."""
+    seed_addresses: Mapping[str, Address] = field(default_factory=dict)
+    """The address of the seed, by the Raft ID or the node ID of each agent that answers only there."""
+
+    def client_address(self, node: Node, seed: SeedInfo) -> Address | None:
+        """Return the address at which a node is polled; None if it has no usable address, or none is known yet."""
+        return self.seed_addresses.get(node.id) or self.clients.address(node, seed)
 
     @property
     def is_current(self) -> bool:

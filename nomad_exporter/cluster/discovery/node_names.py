@@ -62,10 +62,10 @@ def _servers_by_node_id(
             servers_by_node_id[node_id] = server
 
     seed = discovery.seeds_of(region_name)[0]
-    clients = region.inventory.clients
-    for node in clients.nodes:
+    inventory = region.inventory
+    for node in inventory.clients.nodes:
         with_same_name = unanswered_by_name.get(node.name)
-        if with_same_name and with_same_name.address == clients.address(node, seed):
+        if with_same_name and with_same_name.address == inventory.client_address(node, seed):
             servers_by_node_id[node.id] = unanswered_by_name.pop(node.name)
     return servers_by_node_id
 

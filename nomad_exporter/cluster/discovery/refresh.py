@@ -15,6 +15,7 @@ from nomad_exporter.cluster.discovery.inventory import Clients, Inventory
 from nomad_exporter.cluster.discovery.presence import Presence, find_presence
 from nomad_exporter.cluster.discovery.roster import next_roster
 from nomad_exporter.cluster.discovery.round import Ask, DiscoveryError, RoundContext
+from nomad_exporter.cluster.discovery.seed_addresses import SeedAddressSearch
 from nomad_exporter.cluster.discovery.seeds import SeedInfo, server_identifiers
 from nomad_exporter.cluster.discovery.server_search import ServerSearch
 from nomad_exporter.cluster.nodes.read.model import Nodes
@@ -127,7 +128,16 @@ def _read_inventory(
         presence=presence,
         context=context,
     )
-    return replace(report.inventory, servers=search.run(report.gossip))
+    inventory = replace(report.inventory, servers=search.run(report.gossip))
+    at_seeds = SeedAddressSearch(
+        seeds=seeds,
+        failed_seeds=answers.failures,
+        inventory=inventory,
+        previous=region.inventory.seed_addresses,
+        presence=presence,
+        context=context,
+    )
+    return replace(inventory, seed_addresses=at_seeds.run())
 
 
 def _agents_to_ask(before: Discovery, name: str, answers: SeedAnswers, context: RoundContext) -> list[Agent]:

@@ -27,12 +27,15 @@ LOST_SECONDS = 900.0
 
 
 def kept_servers(
-    before: Roster, servers: Servers, region: str, presence: Presence, now: float
+    before: Roster, inventory: Inventory, region: str, presence: Presence, now: float
 ) -> Iterator[DiscoveredAgent]:
     """Yield the servers in gossip, except those that have left and are not missed, or were removed long ago."""
-    for member, address in servers.by_name.values():
+    servers = inventory.servers
+    for member, discovered_address in servers.by_name.values():
         registration = server_registration(member)
-        server = DiscoveredAgent(registration, member.name.removesuffix(f".{region}"), address)
+        address = inventory.seed_addresses.get(member.id, discovered_address)
+        is_at_seed = member.id in inventory.seed_addresses
+        server = DiscoveredAgent(registration, member.name.removesuffix(f".{region}"), address, is_at_seed=is_at_seed)
         previous = before.get(server.key)
         if presence.is_answering(member.id, address):
             yield server
@@ -86,9 +89,10 @@ def _alive_members(servers: Servers) -> list[Member]:
 
 
 def kept_clients(
-    before: Roster, clients: Clients, seed: SeedInfo, presence: Presence, now: float
+    before: Roster, inventory: Inventory, seed: SeedInfo, presence: Presence, now: float
 ) -> Iterator[DiscoveredAgent]:
     """Yield the clients, the oldest first, except the clients that were drained, replaced, or lost long ago."""
+    clients = inventory.clients
     nodes = sorted(clients.nodes, key=lambda node: (node.create_index, node.id))
     separate_machines = {agent.registration.id for agent in before.values() if agent.is_separate_machine(now)}
     successors = _successors_by_name(nodes, separate_machines)
@@ -97,9 +101,10 @@ def kept_clients(
         registration = client_registration(node)
         previous = before.get(roster_key(registration))
         is_selected = node.id in clients.selected
-        address = clients.address(node, seed)
+        address = inventory.client_address(node, seed)
+        is_at_seed = node.id in inventory.seed_addresses
         is_lookup_pending = node.id in clients.needs_address_lookup and node not in clients.details
-        if previous and is_selected and is_lookup_pending:
+        if previous and is_selected and is_lookup_pending and not is_at_seed:
             # The node has changed, and its details could not be read again. Keep polling it at its known address.
             address = previous.address
 
@@ -110,7 +115,7 @@ def kept_clients(
             if is_replaced or not _is_recently_lost_node(node, clients, now):
                 continue
         is_alive = is_answering or not registration.is_given_up
-        yield DiscoveredAgent(registration, node.name, address, is_alive, is_selected)
+        yield DiscoveredAgent(registration, node.name, address, is_alive, is_selected, is_at_seed=is_at_seed)
 
 
 def _successors_by_name(oldest_first: Sequence[Node], separate_machines: Container[str]) -> Mapping[str, Node]:

@@ -18,9 +18,9 @@ def next_roster(before: Roster, inventory: Inventory, seed: SeedInfo, presence: 
     """Return the roster that follows from the previous roster and a new inventory. ``now`` is Nomad's time."""
     before = with_likely_successors(before, presence, now)
     agents = {}
-    for server in kept_servers(before, inventory.servers, seed.region, presence, now):
+    for server in kept_servers(before, inventory, seed.region, presence, now):
         agents[server.key] = server
-    for client in kept_clients(before, inventory.clients, seed, presence, now):
+    for client in kept_clients(before, inventory, seed, presence, now):
         agents[client.key] = client
     for agent in kept_without_report(before, inventory, presence):
         agents.setdefault(agent.key, agent)
@@ -58,6 +58,6 @@ def _resolve_shared_addresses(agents: Iterable[DiscoveredAgent], presence: Prese
             continue  # The owner has replaced this agent, or is the same machine.
         if owner.is_alive:
             # Thousands of clients may advertise one wrong address. Their polls must not flood the owner.
-            yield agent._replace(address=None)
+            yield agent._replace(address=None, is_at_seed=False)
         else:
             yield agent

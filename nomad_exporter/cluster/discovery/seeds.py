@@ -6,6 +6,7 @@ from collections.abc import Hashable, Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
+from nomad_exporter.agents.identity import Identity
 from nomad_exporter.cluster.discovery.round import DiscoveryError, RoundContext
 from nomad_exporter.cluster.discovery.trust import Refusal, Seed, admit, certificate_name
 from nomad_exporter.nomad.agent import Address, Agent, advertised_address
@@ -43,6 +44,8 @@ class SeedInfo(NamedTuple):
     """The agent's answer to ``self``."""
     gossip: tuple[Member, ...] = ()
     """The servers of the region in the agent's gossip. A client forwards this question to one of its servers."""
+    identity: Identity = Identity()
+    """Which agents have answered in this round and in earlier rounds."""
 
     @property
     def address(self) -> Address:
@@ -96,6 +99,7 @@ def ask_seed(seed: Seed, previous: SeedInfo | None, context: RoundContext) -> Se
         raise DiscoveryError(Failure(FailureReason.OTHER_AGENT, detail, remedy=remedy))
     with context.connect(agent) as wire:
         members = context.ask(wire, MEMBERS.poll).members
+    identity = previous.identity if previous else Identity()
     return SeedInfo(
         seed=replace(seed, agent=agent),
         region=answer.region,
@@ -103,6 +107,7 @@ def ask_seed(seed: Seed, previous: SeedInfo | None, context: RoundContext) -> Se
         port_offset=_port_offset(advertised, answer),
         answer=answer,
         gossip=tuple(member for member in members if member.region == answer.region),
+        identity=identity.after(answer),
     )
 
 

@@ -31,8 +31,10 @@ def target_address(snapshot: Snapshot) -> Address | None:
 def is_scraped_at_polled_address(agent: Agent) -> bool:
     """Return whether Prometheus gets the address that the exporter polls.
 
-    Prometheus may be unable to reach a listed agent at a loopback address, at a Unix socket or behind a proxy.
+    Prometheus cannot use a Unix socket, and may be unable to reach a listed agent on loopback or behind a proxy.
     """
+    if agent.address.scheme == "unix":
+        return False
     return agent.is_discovered or not (agent.proxy or agent.address.is_local)
 
 

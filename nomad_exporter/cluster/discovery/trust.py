@@ -1,7 +1,8 @@
 """Trust: which discovered addresses are contacted, and with which settings.
 
 Whoever reaches the RPC port or the gossip port of a server can register any address under any name. So an address
-receives a credential only if its certificate has a fixed name, or if the configuration allows its network.
+receives a credential only if its certificate has a fixed name, if the configuration allows its network, or if it is the
+address of a seed.
 """
 
 from __future__ import annotations
@@ -79,13 +80,24 @@ def admit(seed: Seed, advertised: Address, region: str, role: Role, address: Add
     if refusal:
         return refusal
     tls = replace(seed.agent.tls, server_name=required_server_name(seed, role, region))
+    return replace(_inherit(seed, region, role), address=address, tls=tls)
+
+
+def admit_at_seed(first_seed: Seed, region: str, role: Role, own_seed: Seed) -> Agent:
+    """Return the agent that answers only as ``own_seed``. It is reached in the same way as that seed."""
+    way = own_seed.agent
+    return replace(
+        _inherit(first_seed, region, role), address=way.address, tls=way.tls, proxy=way.proxy, is_at_seed=True
+    )
+
+
+def _inherit(seed: Seed, region: str, role: Role) -> Agent:
+    """Return an agent with the settings of the seed, and with only those credentials that its role may receive."""
     credentials = seed.agent.credentials
     if role is Role.CLIENT:
         # The jobs token can read the specifications of jobs, with their secrets. Only servers are asked for jobs.
         credentials = replace(credentials, jobs_token_file=None)
-    return replace(
-        seed.agent, address=address, credentials=credentials, tls=tls, roles=frozenset({role}), region=region
-    )
+    return replace(seed.agent, credentials=credentials, roles=frozenset({role}), region=region)
 
 
 def certificate_name(role: Role, region: str) -> str:

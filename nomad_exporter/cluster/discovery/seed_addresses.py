@@ -1,0 +1,117 @@
+"""The agents that answer only at the address of a seed, and are therefore polled there.
+
+An agent may keep its API on loopback, be reached through a tunnel, or have a certificate only for the name in the
+seed's address. The user has already trusted that address, so polling it sends no credential to a new place.
+
+A seed may also be a load balancer, and an answer to ``health`` does not say which agent has sent it. So a seed stands
+for an agent only while no other agent answers there, and ``agents/poller.py`` confirms the ID after each such answer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Mapping, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from nomad_exporter.agents.attribution import is_answer_of
+from nomad_exporter.agents.identity import agent_id
+from nomad_exporter.cluster.discovery.inventory import Inventory, client_registration, server_registration
+from nomad_exporter.cluster.discovery.presence import Presence
+from nomad_exporter.cluster.discovery.round import RoundContext
+from nomad_exporter.cluster.discovery.seeds import SeedInfo
+from nomad_exporter.cluster.discovery.trust import Refusal
+from nomad_exporter.nomad.agent import Address, Agent, Registration
+from nomad_exporter.nomad.models import AgentSelf
+
+CONFIRMATIONS = 4
+"""How many new connections to a seed must lead to the same agent. A load balancer usually spreads them."""
+
+
+class _Registered(NamedTuple):
+    """An agent of the inventory, with its discovered address."""
+
+    registration: Registration
+    address: Address | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SeedAddressSearch:
+    """One round's search for the agents of a region that answer only as a seed."""
+
+    seeds: Sequence[SeedInfo]
+    """The seeds of the region. The settings of the first seed apply to the discovered addresses."""
+    failed_seeds: Container[Address]
+    inventory: Inventory
+    previous: Mapping[str, Address]
+    """The result of the previous round."""
+    presence: Presence
+    context: RoundContext
+
+    def run(self) -> Mapping[str, Address]:
+        """Return the address of the seed for the Raft ID and the node ID of each such agent."""
+        addresses: dict[str, Address] = {}
+        for seed in self.seeds:
+            own_id = agent_id(seed.answer)
+            if not own_id or own_id in addresses or not self._is_only_way(seed, own_id):
+                continue
+            addresses[own_id] = seed.address
+            if seed.answer.node_id:
+                addresses[seed.answer.node_id] = seed.address
+        return addresses
+
+    def _is_only_way(self, seed: SeedInfo, own_id: str) -> bool:
+        """Return whether the agent that has last answered as ``seed`` must be polled there."""
+        was_polled_here = self.previous.get(own_id) == seed.address
+        if was_polled_here and self.presence.is_answering(own_id, seed.address):
+            return True
+        registered = self._find_registered(seed)
+        if registered is None or seed.identity.has_several:
+            return False
+        if seed.address in self.failed_seeds:
+            return was_polled_here and not self._can_do_without(seed, registered)
+        if self._can_do_without(seed, registered):
+            return False
+        return all(self._answers(seed.seed.agent, registered.registration) for _ in range(CONFIRMATIONS))
+
+    def _find_registered(self, seed: SeedInfo) -> _Registered | None:
+        """Return the server or the selected client that has answered as ``seed``. None if the inventory lacks it."""
+        if seed.answer.member is None:
+            return self._find_client(seed.answer.node_id)
+        server = self.inventory.servers.by_name.get(seed.answer.member.name)
+        # Whoever has only a client's certificate must not receive the jobs token by claiming to be a server.
+        if server is None or seed.seed.agent.is_client:
+            return None
+        return _Registered(server_registration(server.member), server.address)
+
+    def _find_client(self, node_id: str) -> _Registered | None:
+        clients = self.inventory.clients
+        if node_id not in clients.selected:
+            return None
+        for node in clients.nodes:
+            if node.id == node_id:
+                return _Registered(client_registration(node), clients.address(node, self.seeds[0]))
+        return None
+
+    def _can_do_without(self, seed: SeedInfo, registered: _Registered) -> bool:
+        """Return whether an agent needs no seed: it answers at its discovered address, or the settings decide."""
+        registration, address = registered
+        short_name = registration.name.removesuffix(f".{seed.region}")
+        if self.context.listed_agents.find(registration, short_name, address):
+            return True
+        discovered = self.seeds[0].admit(registration.role, address)
+        if isinstance(discovered, Refusal):
+            # If the allowed networks exclude the very IP address of the seed, the refusal stands.
+            return address == seed.address and seed.address.ip is not None
+        if _is_same_way(discovered, seed.seed.agent) or self.presence.is_answering(registration.id, address):
+            return True
+        return self._answers(discovered, registration)
+
+    def _answers(self, agent: Agent, registration: Registration) -> bool:
+        """Return whether the registered agent answers ``self`` on a new connection with the settings of ``agent``."""
+        answer = self.context.identify(agent)
+        return isinstance(answer, AgentSelf) and is_answer_of(registration, answer)
+
+
+def _is_same_way(first: Agent, second: Agent) -> bool:
+    """Return whether two agents are asked at the same address, and with the same TLS settings if these matter."""
+    return first.address == second.address and (first.address.scheme != "https" or first.tls == second.tls)
