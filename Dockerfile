@@ -35,7 +35,6 @@ ENV PATH=/opt/nomad-exporter/bin:$PATH
 # A number, because Kubernetes cannot verify that a name is not root.
 USER 65532:65532
 EXPOSE 9441
-# Are the agents live? The check reads the container's environment, but not its arguments, so configure by variables. With
-# --warn, a failed check ends with 1: Docker reserves 2.
-HEALTHCHECK --interval=30s --timeout=10s CMD ["nomad-exporter", "check", "--warn", "live"]
+# The check is about the exporter. A fault of Nomad must not make a proxy drop the status page that reports the fault.
+HEALTHCHECK --interval=30s --timeout=10s --start-period=3m CMD ["python3", "-P", "-m", "nomad_exporter.app.container_health"]
 ENTRYPOINT ["nomad-exporter"]

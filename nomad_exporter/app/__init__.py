@@ -1,1 +1,1 @@
-"""The running exporter: the wiring of all parts, and their start, reload and stop."""
+"""The running exporter: the wiring of all parts, their start, reload and stop, and the image's health check."""

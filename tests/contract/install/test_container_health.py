@@ -1,0 +1,115 @@
+"""The image's health check is about the exporter, whatever its settings are, and whatever state Nomad is in."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+import trustme
+
+from nomad_exporter.app.container_health import find_fault
+from tests.support.agents import refusing
+from tests.support.exporter import Exporter, command, environment
+from tests.support.waiting import PATIENCE
+from tests.support.web_files import HASH, SERVER, write_credentials
+
+pytestmark = pytest.mark.slow
+
+LOOPBACK = "--web.listen-address=127.0.0.1:0"
+MUTUAL_TLS = f"tls_server_config: {{{SERVER}, client_auth_type: RequireAndVerifyClientCert, client_ca_file: ca.pem}}"
+
+
+@pytest.fixture
+def proc(tmp_path):
+    """Return a ``/proc`` with only the processes that the test adds, as in a container."""
+    proc = tmp_path / "proc"
+    proc.mkdir()
+    (proc / "net").symlink_to("/proc/net")
+    return proc
+
+
+@contextmanager
+def exporter_in(proc, *flags):
+    """Run an exporter whose only agent is down."""
+    options = {"env": environment(), "cwd": proc.parent, "stderr": subprocess.PIPE, "text": True}
+    with (
+        refusing() as nomad,
+        subprocess.Popen(command(f"--nomad.address={nomad}", *flags), **options) as process,
+        ThreadPoolExecutor() as threads,
+    ):
+        exporter = Exporter(process)
+        threads.submit(exporter.read_log)
+        try:
+            exporter.wait_for_start()
+            (proc / "7").symlink_to(f"/proc/{process.pid}")
+            yield process
+        finally:
+            process.kill()
+
+
+def add_listener(proc, number, program, listener):
+    """Add a process that has only this socket."""
+    (proc / number / "fd").mkdir(parents=True)
+    (proc / number / "cmdline").write_text(f"{program}\0")
+    (proc / number / "fd/3").symlink_to(f"socket:[{os.fstat(listener.fileno()).st_ino}]")
+
+
+@pytest.mark.parametrize(
+    ("flags", "web"),
+    [
+        pytest.param([LOOPBACK], "", id="plain"),
+        pytest.param([LOOPBACK, "--web.route-prefix=/x"], f"basic_auth_users: {{u: {HASH}}}", id="prefix and password"),
+        pytest.param([LOOPBACK], MUTUAL_TLS, id="client certificates"),
+        pytest.param(["--web.listen-address=unix:web.sock"], "", id="Unix socket"),
+    ],
+)
+def test_exporter_is_healthy_until_it_is_dead(proc, tmp_path, flags, web):
+    write_credentials(tmp_path, trustme.CA())
+    (tmp_path / "web.yml").write_text(web)
+
+    with exporter_in(proc, *flags, "--web.config.file=web.yml"):
+        assert find_fault(proc, PATIENCE) == ""
+
+    assert find_fault(proc, PATIENCE) == "no exporter listens"
+
+
+def test_exporter_that_hangs_is_unhealthy(proc):
+    with exporter_in(proc, LOOPBACK) as process:
+        process.send_signal(signal.SIGSTOP)
+        os.waitpid(process.pid, os.WUNTRACED)
+
+        assert find_fault(proc, 0.1).endswith("no response (timed out)")
+
+
+def test_newest_exporter_is_unhealthy_if_it_has_stopped_polling(proc):
+    with (
+        socket.create_server(("127.0.0.1", 0)) as silent,
+        socket.create_server(("127.0.0.1", 0)) as stalled,
+        ThreadPoolExecutor() as threads,
+    ):
+        add_listener(proc, "9", "/bin/nomad-exporter\0demo", silent)
+        add_listener(proc, "10", "python3\0-m\0nomad_exporter", stalled)
+        add_listener(proc, "11", "nginx", silent)
+        stalled.settimeout(PATIENCE)
+
+        fault = threads.submit(find_fault, proc, PATIENCE)
+        with stalled.accept()[0] as connection:
+            assert connection.recv(4096).startswith(b"GET /-/healthy ")
+            connection.sendall(b"HTTP/1.1 503 Service Unavailable\r\n\r\n")
+
+        assert fault.result().endswith("the exporter has stopped polling")
+
+
+def test_image_runs_the_check():
+    dockerfile = (Path(__file__).parents[3] / "Dockerfile").read_text()
+    [arguments] = re.findall(r"^HEALTHCHECK .* CMD (.*)", dockerfile, re.MULTILINE)
+
+    assert json.loads(arguments) == ["python3", "-P", "-m", find_fault.__module__]
