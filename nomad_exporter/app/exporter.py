@@ -359,6 +359,7 @@ class Exporter:
             pacer=self._pacer if config.has_large_fleet else None,
             own_agent=config.own_agent,
             ui_urls=config.ui_urls,
+            base_url=self._initial_config.server.base_url,  # A reload does not change the listeners.
             are_jobs_switched_off=config.jobs.is_switched_off,
         )
 

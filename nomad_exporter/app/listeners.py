@@ -56,7 +56,7 @@ def _open_main(config: ServerConfig, web: CurrentWebConfig, get_site: GetSite, m
     routes = build_routes(config.telemetry_path)
     respond = responder(get_site, clock.now, routes)
     respond = with_limit(respond, config.telemetry_path, config.max_requests)
-    respond = with_prefix(respond, config.route_prefix)
+    respond = with_prefix(respond, config.route_prefix, config.base_url)
     if config.web_config_file:
         respond = Guard(lambda: web.value).protect(respond)
     paths = {config.route_prefix + route.path for route in routes}

@@ -14,6 +14,7 @@ from nomad_exporter.config.checks import ChecksConfig, build_checks_config
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.intervals import PollConfig, build_poll_config, find_long_intervals, limit_requests
 from nomad_exporter.config.jobs import JobsConfig, build_jobs_config
+from nomad_exporter.config.parsers import ExternalUrl
 from nomad_exporter.config.settings import Settings
 from nomad_exporter.config.tls import build_tls
 from nomad_exporter.http_server.listen import Listen
@@ -34,10 +35,17 @@ class ServerConfig:
     socket_mode: int
     web_config_file: Path | None
     telemetry_path: str
+    external_url: str
+    """The URL with which links for people begin, as in ``ExternalUrl.link``. Empty if there is no such URL."""
     route_prefix: str
     """The prefix of all paths, without a slash at its end. Empty if there is no prefix."""
     max_requests: int
     disable_exporter_metrics: bool
+
+    @property
+    def base_url(self) -> str:
+        """What people put before a path such as ``/metrics``: the external URL, or else the route prefix."""
+        return self.external_url or self.route_prefix
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -125,7 +133,9 @@ def _build_server_config(settings: Settings) -> ServerConfig:
     _reject_repeated_address("listen", settings.listen)
     _reject_repeated_address("probe_listen", settings.listen + settings.probe_listen)
     values = {field.name: getattr(settings, field.name) for field in fields(ServerConfig)}
-    prefix = settings.route_prefix or settings.external_url or ""
+    external = settings.external_url or ExternalUrl(path="", link="")
+    prefix = settings.route_prefix or external.path
+    values["external_url"] = external.link
     values["route_prefix"] = prefix.rstrip("/")
     return ServerConfig(**values)
 

@@ -6,6 +6,7 @@ import ipaddress
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 from urllib.parse import SplitResult, unquote, urlsplit
@@ -31,6 +32,10 @@ _LIST_OF_PATTERNS = re.compile(r",(?!\])")
 
 _HOST_NAME = re.compile(r"[A-Za-z0-9_.-]+")
 _HOST_AND_PORT = re.compile(r"(\[[^\[\]]*\]|[^\[\]:]*)(:.*)?")
+
+_EXTERNAL_URL = re.compile(r"(?P<scheme>https?)://(?P<authority>[^/?#\s]+)(?P<path>[^?#\s]*)")
+_HOST_OF_LINKS = re.compile(rf"({_HOST_NAME.pattern}|\[[0-9A-Fa-f:.]+\])(:[0-9]+)?")
+"""Matches a host and its optional port. ``_web.tpl`` of the Helm chart has the same pattern."""
 
 
 def parse_setting(parse: Callable[[str], T], text: str, can_hold_secret: bool = False) -> T:
@@ -89,12 +94,30 @@ def url_path(text: str) -> str:
     return text.rstrip("/") or "/"
 
 
-def external_url(text: str) -> str:
-    """Return the path of a URL such as ``https://example.org/nomad``."""
-    match = re.fullmatch(r"https?://[^/?#\s]+([^?#\s]*)", text)
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ExternalUrl:
+    """The URL at which people reach the exporter. Neither field ends with a slash."""
+
+    path: str
+    link: str
+    """The URL without a user and a password, or an empty text if the URL has no valid host.
+
+    It has no quote, brace, dollar sign or backslash, so it needs no escaping in a template or in a quoted string.
+    """
+
+
+def external_url(text: str) -> ExternalUrl:
+    """Return a URL such as ``https://example.org/nomad``."""
+    match = _EXTERNAL_URL.fullmatch(text)
     if not match:
         raise ValueError("must be a URL such as https://example.org/nomad")
-    return url_path(match[1] or "/")
+    prefix = url_path(match["path"] or "/").rstrip("/")
+    # Every notification shows the link, so a password must not be part of it.
+    host = match["authority"].rpartition("@")[2]
+    # A URL such as http://:9441/nomad is a common way to set only the path, so it is not refused.
+    if not _HOST_OF_LINKS.fullmatch(host):
+        return ExternalUrl(path=prefix, link="")
+    return ExternalUrl(path=prefix, link=f"{match['scheme']}://{host}{prefix}")
 
 
 def ui_url(text: str) -> str:

@@ -475,14 +475,13 @@ class Settings:
         default="/metrics",
         has_check_flag=False,
     )
-    external_url: str | None = _optional(
+    external_url: parsers.ExternalUrl | None = _optional(
         "web.external-url",
-        "URL of the exporter behind a reverse proxy.",
+        "URL of the exporter behind a reverse proxy, for the links that people open.",
         parsers.external_url,
         metavar="URL",
         has_check_flag=False,
     )
-    """Only the path of the URL, which is the default of ``route_prefix``."""
     route_prefix: str | None = _optional(
         "web.route-prefix",
         "Prefix of all paths (default: path of --web.external-url).",

@@ -17,19 +17,29 @@ PUBLIC_KEYS = ("verdict", "ok", "reason")
 """The keys of a JSON response that are served at the addresses for probes. They reveal no name, number or message."""
 
 
-def with_prefix(respond: Respond, prefix: str) -> Respond:
-    """Serve all paths below a ``prefix`` such as ``/nomad``, and redirect ``/`` there. The prefix may be empty."""
+def with_prefix(respond: Respond, prefix: str, base_url: str) -> Respond:
+    """Serve all paths below a ``prefix`` such as ``/nomad``, and redirect ``/`` there. The prefix may be empty.
+
+    Redirect the prefix without its final slash to ``base_url``, because a proxy may have replaced the path.
+    """
     if not prefix:
         return respond
 
     async def respond_below(request: Request) -> Response:
-        if request.path in ("/", prefix):
-            return text(302, f"see {prefix}/", {"Location": f"{prefix}/"})
+        # A request for / has bypassed the proxy, as with a forwarded port, so its redirect stays at the same host.
+        if request.path == "/":
+            return _redirect(f"{prefix}/")
+        if request.path == prefix:
+            return _redirect(f"{base_url}/")
         if not request.path.startswith(f"{prefix}/"):
             return text(404, f"not found; all paths begin with {prefix}/")
         return await respond(replace(request, path=request.path.removeprefix(prefix)))
 
     return respond_below
+
+
+def _redirect(url: str) -> Response:
+    return text(302, f"see {url}", {"Location": url})
 
 
 def with_limit(respond: Respond, path: str, limit: int) -> Respond:

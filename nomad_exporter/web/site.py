@@ -48,6 +48,8 @@ class Site(Knowledge):
     """The agent that a probe is about if it names no agent and no cluster. If empty, the probe is about all agents."""
     ui_urls: Mapping[RegionKey, str] = field(default_factory=dict)
     """The URLs of Nomad's web interface, as in ``Config.ui_urls``."""
+    base_url: str = ""
+    """What people put before a path of the exporter, as in ``ServerConfig.base_url``."""
 
     def record(self, now: Instant) -> Record:
         """Return the record of problems. If the problems are not known, one of its problems says so."""

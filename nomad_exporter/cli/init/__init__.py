@@ -2,7 +2,7 @@
 
 ``command.py`` takes these steps:
 
-1. ``settings.py`` loads and checks the settings. ``endpoint.py`` works out how Prometheus reaches the exporter.
+1. ``settings.py`` loads and checks the settings. ``endpoint.py`` works out how others reach the exporter.
    ``alerts_file.py`` reads the user's changes to the alerts.
 2. ``survey.py`` asks each cluster for its regions, and whether it has ACLs. No other module uses the network.
 3. ``files.py`` builds the text of every file. ``scrape_jobs.py`` decides how the agents are scraped, and

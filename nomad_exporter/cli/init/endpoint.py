@@ -1,4 +1,4 @@
-"""How Prometheus reaches the exporter."""
+"""How Prometheus and people reach the exporter."""
 
 from __future__ import annotations
 
@@ -26,6 +26,8 @@ class Endpoint:
     """The whole path of the metrics, including the ``route_prefix``."""
     user: str
     """The user for basic authentication, or an empty text if no password is required."""
+    external_url: str
+    """The URL at which people reach the exporter, or an empty text if they use the same address as Prometheus."""
 
     @property
     def url(self) -> str:
@@ -67,6 +69,7 @@ def find_endpoint(server: ServerConfig, address: str | None) -> Endpoint:
         route_prefix=server.route_prefix,
         metrics_path=server.route_prefix + server.telemetry_path,
         user=next(iter(web.users), ""),
+        external_url=server.external_url,
     )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from importlib import resources
 from importlib.resources.abc import Traversable
@@ -38,6 +39,9 @@ _UPDATED_FILES = (_RULE_FILES, _DASHBOARD_FILES, "alertmanager/*.tmpl")
 
 _EXPORTER_IN_LINKS = '{{ . | first | label "instance" }}'
 """The template with which the rules put the exporter's address into the link to a runbook."""
+
+_LOOKUP_IN_LINKS = re.compile(r"\{\{ with .*\{\{ end \}\}(?=/runbooks#)")
+"""Matches the whole template before the path of a runbook, which is empty while Prometheus scrapes no exporter."""
 
 
 def read_rule_changes(alerts_file: Path | None) -> RuleChanges:
@@ -116,6 +120,10 @@ def _read_tree(tree: Traversable, prefix: Path) -> Iterator[tuple[Path, str]]:
 
 
 def _link_runbooks(rules: str, endpoint: Endpoint) -> str:
-    """Return the rules with the exporter's scheme and route prefix in their links to runbooks."""
+    """Return the rules with links to the external URL, or else with the exporter's scheme and route prefix."""
     link = f"{endpoint.scheme}://{_EXPORTER_IN_LINKS}{endpoint.route_prefix}"
+    if endpoint.external_url:
+        link = endpoint.external_url
+        # The alert about a missing exporter keeps its lookup, because it links to Prometheus if no exporter is left.
+        rules = _LOOKUP_IN_LINKS.sub(link, rules)
     return rules.replace(f"http://{_EXPORTER_IN_LINKS}", link)

@@ -27,6 +27,8 @@ def link_dashboard(text: str, endpoint: Endpoint, runbooks: str) -> str:
 
 
 def _link_variable(variable: dict[str, Any], endpoint: Endpoint, runbooks: str) -> dict[str, Any]:
+    if not runbooks and endpoint.external_url:
+        runbooks = f"{endpoint.external_url}/runbooks"
     if not runbooks:
         link = f"{endpoint.scheme}://$1{endpoint.route_prefix}/"
         return {**variable, "query": variable["query"].replace(_EXPORTER_IN_LINKS, link)}

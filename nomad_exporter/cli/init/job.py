@@ -82,6 +82,8 @@ def plan_job(
 
     chosen |= suggest_token_files(cluster, is_listed_in_file=False)
     values = {**chosen, **_seed_settings(seed), "cluster": cluster.name, "listen": (f":{endpoint.port}",)}
+    if endpoint.external_url:
+        values["external_url"] = endpoint.external_url
     if endpoint.route_prefix:
         values["route_prefix"] = endpoint.route_prefix
     is_network_missing = cluster.may_have_acls and would_need_allow(cluster)

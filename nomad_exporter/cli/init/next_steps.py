@@ -162,6 +162,8 @@ def _read_status_page(endpoint: Endpoint) -> Iterator[str]:
     yield "sleep 10"
     user = ["--user", endpoint.user] if endpoint.user else []
     yield shlex.join(["curl", "-sS", *user, f"{endpoint.url}/"])
+    if endpoint.external_url:
+        yield f"# Alerts and dashboards link to your reverse proxy. Check that a browser opens {endpoint.external_url}/"
 
 
 def _start_prometheus(directory: Path) -> Iterator[str]:

@@ -113,6 +113,10 @@ class Links:
         parameters = {} if self.site.store.size == 1 else self._selecting(machine)
         return [Link(route.title, _url(route.path, parameters)) for route in routes if route.is_per_agent]
 
+    def spell_out(self, link: Link) -> str:
+        """Return the address of a relative link for a reader to copy, with the external URL or the route prefix."""
+        return f"{self.site.base_url}/{link.url.removeprefix('./')}"
+
     def to_verdict(self, region: RegionKey, key: JobKey) -> str:
         """Return the URL of the verdict about a job."""
         parameters = {"job": key.id, "namespace": key.namespace, **self._place(region)}

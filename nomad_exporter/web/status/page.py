@@ -75,7 +75,8 @@ def _first_page(frame: Frame, site: Site, clusters: Collection[str]) -> Response
     facts = machine_facts(site, row.machine, now) if row else MachineFacts(general={}, stats={})
 
     if not accepts_html(request):
-        endpoints = frame.links.to_scrape_and_probe(frame.routes, row.machine) if row else []
+        links = frame.links.to_scrape_and_probe(frame.routes, row.machine) if row else []
+        endpoints = {link.text: frame.links.spell_out(link) for link in links}
         return render_text(overview, facts, changes, now, endpoints=endpoints, shared_names=names.shared)
     return frame.render("status.html", overview=overview, facts=facts, changes=changes)
 

@@ -17,7 +17,6 @@ from nomad_exporter.output.reports.report import worst_first
 from nomad_exporter.web.status.ended_problems import EndedList
 from nomad_exporter.web.status.facts import MachineFacts
 from nomad_exporter.web.status.job_page import JobPage
-from nomad_exporter.web.status.links import Link
 from nomad_exporter.web.status.overview import Overview
 from nomad_exporter.web.status.problem_groups import ProblemGroup, ProblemList
 from nomad_exporter.web.status.recent_changes import ChangeRow
@@ -39,7 +38,7 @@ def render_text(
     changes: Sequence[ChangeRow],
     now: Instant,
     *,
-    endpoints: Iterable[Link] = (),
+    endpoints: Mapping[str, str],
     shared_names: Container[str] = (),
 ) -> Response:
     """Return the page: the headline, the problems, the clusters, the notices, the agents, and then the past.
@@ -61,7 +60,7 @@ def render_text(
         _section("Recent changes:", map(_change_line, changes)),
         _section("Values:", _fact_lines(overview, facts.general)),
         *(_section(f"{title}:", _value_lines(values)) for title, values in facts.stats.items()),
-        _section("Scrape and probe:", _value_lines({link.text: f"/{link.url}" for link in endpoints})),
+        _section("Scrape and probe:", _value_lines(endpoints)),
     ]
     return _join(sections)
 

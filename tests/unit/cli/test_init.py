@@ -280,6 +280,32 @@ def test_protected_exporter_keeps_its_password_from_the_agents(init):
     assert set(re.findall(r"[\w:/]*\$1[\w/]*/runbooks", "".join(written().values()))) == {"https://$1/x/runbooks"}
 
 
+@pytest.mark.parametrize(("flags", "prefix"), [((), "/nomad"), (("--web.route-prefix=/",), "")])
+def test_people_get_the_external_url_and_prometheus_the_address(init, flags, prefix):
+    url = "https://example.org/nomad"
+
+    output = init(*PLAIN_SEED, "--web.external-url=https://user:hunter2@example.org/nomad/", *flags)
+
+    everything = "".join(written().values())
+    links = re.findall(r"(?:runbook|exporter)_url: '(.*)'", everything)
+    assert {re.sub(r"\{\{.*?\}\}|#\w+|/targets", "", link) for link in links} == {url, f"{url}/runbooks"}
+    assert f"runbook_url: '{url}/runbooks#NomadQuorumLost'" in everything
+    assert f'"query": "{url}/runbooks"' in everything
+    assert f" {url}/\n" in output.out
+    assert "hunter2" not in everything + output.out + output.err
+    assert scrape_jobs()["nomad"]["metrics_path"] == f"{prefix}/metrics"
+    assert scrape_jobs()["nomad-agents"]["http_sd_configs"] == [{"url": f"http://localhost:9441{prefix}/sd"}]
+    assert f'route_prefix: "{prefix or "/"}"' in job_configuration()
+
+
+def test_update_moves_the_links_to_another_external_url_without_an_alerts_file(init):
+    init("--web.external-url=https://old.example.org")
+
+    init("--web.external-url=https://new.example.org", "--update")
+
+    assert set(re.findall(r"(old|new)\.example\.org", "".join(written().values()))) == {"new"}
+
+
 def test_intervals_allow_the_documented_delays_of_alerts(init):
     init()
 
@@ -309,7 +335,7 @@ def test_job_has_the_settings_and_listens_where_prometheus_scrapes(init, nomad, 
         "discover": [{"address": "http://10.0.0.1:4646", "cluster": "007", "allow": ["10.0.0.0/16", "fd00::/8"]}],
         "poll": {"interval": "1m30s", "jobs": False},
         "verdict": {"failure_threshold": 5},
-        "web": {"listen_address": [":81"], "route_prefix": "/x"},
+        "web": {"listen_address": [":81"], "external_url": "https://example.org/x", "route_prefix": "/x"},
     }
     assert "static = 81 " in JOB.read_text()
     assert '"/x/-/healthy"' in JOB.read_text()

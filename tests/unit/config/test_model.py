@@ -191,11 +191,18 @@ def test_probes_need_an_address_of_their_own() -> None:
     ("changed", "prefix"),
     [
         ({}, ""),
-        ({"external_url": "/nomad"}, "/nomad"),
-        ({"external_url": "/"}, ""),
-        ({"external_url": "/nomad", "route_prefix": "/"}, ""),
-        ({"external_url": "/nomad", "route_prefix": "/a"}, "/a"),
+        ({"external_url": parsers.external_url("https://a/nomad")}, "/nomad"),
+        ({"external_url": parsers.external_url("https://a/")}, ""),
+        ({"external_url": parsers.external_url("https://a/nomad"), "route_prefix": "/"}, ""),
+        ({"external_url": parsers.external_url("https://a/nomad"), "route_prefix": "/a"}, "/a"),
     ],
 )
-def test_route_prefix_is_the_path_of_the_external_url_by_default(changed: dict[str, str], prefix: str) -> None:
+def test_route_prefix_is_the_path_of_the_external_url_by_default(changed: dict[str, Any], prefix: str) -> None:
     assert config_of(**changed).server.route_prefix == prefix
+
+
+def test_people_use_the_external_url_or_else_the_route_prefix() -> None:
+    external_url = parsers.external_url("https://a/nomad")
+
+    assert config_of(route_prefix="/x", external_url=external_url).server.base_url == "https://a/nomad"
+    assert config_of(route_prefix="/x").server.base_url == "/x"

@@ -282,10 +282,21 @@ def test_invalid_url_path_is_refused(text: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "path"), [("https://example.org/nomad/", "/nomad"), ("http://example.org:80", "/"), ("http://[::1]/", "/")]
+    ("text", "path", "link"),
+    [
+        ("https://example.org/nomad/", "/nomad", "https://example.org/nomad"),
+        ("http://example.org:80", "", "http://example.org:80"),
+        ("http://[::1]/", "", "http://[::1]"),
+        ("https://user:p@ss'$@example.org/nomad", "/nomad", "https://example.org/nomad"),
+    ],
 )
-def test_path_of_external_url_is_kept(text: str, path: str) -> None:
-    assert parsers.external_url(text) == path
+def test_external_url_gives_a_path_and_a_link_without_a_password(text: str, path: str, link: str) -> None:
+    assert parsers.external_url(text) == parsers.ExternalUrl(path=path, link=link)
+
+
+@pytest.mark.parametrize("host", [":9441", "$HOST", "a{{b", "a'b", 'a"b', "a\\1", "<b>", "`a`", "user:secret", "user@"])
+def test_external_url_without_a_valid_host_gives_only_a_path(host: str) -> None:
+    assert parsers.external_url(f"https://{host}/nomad") == parsers.ExternalUrl(path="/nomad", link="")
 
 
 @pytest.mark.parametrize("text", ["", "/nomad", "ftp://example.org", "https://", "https://example.org/?a"])

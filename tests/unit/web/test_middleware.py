@@ -32,20 +32,20 @@ def ask(respond: Respond, *paths: str) -> Sequence[Response]:
     [
         ("/nomad/metrics", 200, "/metrics"),
         ("/nomad/", 200, "/"),
-        ("/nomad", 302, "see /nomad/"),
+        ("/nomad", 302, "see https://example.org/ops/"),
         ("/", 302, "see /nomad/"),
         ("/metrics", 404, "not found; all paths begin with /nomad/"),
         ("/nomadic", 404, "not found; all paths begin with /nomad/"),
     ],
 )
 def test_paths_are_below_the_prefix(path: str, status: int, answer: str) -> None:
-    (response,) = ask(with_prefix(respond, "/nomad"), path)
+    (response,) = ask(with_prefix(respond, "/nomad", "https://example.org/ops"), path)
 
     assert (response.status_code, response.body.decode()) == (status, f"{answer}\n")
 
 
 def test_no_prefix_changes_nothing() -> None:
-    assert with_prefix(respond, "") is respond
+    assert with_prefix(respond, "", "https://example.org/ops") is respond
 
 
 async def respond_slowly(request: Request) -> Response:

@@ -66,7 +66,7 @@ def test_worst_agent_comes_first() -> None:
 
 def test_effect_is_indented_below_its_cause() -> None:
     overview = overview_of(with_dead("s3"))
-    lines = render_text(overview, MachineFacts({}, {}), [], NOW).body.decode().splitlines()
+    lines = render_text(overview, MachineFacts({}, {}), [], NOW, endpoints={}).body.decode().splitlines()
 
     cause, effect = (line for line in lines[1:] if "warning: " in line)
     assert cause == f"  warning: {overview.problems.groups[0].title}"

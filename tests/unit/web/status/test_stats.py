@@ -1,5 +1,7 @@
 """The values of an agent on its page, and the addresses to scrape and to probe."""
 
+from dataclasses import replace
+
 import pytest
 
 from nomad_exporter.nomad.sources import HEALTH, SELF
@@ -32,6 +34,14 @@ def test_page_of_the_only_agent_has_its_values_and_addresses(target):
     for words in ("Raft State Leader", "Serf Members 3", "Metrics /metrics ", "Live /health/live "):
         assert words in text
         assert words in text_of(html_of(site, target))
+
+
+@pytest.mark.parametrize("target", ["/", "/?agent=a1"])
+def test_addresses_begin_with_the_base_url(target):
+    site = replace(site_of(store_of(*LEADER)), base_url="https://example.org/nomad")
+
+    assert b" https://example.org/nomad/metrics\n" in handle(site, get(target), NOW).body
+    assert "Metrics https://example.org/nomad/metrics " in text_of(html_of(site, target))
 
 
 def test_addresses_select_the_agent_among_several():
