@@ -71,7 +71,7 @@ prometheusRule:
   # Labels by which the operator selects the PrometheusRule.
   additionalLabels: {}
   # URL of the runbooks that the alerts and the dashboards link to, such as `https://wiki.example.org/nomad`.
-  # If it is empty, they link to `/runbooks` of the Ingress, or else of an exporter.
+  # If it is empty, they link to `/runbooks` at `--web.external-url`, at the Ingress, or else at an exporter.
   runbooks: ""
   ephemeralNodes:
     # Names of the node pools whose machines are expected to vanish, such as `[spot]`.
@@ -189,7 +189,7 @@ priorityClassName: ""
 service:
   # Type of the Service.
   type: ClusterIP
-  # Port of the Service. The port of the Pods is always 9441.
+  # Port of the Service. It does not change the port of the Pods.
   port: 9441
   # Annotations of the Service.
   annotations: {}
@@ -201,7 +201,7 @@ ingress:
   className: ""
   # Annotations of the Ingress.
   annotations: {}
-  # Hosts of the Ingress, each with `host` and optionally `paths`. The default paths are `[{path: /, pathType: Prefix}]`.
+  # Hosts of the Ingress, each with `host` and optionally `paths`. The default path is `/` or the route prefix, with the type `Prefix`.
   hosts: []
   # Certificates, in the format of an Ingress' `tls`.
   tls: []

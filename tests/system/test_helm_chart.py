@@ -87,6 +87,8 @@ INGRESS_OF_README, SCRAPE_OF_README, ALERTS_OF_README, NAMESPACE_OF_README = map
     re.findall(r"```yaml\n((?:ingress|scrapeConfig|prometheusRule):.*?)```", (CHART / "README.md").read_text(), re.S),
 )
 
+EXTERNAL = "https://ops.example.org/nomad"
+
 MATRIX: dict[str, dict[str, Any]] = {
     "fleet": FLEET,
     "everything": EVERYTHING,
@@ -96,6 +98,12 @@ MATRIX: dict[str, dict[str, Any]] = {
     "Ingress of the README": {**FLEET, **INGRESS_OF_README},
     "telemetry of the README": {**FLEET, **SCRAPE_OF_README},
     "alerts of the README": {**FLEET, **ALERTS_OF_README},
+    "other paths and ports": {
+        **FLEET,
+        **INGRESS_OF_README,
+        "podMonitor": {"enabled": True},
+        "extraArgs": [f"--web.external-url={EXTERNAL}", "--web.listen-address=:80", "--web.probe-listen-address=:81"],
+    },
 }
 
 ODD_NAMES = ("y", "on", "1e3", "a.b", "x" * 53)
@@ -194,6 +202,62 @@ def test_probes_ask_about_the_exporter_and_not_about_its_agents() -> None:
     assert container["startupProbe"]["httpGet"]["path"] == "/-/healthy"
     assert container["livenessProbe"]["httpGet"]["path"] == "/-/healthy"
     assert container["readinessProbe"]["httpGet"]["path"] == "/-/ready"
+
+
+def variables(**values: str) -> list[dict[str, str]]:
+    return [{"name": f"NOMAD_EXPORTER_WEB_{name.upper()}", "value": value} for name, value in values.items()]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "env", "prefix", "metrics"),
+    [
+        ([f"--web.external-url={EXTERNAL}/"], [], "/nomad", "/nomad/metrics"),
+        (["--web.external-url", EXTERNAL, "--web.route-prefix", "/", "--web.telemetry-path", "/m/"], [], "", "/m"),
+        ([], variables(external_url=EXTERNAL, route_prefix="", telemetry_path="/"), "/nomad", "/nomad/"),
+        (["--web.route-prefix=/a", "--web.route-prefix=/b"], variables(route_prefix="/c"), "/b", "/b/metrics"),
+        (["--web.external-url=https://$(HOST)/nomad"], [], "/nomad", "/nomad/metrics"),
+        ([f"--web.external-url={EXTERNAL}", "--web.route-prefix=$(PREFIX)"], [], "", None),
+        ([], [{"name": "NOMAD_EXPORTER_WEB_ROUTE_PREFIX", "valueFrom": {}}], "", None),
+    ],
+)
+def test_paths_follow_the_web_settings(arguments: list[str], env: list[Any], prefix: str, metrics: str | None) -> None:
+    enabled = {key: {"enabled": True} for key in ("serviceMonitor", "scrapeConfig")}
+
+    found = render({**FLEET, **INGRESS_OF_README, **enabled, "extraArgs": arguments, "extraEnv": env})
+
+    [container] = found["Deployment"]["spec"]["template"]["spec"]["containers"]
+    paths = [container[f"{name}Probe"]["httpGet"]["path"] for name in ("startup", "liveness", "readiness")]
+    assert paths == [f"{prefix}/-/healthy", f"{prefix}/-/healthy", f"{prefix}/-/ready"]
+    assert found["ServiceMonitor"]["spec"]["endpoints"][0].get("path") == metrics
+    assert found["List"]["items"][0]["spec"]["httpSDConfigs"][0]["url"].endswith(f":9441{prefix}/sd?role=server")
+    assert found["Ingress"]["spec"]["rules"][0]["http"]["paths"][0]["path"] == (prefix or "/")
+
+
+@pytest.mark.parametrize(
+    ("values", "port"),
+    [
+        ({"extraArgs": ["--web.listen-address", "$(POD_IP):8080"]}, 8080),
+        ({"extraEnv": variables(listen_address="unix:/a:1 127.0.0.1:2 8080")}, 8080),
+        ({"extraArgs": ["--web.listen-address=:8080", "--web.listen-address=:9441"]}, 9441),
+        ({"extraArgs": ["--web.listen-address=:8080"], "extraContainers": [{"name": "proxy"}]}, 9441),
+    ],
+)
+def test_port_follows_the_listen_address_but_bypasses_no_proxy(values: dict[str, Any], port: int) -> None:
+    container, *_ = render({**FLEET, **values})["Deployment"]["spec"]["template"]["spec"]["containers"]
+
+    assert container["ports"] == [{"name": "http", "containerPort": port}]
+
+
+def test_probes_use_their_own_port_unless_they_are_changed_for_the_main_port() -> None:
+    arguments = ["--web.route-prefix=/x", "--web.probe-listen-address=:9442"]
+    changes = {"startupProbe": {"httpGet": {"path": "/x/-/ready"}}, "readinessProbe": {"httpGet": {"scheme": "HTTPS"}}}
+
+    found = render({**FLEET, "extraArgs": arguments, **changes})
+
+    [container] = found["Deployment"]["spec"]["template"]["spec"]["containers"]
+    assert container["startupProbe"]["httpGet"] == {"path": "/x/-/ready", "port": "http"}
+    assert container["livenessProbe"]["httpGet"] == {"path": "/-/healthy", "port": 9442}
+    assert container["readinessProbe"]["httpGet"] == {"path": "/x/-/ready", "port": "http", "scheme": "HTTPS"}
 
 
 def test_changes_are_merged_into_the_probes() -> None:
@@ -447,6 +511,23 @@ def test_status_link_needs_a_host_with_all_paths(host: dict[str, Any], link: str
     assert annotations["runbook_url"].startswith(WIKI)
 
 
+@pytest.mark.parametrize(
+    ("argument", "path", "link"),
+    [
+        (f"--web.external-url={EXTERNAL}", "/", EXTERNAL),
+        ("--web.route-prefix=/a/b", "/a", "http://on/a/b"),
+        ("--web.route-prefix=/ab", "/a", "{{ with"),
+    ],
+)
+def test_links_prefer_the_external_url_to_an_ingress_above_the_prefix(argument: str, path: str, link: str) -> None:
+    ingress = {"enabled": True, "hosts": [{"host": "on", "paths": [{"path": path}]}]}
+
+    found = render({**FLEET, "ingress": ingress, "prometheusRule": {"enabled": True}, "extraArgs": [argument]})
+
+    annotations = alerts(found["PrometheusRule"]["spec"])["NomadQuorumLost", "critical"]["annotations"]
+    assert annotations["runbook_url"].startswith(link)
+
+
 def test_changed_rules_are_valid(tmp_path: Path) -> None:
     file = tmp_path / "rules.yml"
     file.write_text(yaml.safe_dump(rules(runbooks=WIKI, alerts=CHANGED_ALERTS)))
@@ -530,13 +611,22 @@ SETTINGS_OF_BOTH: dict[str, dict[str, Any]] = {
 """Settings that are valid below ``prometheusRule``, and in the file of ``init --alerts-file``."""
 
 
-@pytest.mark.parametrize("settings", SETTINGS_OF_BOTH.values(), ids=SETTINGS_OF_BOTH)
-def test_init_writes_the_same_rules_and_dashboards(settings: dict[str, Any], tmp_path: Path) -> None:
-    found = render({**FLEET, "prometheusRule": {"enabled": True, **settings}, "dashboards": {"enabled": True}})
+@pytest.mark.parametrize(
+    ("settings", "flags"),
+    [
+        *(pytest.param(settings, [], id=name) for name, settings in SETTINGS_OF_BOTH.items()),
+        pytest.param({}, ["--web.external-url=https://u:p@ss@[fd00::1]:8443/nomad/"], id="external URL"),
+        pytest.param({"runbooks": WIKI}, [f"--web.external-url={EXTERNAL}", "--web.route-prefix=/"], id="both URLs"),
+        pytest.param({}, ["--web.external-url=https://a'{{$/nomad"], id="only a path"),
+    ],
+)
+def test_init_writes_the_same_rules_and_dashboards(settings: dict[str, Any], flags: list[str], tmp_path: Path) -> None:
+    enabled = {"prometheusRule": {"enabled": True, **settings}, "dashboards": {"enabled": True}}
+    found = render({**FLEET, **enabled, "extraArgs": flags})
     (tmp_path / "alerts.yml").write_text(json.dumps(settings))
 
     with refusing() as nomad:
-        ended = run("init", str(tmp_path), f"--nomad.address={nomad}", f"--alerts-file={tmp_path}/alerts.yml")
+        ended = run("init", str(tmp_path), f"--nomad.address={nomad}", f"--alerts-file={tmp_path}/alerts.yml", *flags)
 
     assert ended.returncode == 0, ended.stderr
     files = [tmp_path / "prometheus" / file.name for file in FILES]
@@ -694,6 +784,16 @@ def test_notes_have_the_commands_for_this_release() -> None:
 
     assert "helm test prod --namespace nomad --logs" in notes
     assert "kubectl port-forward --namespace nomad service/prod-nomad-exporter 9441:80" in notes
+
+
+@pytest.mark.parametrize(("more", "is_warned"), [([], True), (["--web.probe-listen-address=:9442"], False)])
+def test_notes_follow_the_web_settings(more: list[str], is_warned: bool) -> None:
+    values = {**FLEET, "extraArgs": [f"--web.external-url={EXTERNAL}", "--web.config.file=/web.yml", *more]}
+    notes = helm("helm4", "install", "prod", CHART, "--dry-run=client", values=values).stdout
+
+    assert f"The status page is at {EXTERNAL}/." in notes
+    assert ":9441/nomad/health/ready?agent=NAME" in notes
+    assert ("the default probes fail" in notes) is is_warned
 
 
 @pytest.mark.parametrize(("values", "is_warned"), [(FLEET, True), (EVERYTHING, False)])

@@ -19,23 +19,6 @@
 {{- end }}
 {{- end }}
 
-{{/* The URL of the first host of the Ingress, or nothing if that host does not lead to all pages of the exporter. */}}
-{{- define "nomad-exporter.ingressUrl" -}}
-{{- $ingress := .Values.ingress }}
-{{- if and $ingress.enabled $ingress.hosts }}
-  {{- $first := first $ingress.hosts }}
-  {{- $hasAllPaths := empty $first.paths }}
-  {{- range $first.paths }}
-    {{- if and (eq .path "/") (ne (get . "pathType") "Exact") }}
-      {{- $hasAllPaths = true }}
-    {{- end }}
-  {{- end }}
-  {{- if and $hasAllPaths (not (hasPrefix "*" $first.host)) }}
-    {{- printf "%s://%s" (empty $ingress.tls | ternary "http" "https") $first.host }}
-  {{- end }}
-{{- end }}
-{{- end }}
-
 {{/* These labels ignore nameOverride, because the selector of a Deployment cannot be changed. */}}
 {{- define "nomad-exporter.selectorLabels" -}}
 app.kubernetes.io/name: {{ .Chart.Name | quote }}

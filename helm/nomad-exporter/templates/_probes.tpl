@@ -23,11 +23,20 @@ readinessProbe:
   failureThreshold: 15
 {{- end }}
 
-{{/* The probes with the changes of the values. */}}
+{{/* The probes, at the port and the prefix that the exporter's settings give, and with the changes of the values. */}}
 {{- define "nomad-exporter.probes" -}}
+{{- $web := include "nomad-exporter.web" . | fromJson }}
 {{- $probes := include "nomad-exporter.defaultProbes" . | fromYaml }}
 {{- range $name, $probe := $probes }}
   {{- $changes := get $.Values $name }}
+  {{- /* The port for probes has no prefix and no TLS, so a probe with its own path or with HTTPS is meant for the main port. */}}
+  {{- $request := $changes.httpGet | default dict }}
+  {{- $isForMainPort := or $request.path (eq (get $request "scheme") "HTTPS") }}
+  {{- if and $web.probePort (not $isForMainPort) }}
+    {{- $_ := set $probe.httpGet "port" (atoi $web.probePort) }}
+  {{- else }}
+    {{- $_ := set $probe.httpGet "path" (print $web.routePrefix $probe.httpGet.path) }}
+  {{- end }}
   {{- $_ := mergeOverwrite $probe $changes }}
   {{- /* Kubernetes refuses a probe with two handlers. */}}
   {{- if or $changes.exec $changes.tcpSocket $changes.grpc }}

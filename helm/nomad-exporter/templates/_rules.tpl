@@ -4,7 +4,9 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
 */}}
 {{- define "nomad-exporter.rules" -}}
 {{- $values := .Values.prometheusRule -}}
-{{- $ingressUrl := include "nomad-exporter.ingressUrl" . -}}
+{{- $linkUrl := include "nomad-exporter.linkUrl" . -}}
+{{- $pod := `http://{{ . | first | label "instance" }}` -}}
+{{- $base := $linkUrl | default (print $pod (include "nomad-exporter.web" . | fromJson).routePrefix) -}}
 {{- include "nomad-exporter.requireFiles" (list . "prometheusRule" "files/prometheus/*.rules.yml") -}}
 {{- $rules := .Files.Get "files/prometheus/nomad.rules.yml" | fromYaml -}}
 {{- $jobs := .Files.Get "files/prometheus/nomad-jobs.rules.yml" | fromYaml -}}
@@ -28,14 +30,14 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
     {{- $isEnabled := true }}
     {{- if $rule.alert }}
       {{- /* Notifications also derive their link to the status page from this annotation. */}}
-      {{- if and $ingressUrl $rule.annotations.exporter_url }}
-        {{- /* The alert about a missing exporter keeps its other link for the time when the Ingress has no backend. */}}
-        {{- $link := replace `http://{{ . | first | label "instance" }}` $ingressUrl $rule.annotations.runbook_url }}
-        {{- $_ := set $rule.annotations "runbook_url" $link }}
-        {{- $exporter := replace `http://{{ . | first | label "instance" }}` $ingressUrl $rule.annotations.exporter_url }}
-        {{- $_ := set $rule.annotations "exporter_url" $exporter }}
-      {{- else if $ingressUrl }}
-        {{- $_ := set $rule.annotations "runbook_url" (printf "%s/runbooks#%s" $ingressUrl $rule.alert) }}
+      {{- if $rule.annotations.exporter_url }}
+        {{- /* The alert about a missing exporter keeps its other link for the time when no exporter serves the runbooks. */}}
+        {{- $_ := set $rule.annotations "runbook_url" (replace $pod $base $rule.annotations.runbook_url) }}
+        {{- $_ := set $rule.annotations "exporter_url" (replace $pod $base $rule.annotations.exporter_url) }}
+      {{- else if $linkUrl }}
+        {{- $_ := set $rule.annotations "runbook_url" (printf "%s/runbooks#%s" $linkUrl $rule.alert) }}
+      {{- else }}
+        {{- $_ := set $rule.annotations "runbook_url" (replace $pod $base $rule.annotations.runbook_url) }}
       {{- end }}
       {{- /* From the general to the special: the last change counts. */}}
       {{- $ofAlert := get $values.alerts $rule.alert | default dict }}

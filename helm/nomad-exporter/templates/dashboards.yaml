@@ -2,15 +2,17 @@
 {{- if .Values.dashboards.enabled }}
 {{- include "nomad-exporter.requireFiles" (list . "dashboards" "files/grafana/*.json") }}
 {{- $runbooks := .Values.prometheusRule.runbooks }}
-{{- with include "nomad-exporter.ingressUrl" . }}
+{{- with include "nomad-exporter.linkUrl" . }}
   {{- $runbooks = $runbooks | default (printf "%s/runbooks" .) }}
 {{- end }}
+{{- $prefix := (include "nomad-exporter.web" . | fromJson).routePrefix }}
 {{- with .Files.Glob "files/grafana/*.json" }}
 apiVersion: v1
 kind: ConfigMapList
 items:
   {{- range $path, $content := . }}
-  {{- $dashboard := $content | toString | fromJson }}
+  {{- /* In the query for the link to the runbooks, $1 is the address of a Pod. */}}
+  {{- $dashboard := $content | toString | replace "http://$1/" (printf "http://$1%s/" $prefix) | fromJson }}
   {{- with $runbooks }}
     {{- include "nomad-exporter.linkDashboard" (list $dashboard .) }}
   {{- end }}

@@ -1,4 +1,5 @@
 {{- include "nomad-exporter.setDefaults" . -}}
+{{- $web := include "nomad-exporter.web" . | fromJson -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -41,7 +42,7 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
           ports:
-            - {name: http, containerPort: 9441}
+            - {name: http, containerPort: {{ $web.port }}}
           {{- include "nomad-exporter.probes" . | nindent 10 }}
           lifecycle:
             # The Service sends requests to a Pod for a moment after the Pod has been told to stop, so keep answering.

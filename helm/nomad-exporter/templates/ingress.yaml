@@ -3,6 +3,7 @@
 {{- if not .Values.ingress.hosts }}
 {{- fail "ingress.hosts must have at least one entry, such as {host: nomad-exporter.example.org} (got none)" }}
 {{- end }}
+{{- $defaultPath := (include "nomad-exporter.web" . | fromJson).routePrefix | default "/" }}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
@@ -24,7 +25,7 @@ spec:
     - host: {{ quote .host }}
       http:
         paths:
-          {{- range .paths | default (list (dict "path" "/")) }}
+          {{- range .paths | default (list (dict "path" $defaultPath)) }}
           - path: {{ quote .path }}
             pathType: {{ .pathType | default "Prefix" }}
             backend:

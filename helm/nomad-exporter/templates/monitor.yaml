@@ -8,6 +8,10 @@
 {{- if .enabled }}
 {{- $labels := include "nomad-exporter.additionalLabels" . | fromJson }}
 {{- $endpoint := deepCopy (.endpoint | default dict) }}
+{{- $metricsPath := (include "nomad-exporter.web" $ | fromJson).metricsPath }}
+{{- if ne $metricsPath "/metrics" }}
+  {{- $_ := set $endpoint "path" ($endpoint.path | default $metricsPath) }}
+{{- end }}
 {{- with .interval }}
   {{- $_ := set $endpoint "interval" . }}
 {{- end }}
