@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
+from itertools import islice
 from typing import NamedTuple
 
 import click
 
+from nomad_exporter.config.parsers import go_boolean
 from nomad_exporter.config.quoting import mask_unless_word
 
 
@@ -16,17 +18,21 @@ class CommandLine(NamedTuple):
     values: Mapping[str, Sequence[str]]
     """All values of each option, also if the command keeps only the last one."""
     switches: Mapping[str, bool]
+    """Whether each switch is on. A switch may have a value, as in ``--nomad.discover=false``."""
     arguments: Sequence[str]
     """The words that are neither a flag nor the value of a flag."""
+    words_for_click: Sequence[str]
+    """All words, but without the values of switches, which click does not accept."""
 
 
 def split_line(
-    words: Sequence[str], options: Iterable[click.Option], *, has_subcommands: bool, is_unfinished: bool
+    words: Sequence[str], options: Sequence[click.Option], *, has_subcommands: bool, is_unfinished: bool
 ) -> CommandLine:
     """Return the parts of a command line. Raises click's UsageError, unless the line ``is_unfinished``.
 
     If the command ``has_subcommands``, all words from the first argument on are arguments.
     """
+    words, values_of_switches = _take_values_of_switches(words, options, has_subcommands=has_subcommands)
     collector = click.Command(None, params=[_collecting(option) for option in options], add_help_option=False)
     parsed = collector.make_context(
         None,
@@ -35,11 +41,44 @@ def split_line(
         allow_interspersed_args=not has_subcommands,
         resilient_parsing=is_unfinished,
     )
+    switches = {name: typed for name, typed in parsed.params.items() if isinstance(typed, bool)}
     return CommandLine(
         values={name: typed for name, typed in parsed.params.items() if isinstance(typed, tuple) and typed},
-        switches={name: typed for name, typed in parsed.params.items() if isinstance(typed, bool)},
+        switches=switches | values_of_switches,
         arguments=parsed.args,
+        words_for_click=words,
     )
+
+
+def _take_values_of_switches(
+    words: Sequence[str], options: Sequence[click.Option], *, has_subcommands: bool
+) -> tuple[list[str], dict[str, bool]]:
+    """Return the words without the values of switches, and whether each switch is on. Raises UsageError."""
+    by_flag = {flag: option for option in options for flag in (*option.opts, *option.secondary_opts)}
+    plain_words = []
+    switches = {}
+    remaining = iter(words)
+    for word in remaining:
+        flag, equals_sign, text = word.partition("=")
+        option = by_flag.get(flag)
+        if option and option.is_flag and not option.is_eager:
+            is_true = _parse_switch(flag, text) if equals_sign else True
+            switches[str(option.name)] = is_true if flag in option.opts else not is_true
+            plain_words.append(flag)
+            continue
+        plain_words.append(word)
+        if option and not option.is_flag and not equals_sign:
+            plain_words.extend(islice(remaining, 1))  # The flag's value may look like a switch.
+        elif word == "--" or (has_subcommands and not word.startswith("-")):
+            plain_words.extend(remaining)
+    return plain_words, switches
+
+
+def _parse_switch(flag: str, text: str) -> bool:
+    try:
+        return go_boolean(text)
+    except ValueError as error:
+        raise click.UsageError(f"{flag} {error} (got {mask_unless_word(text)!r})") from None
 
 
 def _collecting(option: click.Option) -> click.Option:

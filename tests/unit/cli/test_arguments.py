@@ -21,7 +21,7 @@ from nomad_exporter.cli.errors import print_error
         ("--poll.interval 500 ms", "(ms). --poll.interval takes one value"),
         ("--nomad.cluster lab --nomad.agent-name my lab", "(lab). --nomad.agent-name takes one value"),
         ("--poll.interval=1m 30s", "(********). --poll.interval takes one value"),
-        ("--nomad.skip-verify false", "(false). --nomad.skip-verify takes no value."),
+        ("--nomad.skip-verify false", "takes a value only after an equals sign, as in --nomad.skip-verify=false."),
         ("fleet.yml", "Did you mean to put --config.file before it?"),
         ("--config.file a.yml b.yml", "--config.file takes one value"),
         ("http://me:s3cret@a", "(********). Did you mean to put --nomad.address before it?"),
