@@ -352,6 +352,7 @@ class Exporter:
             recent_events=self._event_log.recent_events,
             fleet_state=self._watch.fleet_state,
             discoveries=self._discoveries,
+            ignored_discovery=config.ignored_discovery,
             failed_reloads=self.self_metrics.failed_reloads,
             web_chain=self._web_chain,
             record_of=self._recorder.record,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import gc
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import Any
@@ -17,6 +17,7 @@ from nomad_exporter.config.file import File
 from nomad_exporter.config.intervals import PACE_SETTINGS
 from nomad_exporter.config.listed import build_agents, build_seeds
 from nomad_exporter.config.model import Config, build_agent, build_config, build_seed
+from nomad_exporter.config.nomad_variables import find_proxy_variable, read_like_nomad
 from nomad_exporter.config.parsers import reject_placeholder
 from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import DISCOVER, SETTINGS, Settings
@@ -34,6 +35,7 @@ class _Monitored:
     agents: tuple[Agent, ...] = ()
     seeds: tuple[Seed, ...] = ()
     own_agent: str = ""
+    ignored_discovery: str = ""
     warnings: tuple[str, ...] = ()
 
 
@@ -74,12 +76,14 @@ def load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, co
     all_warnings = (
         *config.warnings,
         *warnings.about_unused_job_settings(settings, config.jobs, raw, file),
+        *warnings.about_external_url(settings, raw, file),
         *warnings.about_consul(settings, config.checks.consul, raw, file),
     )
     return replace(
         config,
         warnings=all_warnings,
         own_agent=monitored.own_agent,
+        ignored_discovery=monitored.ignored_discovery,
         has_own_pace=any(field not in raw.defaults or field in file.settings for field in PACE_SETTINGS),
         file=raw.file,
         keys=file.keys,
@@ -104,20 +108,22 @@ def _combine_settings(raw: RawSettings, file: File) -> Settings:
     values = dict(raw.values)
     for field, setting in SETTINGS.items():
         if setting.is_secret and setting.nomad:
-            values[field] = _parse_secret(field, raw.environment.get(setting.nomad[0]))
+            values[field] = _parse_secret(field, raw.environment)
     for field, value in file.settings.items():
         if field in raw.defaults:
             values[field] = value
     return Settings(**values)
 
 
-def _parse_secret(field: str, text: str | None) -> Any:
+def _parse_secret(field: str, environment: Mapping[str, str]) -> Any:
     """Return the value of a secret setting, or None if its variable is missing or empty."""
+    variable = SETTINGS[field].nomad[0]
+    text = environment.get(variable)
     if not text:
         return None
     try:
         reject_placeholder(text)
-        return SETTINGS[field].parse(text)
+        return SETTINGS[field].parse(read_like_nomad(variable, text))
     except ValueError as error:
         raise ConfigError(field, str(error)) from None
 
@@ -146,21 +152,31 @@ def _monitor_listed(raw: RawSettings, file: File, settings: Settings, host_name:
     seed_entries = file.seeds or ()
     agents = build_agents(agent_entries, settings, host_name)
     seeds = build_seeds(seed_entries, settings, host_name)
+    ignored_discovery = raw.origin("discover") if settings.discover and not seeds else ""
     lines = (
-        *warnings.about_ignored_settings(raw),
+        *warnings.about_ignored_settings(raw, is_discovery_ignored=bool(ignored_discovery)),
         *warnings.about_listed_agents(agent_entries, agents),
         *warnings.about_listed_agents(seed_entries, [seed.agent for seed in seeds]),
         *warnings.about_similar_clusters([*agents, *(seed.agent for seed in seeds)]),
     )
     # Remove duplicates, because an entry of ``defaults`` causes the same warning for every agent.
-    return _Monitored(agents=agents, seeds=seeds, warnings=tuple(dict.fromkeys(lines)))
+    distinct_lines = tuple(dict.fromkeys(lines))
+    return _Monitored(agents=agents, seeds=seeds, ignored_discovery=ignored_discovery, warnings=distinct_lines)
+
+
+def _build_default_agent(raw: RawSettings, settings: Settings, host_name: str) -> Agent:
+    """Return the agent that the flags and the variables describe, with the names that its messages need."""
+    agent = build_agent(settings, host_name)
+    if task.is_task_agent(raw):
+        agent = task.with_workload_identity(agent, raw.environment)
+    origins = {setting.flag: raw.origin(field) for field, setting in SETTINGS.items() if raw.origin(field)}
+    proxy_variable = "" if agent.proxy else find_proxy_variable(agent.address, raw.environment)
+    return replace(agent, origins=origins, proxy_variable=proxy_variable)
 
 
 def _monitor_region(raw: RawSettings, file: File, settings: Settings, host_name: str) -> _Monitored:
     """Return the default agent as a seed. With ``--nomad.agent-name``, that agent is also ``Config.own_agent``."""
-    agent = build_agent(settings, host_name)
-    if task.is_task_agent(raw):
-        agent = task.with_workload_identity(agent, raw.environment)
+    agent = _build_default_agent(raw, settings, host_name)
     seeds = (build_seed(settings, agent),)
     lines = tuple(warnings.about_default_agent(agent, settings, raw))
     if raw.file and not file.keys and not raw.origin("address"):
@@ -177,10 +193,9 @@ def _monitor_default_agent(
     for field, setting in SETTINGS.items():
         if setting.section == DISCOVER and getattr(settings, field):
             raise ConfigError(field, "requires {}", "discover")
-    agent = build_agent(settings, host_name)
+    agent = _build_default_agent(raw, settings, host_name)
     lines = []
     if task.is_task_agent(raw):
-        agent = task.with_workload_identity(agent, raw.environment)
         name = settings.agent_name or task.request_valid_name(agent, get_node_name)
         if name:
             agent = replace(agent, name=name)

@@ -59,6 +59,8 @@ class Config:
 
     Such an exporter runs next to this agent. A probe or a check that selects no agent is about this agent alone.
     """
+    ignored_discovery: str = ""
+    """The flag or the variable that asks for discovery, if the file lists agents and no seed. Otherwise empty."""
     settings: Settings
     poll: PollConfig
     has_own_pace: bool = False
@@ -181,6 +183,8 @@ def build_seed(settings: Settings, agent: Agent) -> Seed:
     if not seed.allow and agent.address.scheme != "unix" and needs_allow(seed, agent.address):
         problem = "has no verified TLS, so anybody who registers an agent would receive the token or password"
         remedy = f"set {{}} to the network of your agents, such as {_example_network(agent.address)}"
+        if agent.address.scheme == "http":
+            remedy = f"use https:// if your agents have TLS, or else {remedy}"
         raise ConfigError("address", f"{problem}; {remedy}", "allow")
     return seed
 
@@ -188,7 +192,7 @@ def build_seed(settings: Settings, agent: Agent) -> Seed:
 def _example_network(address: Address) -> str:
     """Return a plausible network around ``address``, to show in an error."""
     ip = address.ip
-    if ip is None:
+    if ip is None or address.host == "127.0.0.1":
         return "10.0.0.0/24"
     prefix_length = 24 if ip.version == 4 else 64
     return str(ip_network((ip, prefix_length), strict=False))

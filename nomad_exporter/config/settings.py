@@ -196,7 +196,7 @@ class Settings:
     )
     ca_path: Path | None = _optional(
         "nomad.ca-path",
-        "Directory with trusted CA certificates; --nomad.ca-file takes precedence.",
+        "Directory or file with trusted CAs; --nomad.ca-file takes precedence.",
         parsers.path,
         metavar="DIR",
         nomad=("NOMAD_CAPATH",),

@@ -81,11 +81,13 @@ def _describe_unknown_variable(name: str) -> str:
     return f"{name} is ignored: unknown variable"
 
 
-def about_ignored_settings(raw: RawSettings) -> Iterator[str]:
+def about_ignored_settings(raw: RawSettings, *, is_discovery_ignored: bool = False) -> Iterator[str]:
     """Yield a warning for each flag or variable about the default agent. Call this if the file lists agents."""
     for field, setting in SETTINGS.items():
         origin = raw.origin(field)
-        if origin and setting.section in (AGENT, DISCOVER):
+        if field == "discover" and is_discovery_ignored:
+            yield f"{origin} is ignored: the configuration file lists agents; add the seed there, under discover"
+        elif origin and setting.section in (AGENT, DISCOVER):
             yield f"{origin} is ignored: the configuration file lists agents"
 
 
@@ -159,6 +161,13 @@ def about_unused_job_settings(settings: Settings, jobs: JobsConfig, raw: RawSett
         if getattr(settings, field):
             problem = ConfigError(field, "has no effect, because jobs are not monitored; set {}", "jobs")
             yield str(locate(problem, raw, file))
+
+
+def about_external_url(settings: Settings, raw: RawSettings, file: File) -> Iterator[str]:
+    """Yield a warning if links cannot use the external URL."""
+    if settings.external_url and not settings.external_url.link:
+        problem = ConfigError("external_url", "has no valid host, so only its path is used")
+        yield str(locate(problem, raw, file))
 
 
 def about_consul(settings: Settings, consul: Agent | None, raw: RawSettings, file: File) -> Iterator[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from base64 import b64encode
 from collections import Counter
-from collections.abc import Container, Iterable
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass, field
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv6Address, ip_address
@@ -249,6 +249,10 @@ class Agent:
     proxy: Proxy | None = None
     ui_url: str = field(default="", compare=False)
     """Where a browser finds Nomad's web interface, without ``/ui``. It is not compared, because no poll uses it."""
+    origins: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
+    """The flag or the variable by which the user has set a setting, by flag. Only messages use it."""
+    proxy_variable: str = field(default="", compare=False)
+    """A variable such as ``HTTP_PROXY`` that is set, and that the exporter ignores. Only messages use it."""
     is_consul: bool = False
     """Whether this is the Consul agent, which gets its token in another header and is not monitored itself."""
     is_discovered: bool = False

@@ -26,7 +26,7 @@ from __future__ import annotations
 from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import StrEnum
 
-from nomad_exporter.nomad.mistakes import RUN_INIT, WRONG_PORTS, Mistake
+from nomad_exporter.nomad.mistakes import LIST_THE_AGENT, RUN_INIT, WRONG_PORTS, Mistake
 from nomad_exporter.nomad.rpc_errors import RpcError
 
 
@@ -260,10 +260,8 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
     ),
     FailureReason.CREDENTIALS: FailureRow(
         "The agent was not polled: a credential file cannot be used, or the connection is not permitted.",
-        "Check that the file in the message is complete, and readable by the exporter. If the message names a setting "
-        "instead of a file, the path in that setting leads to no file. If the message names no file and no setting, "
-        "check the permissions of the agent's socket and the firewall. Then correct the file or the permissions; the "
-        "next poll uses them.",
+        "Check that the file in the message is complete, and that the exporter may read it. Then correct the file or "
+        "its permissions. The next poll reads a new file.",
     ),
     FailureReason.UNAUTHORIZED: FailureRow(
         "The agent rejected the token, or the token lacks a permission. A server that has just started rejects every "
@@ -316,7 +314,7 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
         "discarded.",
         "Check whether the machine was replaced. If it was, wait a minute until discovery has found the new agent. "
         "Otherwise the address that the agent advertises leads the exporter to another agent. In that case, correct "
-        "the agent's advertise.http, or list the agent with its right address in --config.file.",
+        f"the agent's advertise.http, or {LIST_THE_AGENT}",
     ),
     FailureReason.INTERNAL: FailureRow(
         "The poll failed because of the exporter itself: it lacks open files or threads, or has a bug.",

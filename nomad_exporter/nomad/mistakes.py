@@ -6,14 +6,38 @@ status page, the probes and ``check`` give the same remedy.
 
 from __future__ import annotations
 
+import re
+from collections.abc import Mapping
 from enum import Enum
 from typing import NamedTuple
 
 HTTP_PORT = 4646
 """Nomad's default port for its HTTP API."""
 
-RUN_INIT = "To get the policy and the commands that create the token, run nomad-exporter init DIR."
+RUN_INIT = "To get the policy and the commands that create the token, run nomad-exporter init DIR with the same flags."
 """The last sentence of a remedy that asks for a token."""
+
+MOVE_THE_SETTINGS = (
+    "That file replaces the --nomad flags and their variables, so move them there: the seed's address, allow and "
+    "filter under discover, and the rest under defaults."
+)
+"""The sentence that must follow any advice to list agents or seeds. Without it, the user would lose discovery."""
+
+LIST_THE_AGENT = (
+    f"list the agent's name, address and any server_name under agents in --config.file. {MOVE_THE_SETTINGS}"
+)
+"""The end of a remedy for an agent that discovery cannot reach by its own rules. It continues a sentence."""
+
+_SETTING = re.compile(r"(?P<flag>--nomad\.[a-z-]+)( \([\w ]+ in --config\.file\))?")
+"""Matches a flag in a remedy, together with the hint at its key."""
+
+
+def in_users_words(remedy: str, origins: Mapping[str, str]) -> str:
+    """Return a remedy with the variable in place of each flag that the user has set by a variable.
+
+    ``origins`` has the flag or the variable that is in use, by flag. The hint at the key is dropped for both.
+    """
+    return _SETTING.sub(lambda found: origins.get(found["flag"], found[0]), remedy)
 
 
 class MistakeRow(NamedTuple):
@@ -42,12 +66,16 @@ class Mistake(Enum):
         "Check that the address is right, that the agent's machine is up, and that no firewall drops connections from "
         "the exporter to the agent's port.",
     )
+    NOT_PERMITTED = MistakeRow(
+        "permission denied (socket permissions or firewall)",
+        "Check the permissions of the agent's socket, and the firewall of the exporter's machine.",
+    )
     RPC_PORT = _wrong_port(4647, "RPC")
     GOSSIP_PORT = _wrong_port(4648, "gossip")
     NEEDS_HTTPS = MistakeRow(
         "agent speaks HTTPS, but its address starts with http://",
         "Change http:// to https:// in the address, because the agent has TLS on. Also set --nomad.ca-file to the "
-        "certificate of Nomad's CA. If discovery has chosen the address, list the agent under agents in --config.file.",
+        "certificate of Nomad's CA.",
     )
     NEEDS_HTTP = MistakeRow(
         "agent speaks plain HTTP, but its address starts with https://",
@@ -87,6 +115,10 @@ class Mistake(Enum):
         "Correct the path in --nomad.token-file (token_file in --config.file), or create that file with the token's "
         "Secret ID in it. The setting takes a path, not the token itself. The next poll reads a new file.",
     )
+    NO_SUCH_FILE = MistakeRow(
+        "must be the path of",
+        "Correct the path in the setting that the message names, or create that file. The next poll reads a new file.",
+    )
     NO_TOKEN = MistakeRow(
         "permission denied, and no token is set",
         "Set --nomad.token-file (token_file in --config.file) to a file with the Secret ID of an ACL token that may "
@@ -97,7 +129,8 @@ class Mistake(Enum):
         "token rejected, or without permission",
         "Check that this cluster knows the token, and which policies the token has (nomad acl token self). "
         "The exporter needs the token's Secret ID, not its Accessor ID. "
-        "The token of --nomad.token-file needs agent:read and node:read, and with --poll.autopilot also operator:read. "
+        "The token of --nomad.token-file or NOMAD_TOKEN needs agent:read and node:read, and with --poll.autopilot also "
+        "operator:read. "
         f"The token of --nomad.jobs-token-file needs list-jobs and read-job. {RUN_INIT}",
     )
 

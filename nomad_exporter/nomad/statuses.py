@@ -69,6 +69,11 @@ def is_at_connection_limit(reply: Reply) -> bool:
     return reply.status == 429 and reply.body[:_SEARCHED_BYTES].lower().startswith(_TOO_MANY_CONNECTIONS)
 
 
+def is_asking_for_tls(reply: Reply) -> bool:
+    """Return whether the agent has refused a request, because it came without TLS."""
+    return reply.status == 400 and b"http request to an https server" in reply.body[:_SEARCHED_BYTES].lower()
+
+
 def classify_status(reply: Reply) -> Failure:
     """Return the failure for a reply with an unexpected status.
 
@@ -91,7 +96,7 @@ def classify_status(reply: Reply) -> Failure:
         return Failure(
             FailureReason.UNAUTHORIZED, detail, has_foreign_body=has_foreign_body, mistake=Mistake.TOKEN_REJECTED
         )
-    if status == 400 and b"http request to an https server" in text:
+    if is_asking_for_tls(reply):
         return Failure(FailureReason.TLS, Mistake.NEEDS_HTTPS.value.message, mistake=Mistake.NEEDS_HTTPS)
     if is_at_connection_limit(reply):
         return AT_CONNECTION_LIMIT

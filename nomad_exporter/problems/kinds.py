@@ -61,6 +61,10 @@ class Kind(Enum):
         Severity.UNKNOWN, Fault.MONITORING, _ALL, SymptomGroup.ALONE, wait=600, normal_starts=ANY_NUMBER,
         of_one="the exporter cannot list the agents of cluster {regions}", of_several="",
     )
+    DISCOVERY_IGNORED = KindRow(
+        Severity.UNKNOWN, Fault.MONITORING, _ALL, SymptomGroup.ALONE, wait=600, normal_starts=ANY_NUMBER,
+        of_one="discovery of {regions} was asked for, but is off", of_several="",
+    )
     # The agent is a server, or its role is not known.
     AGENT_SILENT = KindRow(
         Severity.WARNING, Fault.SERVERS, _SERVERS, SymptomGroup.AGENT, wait=REBOOT, normal_starts=3,
@@ -342,7 +346,7 @@ MISSING_NODES = (Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
 DEPENDENCIES = (Kind.VAULT_FAILING, Kind.REGISTRY_FAILING, Kind.CSI_FAILING)
 """The kinds about a service outside Nomad, of which only the errors of jobs are known."""
 
-BLIND = (Kind.PROBLEMS_UNKNOWN, Kind.NOT_DISCOVERED, Kind.NODES_UNREAD, Kind.JOBS_UNREAD)
+BLIND = (Kind.PROBLEMS_UNKNOWN, Kind.NOT_DISCOVERED, Kind.DISCOVERY_IGNORED, Kind.NODES_UNREAD, Kind.JOBS_UNREAD)
 """The kinds in which the exporter sees nothing of a whole area, so that any fault there would go unnoticed."""
 
 NOT_MONITORED = (

@@ -36,9 +36,9 @@ TOLERANT_VOTERS = 3
 NAME_EACH_SERVER = Remedy("Set another name for each server (name in Nomad's configuration), then restart it.")
 """The remedy if several servers have one name."""
 
-LIST_THE_SERVERS = Remedy(
-    "Stop no server. Name a server as the seed, so that discovery learns the port of its HTTP API. If the servers "
-    "differ in that port, list them under agents in --config.file."
+NAME_A_SERVER = Remedy(
+    "Stop no server. Name a server as the seed, instead of a client or a load balancer. If you cannot reach any server "
+    "from here, run the exporter on a machine that can."
 )
 """The remedy if discovery has found the servers, but not their HTTP APIs."""
 
@@ -399,7 +399,7 @@ def _verdict_without_voters(cluster: ClusterState) -> Verdict:
     if cluster.is_out_of_reach:
         names = format_list(cluster.agents)
         message = f"Gossip reports no failure, but no server answers at its discovered address: {names}."
-        return quorum_verdict(VerdictReason.UNKNOWN, message, LIST_THE_SERVERS)
+        return quorum_verdict(VerdictReason.UNKNOWN, message, NAME_A_SERVER)
     if cluster.has_leader or not cluster.servers:
         return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)
     if cluster.namesakes:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -12,7 +13,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.cluster.discovery.clones import FormerAddress
 from nomad_exporter.cluster.discovery.cluster import Discovery, Region
 from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent
-from nomad_exporter.cluster.discovery.trust import REFUSAL_REMEDIES, Refusal
+from nomad_exporter.cluster.discovery.trust import Refusal, refusal_remedy
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
@@ -103,7 +104,8 @@ def _find_refused_agent(question: Question, discovery: Discovery, names: Collect
             name = discovery.agent_name(agent.name, region_name)
             if name in names:
                 message = f"The agent {name} of {discovery.cluster} is refused."
-                return Verdict(question, VerdictReason.NOT_DISCOVERED, message, Remedy(REFUSAL_REMEDIES[admission]))
+                remedy = refusal_remedy(discovery.seeds[0], admission, agent.address)
+                return Verdict(question, VerdictReason.NOT_DISCOVERED, message, Remedy(remedy))
     return None
 
 
@@ -139,12 +141,18 @@ def find_failures(discovery: Discovery) -> Iterator[Gap]:
 
 
 def find_refusals(discovery: Discovery) -> Iterator[Gap]:
-    """Yield a gap for each reason of a refusal, with the first agents that are refused for that reason."""
-    refused_agents = discovery.refused_agents
-    for refusal, remedy in REFUSAL_REMEDIES.items():
-        agents = [_describe_agent(agent) for agent, reason in refused_agents if reason is refusal]
-        if agents:
-            yield Gap(f"Refused in {discovery.cluster} ({refusal}): {format_list(agents)}.", Remedy(remedy))
+    """Yield a gap for each reason and remedy of a refusal, with the first agents to which both apply."""
+    for (refusal, remedy), agents in group_refused_agents(discovery).items():
+        described = [_describe_agent(agent) for agent in agents]
+        yield Gap(f"Refused in {discovery.cluster} ({refusal}): {format_list(described)}.", Remedy(remedy))
+
+
+def group_refused_agents(discovery: Discovery) -> Mapping[tuple[Refusal, str], Sequence[DiscoveredAgent]]:
+    """Return the agents that are not contacted, by the reason and its remedy."""
+    groups = defaultdict(list)
+    for agent, refusal in discovery.refused_agents:
+        groups[refusal, refusal_remedy(discovery.seeds[0], refusal, agent.address)].append(agent)
+    return groups
 
 
 def find_shared_ids(region: Region) -> Gap | None:

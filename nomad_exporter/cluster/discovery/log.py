@@ -9,9 +9,8 @@ from typing import Any, NamedTuple
 from nomad_exporter.base import logs
 from nomad_exporter.base.text import name_agents
 from nomad_exporter.cluster.discovery.cluster import Discovery
-from nomad_exporter.cluster.discovery.gaps import NO_SEED_REMEDY, find_shared_ids
+from nomad_exporter.cluster.discovery.gaps import NO_SEED_REMEDY, find_shared_ids, group_refused_agents
 from nomad_exporter.cluster.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_credentials
-from nomad_exporter.cluster.discovery.trust import REFUSAL_REMEDIES, Refusal
 from nomad_exporter.nomad.failures import failure_remedy
 
 _REBUILT_REMEDY = (
@@ -86,9 +85,9 @@ def _plain_http_lines(old: Discovery, new: Discovery) -> Iterator[_Line]:
 
 def _refusal_lines(old: Discovery, new: Discovery) -> Iterator[_Line]:
     """Yield a line for each reason for which agents are newly refused."""
-    newly_refused = _refused_names(new) - _refused_names(old)
-    for refusal, remedy in REFUSAL_REMEDIES.items():
-        names = sorted(name for name, reason in newly_refused if reason is refusal)
+    refused_before = {(agent.name, refusal) for agent, refusal in old.refused_agents}
+    for (refusal, remedy), agents in group_refused_agents(new).items():
+        names = sorted(agent.name for agent in agents if (agent.name, refusal) not in refused_before)
         if names:
             fields = {**name_agents(names), "reason": refusal, "remedy": remedy}
             yield _Line(logging.WARNING, "agents refused", fields)
@@ -102,8 +101,3 @@ def _clone_lines(old: Discovery, new: Discovery) -> Iterator[_Line]:
         if gap and any(clone.node_id not in known_ids for clone in region.clones):
             fields = {"nomad_region": name, "detail": gap.message, "remedy": gap.remedy.advice}
             yield _Line(logging.WARNING, "machines share a node ID", fields)
-
-
-def _refused_names(discovery: Discovery) -> set[tuple[str, Refusal]]:
-    """Return the name of each refused agent, with the reason."""
-    return {(agent.name, refusal) for agent, refusal in discovery.refused_agents}

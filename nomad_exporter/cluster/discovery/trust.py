@@ -14,6 +14,7 @@ from enum import StrEnum
 from ipaddress import IPv4Network, IPv6Network
 
 from nomad_exporter.nomad.agent import Address, Agent, Credentials
+from nomad_exporter.nomad.mistakes import LIST_THE_AGENT, in_users_words
 from nomad_exporter.nomad.models import Role
 
 
@@ -43,13 +44,20 @@ class Refusal(StrEnum):
     LOCAL_ADDRESS = "local_address"
 
 
-REFUSAL_REMEDIES: Mapping[Refusal, str] = {
+_REFUSAL_REMEDIES: Mapping[Refusal, str] = {
     Refusal.NO_ADDRESS: "No usable address of its own is known; check advertise.http in its configuration.",
     Refusal.NO_TLS: "It has no TLS, unlike the agent that was asked; enable tls.http in its configuration.",
-    Refusal.NOT_ALLOWED: "If it is yours, add its IP address to --nomad.discover-allow, or to allow in the file.",
-    Refusal.LOCAL_ADDRESS: "It advertises a loopback, link-local or multicast address; check its advertise.http.",
+    Refusal.NOT_ALLOWED: "If it is yours, add its IP address to --nomad.discover-allow (allow in --config.file).",
+    Refusal.LOCAL_ADDRESS: (
+        "It advertises a loopback, link-local or multicast address; check its advertise.http. If the exporter "
+        "reaches the agent there, add the addresses of all agents to --nomad.discover-allow (allow in --config.file)."
+    ),
 }
-"""What each refusal means, and what the operator can do about it."""
+
+_HOST_NAME_REMEDY = (
+    "It advertises a host name, and only IP addresses can be allowed. If it is yours, set its advertise.http to an "
+    f"allowed IP address, or {LIST_THE_AGENT}"
+)
 
 _NOMAD_NAMES = re.compile(r"(server|client|cli)\..+\.nomad|localhost|127\.0\.0\.1", re.IGNORECASE)
 """The names in Nomad's own certificates. Discovered agents do not inherit such a name from the seed.
@@ -98,6 +106,13 @@ def _inherit(seed: Seed, region: str, role: Role) -> Agent:
         # The jobs token can read the specifications of jobs, with their secrets. Only servers are asked for jobs.
         credentials = replace(credentials, jobs_token_file=None)
     return replace(seed.agent, credentials=credentials, roles=frozenset({role}), region=region)
+
+
+def refusal_remedy(seed: Seed, refusal: Refusal, address: Address | None) -> str:
+    """Return what the refusal of a discovered ``address`` means, and what the operator can do about it."""
+    if refusal is Refusal.NOT_ALLOWED and address and not address.ip:
+        return _HOST_NAME_REMEDY
+    return in_users_words(_REFUSAL_REMEDIES[refusal], seed.agent.origins)
 
 
 def certificate_name(role: Role, region: str) -> str:

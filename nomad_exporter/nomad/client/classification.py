@@ -38,7 +38,7 @@ FAILURES: tuple[tuple[type[BaseException], FailureReason, str], ...] = (
     (TimeoutError, FailureReason.TIMEOUT, "no complete response within {timeout}"),
     (ConnectionRefusedError, FailureReason.REFUSED, "connection refused"),
     (FileNotFoundError, FailureReason.REFUSED, "no such socket"),
-    (PermissionError, FailureReason.CREDENTIALS, "permission denied (socket permissions or firewall)"),
+    (PermissionError, FailureReason.CREDENTIALS, Mistake.NOT_PERMITTED.value.message),
     (ConnectionError, FailureReason.RESET, _CLOSED),
     (InvalidResponse, FailureReason.PROTOCOL, "{error}"),
     (requests.exceptions.InvalidURL, FailureReason.DNS, _INVALID_HOST),
@@ -159,6 +159,8 @@ def _build_failure(error: BaseException, reason: FailureReason, template: str, s
         return _credential_failure(error)
     if isinstance(error, ConnectTimeout):
         return Failure(reason, detail, mistake=Mistake.NO_CONNECTION)
+    if isinstance(error, PermissionError):
+        return Failure(reason, detail, mistake=Mistake.NOT_PERMITTED)
     if tls_reason == _CLIENT_EXPIRED:
         return Failure(FailureReason.CERTIFICATE_EXPIRED, detail, is_client_certificate=True)
     if verify_code == _AGENT_EXPIRED:
@@ -170,6 +172,8 @@ def _credential_failure(error: CredentialError) -> Failure:
     if error.setting == "token_file" and error.why_not_found:
         mistake = Mistake.NO_TOKEN_FILE
         return Failure(FailureReason.CREDENTIALS, f"{mistake.value.message}: {error.why_not_found}", mistake=mistake)
+    if error.why_not_found:
+        return Failure(FailureReason.CREDENTIALS, error.summary, mistake=Mistake.NO_SUCH_FILE)
     return Failure(FailureReason.CREDENTIALS, error.summary, file=error.file)
 
 

@@ -5,21 +5,36 @@ from __future__ import annotations
 from dataclasses import replace
 
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.mistakes import WRONG_PORTS, Mistake
+from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
+from nomad_exporter.nomad.mistakes import LIST_THE_AGENT, WRONG_PORTS, Mistake, in_users_words
 
 _AT_WRONG_PORT = (FailureReason.REFUSED, FailureReason.RESET, FailureReason.TIMEOUT, FailureReason.PROTOCOL)
 """The reasons that a port for RPC or gossip can cause. A server closes the connection, and a client does not listen."""
 
-_LIST_THE_AGENT = "If the agent needs TLS settings of its own, list the agent under agents in --config.file."
+_FOR_OWN_TLS_SETTINGS = f"If the agent needs TLS settings of its own, {LIST_THE_AGENT}"
 
 
 def diagnose(failure: Failure, agent: Agent, *, has_replied: bool) -> Failure:
-    """Return the failure with its mistake. ``has_replied`` says that HTTP has worked at the agent's address before."""
-    diagnosed = replace(failure, mistake=_find_mistake(failure, agent, has_replied=has_replied))
-    if agent.is_discovered and failure.reason is FailureReason.TLS:
-        return replace(diagnosed, remedy=_tls_remedy_after_discovery(agent, diagnosed.mistake))
-    return diagnosed
+    """Return the failure with its mistake, in words that name each setting as the user has set it.
+
+    ``has_replied`` says that HTTP has worked at the agent's address before.
+    """
+    failure = replace(failure, mistake=_find_mistake(failure, agent, has_replied=has_replied))
+    if failure.mistake is Mistake.NO_SUCH_FILE:
+        return replace(failure, detail=_with_origin(failure.detail, agent))
+    general_remedy = failure_remedy(failure)
+    remedy = general_remedy
+    if agent.is_discovered and not agent.is_at_seed and failure.reason is FailureReason.TLS:
+        remedy = _tls_remedy_after_discovery(agent, failure.mistake)
+    elif agent.proxy_variable and failure.is_unconnected and not (has_replied or agent.is_discovered):
+        remedy = (
+            f"If the command nomad needs the proxy in {agent.proxy_variable} for this address, pass that URL to "
+            f"--nomad.proxy, because the exporter ignores the variable. {general_remedy}"
+        )
+    remedy = in_users_words(remedy, agent.origins)
+    if remedy == general_remedy:
+        return failure
+    return replace(failure, remedy=remedy)
 
 
 def _find_mistake(failure: Failure, agent: Agent, *, has_replied: bool) -> Mistake | None:
@@ -35,17 +50,26 @@ def _find_mistake(failure: Failure, agent: Agent, *, has_replied: bool) -> Mista
     return failure.mistake
 
 
+def _with_origin(detail: str, agent: Agent) -> str:
+    """Return a detail that begins with the key of a setting, with the user's flag or variable in place of the key."""
+    key, _, problem = detail.partition(" ")
+    flag = f"--nomad.{key.replace('_', '-')}"
+    return f"{agent.origins.get(flag, key)} {problem}"
+
+
 def _tls_remedy_after_discovery(agent: Agent, mistake: Mistake | None) -> str:
     """Return the remedy for a TLS failure of a discovered agent, whose address and server name discovery chooses."""
     if mistake is Mistake.WRONG_NAME:
         return (
-            f"Give the agent a certificate with the name {agent.tls.server_name}, which discovery requires. "
-            "To keep the agent's certificate, list the agent under agents in --config.file, and set its server_name "
-            "to a name in that certificate."
+            f"Discovery requires a certificate with the name {agent.tls.server_name}. If the certificates of all "
+            f"agents share a name of your own, set --nomad.server-name to that name. Otherwise {LIST_THE_AGENT}"
         )
+    if mistake is Mistake.NEEDS_HTTPS:
+        return f"The agent has TLS on, unlike the seed. Give both the same tls.http, or {LIST_THE_AGENT}"
     if mistake and mistake is not Mistake.NEEDS_HTTP:
-        return f"{mistake.remedy} {_LIST_THE_AGENT}"
+        return f"{mistake.remedy} {_FOR_OWN_TLS_SETTINGS}"
     return (
         "Check that the agent has TLS on (tls.http), and that --nomad.ca-file has the CA of the agent's certificate. "
-        f"If the agent sets verify_https_client, also set --nomad.cert-file and --nomad.key-file. {_LIST_THE_AGENT}"
+        "If the agent sets verify_https_client, also set --nomad.cert-file and --nomad.key-file. "
+        f"{_FOR_OWN_TLS_SETTINGS}"
     )

@@ -75,8 +75,13 @@ def _load_roots(ssl_context: ssl.SSLContext, tls: Tls) -> None:
 
 
 def _files_below(directory: Path) -> list[Path]:
-    """Return the files of a CA directory. Raises CredentialError if there is none, or if they cannot be listed."""
+    """Return the files of a CA directory. Raises CredentialError if there is none, or if they cannot be listed.
+
+    Like the command ``nomad``, accept the path of one file in place of a directory.
+    """
     try:
+        if directory.is_file():
+            return [directory]
         files = sorted(path for path in directory.rglob("*") if path.is_file())  # Recursively, as Nomad does.
         if not files and directory.is_dir():
             # Since Python 3.14, is_file returns False if permission is denied. Let lstat raise the real error.

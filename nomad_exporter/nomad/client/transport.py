@@ -29,6 +29,7 @@ from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import MIB
+from nomad_exporter.nomad.statuses import classify_status, is_asking_for_tls
 from nomad_exporter.nomad.token_validity import is_identity
 
 _HEADERS = {
@@ -107,6 +108,8 @@ class Transport:
         else:
             self._has_replied = True
             self._replace_last_failure(None)
+            if isinstance(outcome, Reply) and is_asking_for_tls(outcome):
+                return diagnose(classify_status(outcome), self.agent, has_replied=True)
             return outcome
         previous_failure = self._replace_last_failure(failure)
         # Reading the certificate takes another handshake, so it is not repeated while the failure stays the same.

@@ -10,6 +10,7 @@ from nomad_exporter.cluster.discovery.cluster import Discovery
 from nomad_exporter.cluster.discovery.gaps import find_failures, find_refusals, find_shared_ids, find_undiscovered
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS
 from nomad_exporter.nomad.token_excess import EXCESS_TEXTS
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
@@ -39,12 +40,26 @@ def problems_of_exporter(situation: Situation) -> Iterator[Problem]:
         message = f"In the cluster {cluster}, {words.finding}. {words.risk}"
         yield _problem(Kind.TOKEN_EXCESS, cluster, message, Remedy(words.remedy))
 
+    if situation.ignored_discovery:
+        origin = situation.ignored_discovery
+        message = f"The exporter ignores {origin}, because --config.file lists agents. It monitors only these agents."
+        remedy = Remedy(
+            f"Add the seed to --config.file. {MOVE_THE_SETTINGS} If you want no discovery, remove {origin}."
+        )
+        for cluster in _cluster_names(situation):
+            yield _problem(Kind.DISCOVERY_IGNORED, cluster, message, remedy)
+
     if situation.failed_reloads:
         message = f"The exporter still uses its previous {' and '.join(sorted(situation.failed_reloads))}."
-        clusters = {snapshot.agent.cluster for snapshot in snapshots}
-        clusters.update(discovery.cluster for discovery in situation.discoveries)
-        for cluster in sorted(clusters):
+        for cluster in _cluster_names(situation):
             yield _problem(Kind.RELOAD_FAILED, cluster, message, _CORRECT_CONFIGURATION)
+
+
+def _cluster_names(situation: Situation) -> list[str]:
+    names = {evaluation.snapshot.agent.cluster for evaluation in situation.agents}
+    names.update(region.cluster for region in situation.left_out)
+    names.update(discovery.cluster for discovery in situation.discoveries)
+    return sorted(names)
 
 
 def _find_wait(discovery: Discovery, situation: Situation) -> float | None:

@@ -260,7 +260,7 @@ VAGUE_KINDS = (Kind.CLUSTER_DEGRADED, Kind.CLUSTER_UNKNOWN, Kind.AGENT_UNKNOWN, 
 OTHER_PROBLEM = AlertRow(
     "NomadOtherProblem",
     Topic.AGENTS,
-    [*VAGUE_KINDS, Kind.AGENT_NOT_READY, Kind.NODE_UNKNOWN, Kind.NODE_ID_SHARED],
+    [*VAGUE_KINDS, Kind.AGENT_NOT_READY, Kind.NODE_UNKNOWN, Kind.NODE_ID_SHARED, Kind.DISCOVERY_IGNORED],
     about.kind,
     begins=when.has_lasted(600),
     lasts=when.until_worse_symptom_is_confirmed,

@@ -67,6 +67,9 @@ class Situation:
 
     jobs: Sequence[RegionJobs] = ()
     discoveries: Sequence[Discovery] = ()
+    ignored_discovery: str = ""
+    """The flag or the variable that asks for discovery in vain, or an empty text."""
+
     failed_reloads: Collection[str] = ()
     """The kinds of configuration files whose last reload has failed."""
 
@@ -160,6 +163,7 @@ def situation_of_fleet(known: Knowledge, agents: Sequence[Evaluation], now: Inst
         node_skews=find_node_skews(known, clusters, now),
         jobs=known.jobs(now),
         discoveries=known.discoveries,
+        ignored_discovery=known.ignored_discovery,
         failed_reloads=known.failed_reloads(),
         web_chain=known.web_chain(),
     )

@@ -317,7 +317,7 @@ def test_error_names_flag_and_valid_values(arguments: list[str], line: str) -> N
     ("name", "value", "problem"),
     [
         ("NOMAD_EXPORTER_POLL_INTERVAL", "soon", NOT_A_DURATION),
-        ("NOMAD_SKIP_VERIFY", "perhaps", "must be true or false"),
+        ("NOMAD_EXPORTER_NOMAD_SKIP_VERIFY", "perhaps", "must be true or false"),
         ("NOMAD_EXPORTER_NOMAD_CLUSTER", "a\nb", NOT_A_NAME),
     ],
 )
@@ -509,7 +509,7 @@ def test_help_names_documentation(name: str, capsys: pytest.CaptureFixture[str])
 def test_help_begins_with_three_examples_that_can_be_parsed(name: str) -> None:
     selected = COMMANDS[name].load() if name else command()
     _, examples, *_ = str(selected.help).split("\n\n")
-    lines = re.findall(r"^  nomad-exporter (.*)", examples, re.MULTILINE)
+    lines = re.findall(r"^  (?:NOMAD_TOKEN= )?nomad-exporter (.*)", examples, re.MULTILINE)
 
     assert len(lines) == 3
     for line in lines:

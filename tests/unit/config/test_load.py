@@ -111,3 +111,10 @@ def test_web_interface_belongs_to_the_cluster_of_its_agent_or_seed(load: Load) -
     assert load(seeds).ui_urls == {("lab", "east"): "https://lab"}
     assert load(ui_url="https://nomad", cluster="prod").ui_urls == {("prod", ""): "https://nomad"}
     assert load(ONE_AGENT).ui_urls == {}
+
+
+def test_external_url_without_a_host_is_used_with_a_warning(load: Load) -> None:
+    config = load("web: {external_url: 'http://:9441/nomad'}\n" + ONE_AGENT)
+
+    assert config.server.route_prefix == "/nomad"
+    assert config.warnings[-1].endswith("has no valid host, so only its path is used")

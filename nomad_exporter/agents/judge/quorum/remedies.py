@@ -12,6 +12,7 @@ from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.ready import COMPARE_WITH_LEADER
 from nomad_exporter.agents.judge.reasons import ASK_ELSEWHERE, LAST_RESORT
 from nomad_exporter.base.text import format_list
+from nomad_exporter.nomad.mistakes import LIST_THE_AGENT
 from nomad_exporter.nomad.models import RaftServer
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 
@@ -92,8 +93,8 @@ def silent_voters_remedy(state: QuorumState) -> Remedy | None:
         return None
     return Remedy(
         f"Stop no server. Check that Nomad runs on {format_names(state, silent)} (systemctl status nomad), because "
-        "gossip needs up to a minute to notice a failure. If Nomad runs there, list the address of its HTTP API under "
-        "agents in --config.file."
+        "gossip needs up to a minute to notice a failure. If Nomad runs there, let the exporter reach its HTTP API, "
+        f"or {LIST_THE_AGENT}"
     )
 
 

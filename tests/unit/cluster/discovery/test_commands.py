@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from functools import partial
 
 import pytest
@@ -244,3 +245,18 @@ def test_check_names_the_way_out_of_too_many_nodes_and_reads_them_once(watcher, 
     assert main("check", *FLAGS, "--timeout=20s") == 3
     assert "--nomad.discover-servers-only" in capsys.readouterr().out
     assert {host for host, _ in watcher.requests} == {"127.0.1.1"}
+
+
+@pytest.mark.parametrize(
+    ("flag", "key", "status"),
+    [
+        ("--nomad.discover", "agents", 503),
+        ("--nomad.discover=false", "agents", 200),
+        ("--nomad.discover", "discover", 200),
+    ],
+)
+def test_ignored_discovery_is_a_problem_at_once(load, watcher, flag, key, status):
+    config = load(flag, file=f"{key}: [{{name: c1, address: 'http://127.0.1.101:4646'}}]")
+    site = replace(watcher.site, ignored_discovery=config.ignored_discovery)
+
+    assert handle(site, get("/health/problems"), watcher.now()).status_code == status

@@ -93,3 +93,14 @@ def test_refused_agents_of_two_regions_have_distinct_names():
     (line,) = map(str, find_refusals(Watcher(*seeds, cluster=cluster).run().shown))
 
     assert "s1.east at http://127.0.1.1:4646, s1.west at http://127.0.2.1:4646" in line
+
+
+def test_host_name_and_foreign_address_are_refused_with_different_remedies():
+    watcher = Watcher(seed(allow=["127.0.1.0/24"]))
+    watcher.join("named", "c3.example.org")
+    watcher.join("foreign", "127.0.9.1")
+
+    problems = json.loads(watcher.run(2).get("/health/problems").body)["problems"]
+
+    remedies = sorted(each["remedy"].split(",")[0] for each in problems if each["kind"] == "agents_refused")
+    assert remedies == ["If it is yours", "It advertises a host name"]

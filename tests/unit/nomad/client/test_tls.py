@@ -323,3 +323,7 @@ def test_text_becomes_a_file_in_a_python_without_memfd(monkeypatch):
 
     with as_file("key") as path:
         assert path.read_text() == "key"
+
+
+def test_ca_path_may_name_a_file(ca_file: Path, server_context: ServerContext) -> None:
+    assert shake_hands(load_trust(Tls(ca_path=ca_file)).context, server_context())

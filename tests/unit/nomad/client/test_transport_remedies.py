@@ -129,7 +129,6 @@ def test_discovered_agent_needs_a_certificate_with_the_required_name(
 
     assert f"a certificate with the name {name}" in remedy
     assert "under agents" in remedy
-    assert "--nomad.server-name" not in remedy
 
 
 def test_listed_agent_may_get_another_server_name(ca_file: Path, server_context: ServerContext) -> None:
