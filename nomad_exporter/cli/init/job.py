@@ -57,6 +57,11 @@ class Job:
     is_network_missing: bool
     """Whether the tokens need an allowed network, which the user must name when running the job."""
 
+    @property
+    def asks_its_client(self) -> bool:
+        """Whether the seed is the advertised address of the job's client, and not the user's address."""
+        return isinstance(self.settings["address"], Expression)
+
 
 @dataclass(frozen=True, slots=True)
 class NoJob:
@@ -76,7 +81,7 @@ def plan_job(
     [cluster] = clusters
     [seed] = cluster.seeds
     chosen = _chosen_settings(_without_unused(settings, seed), raw, file)
-    obstacles = list(_list_obstacles(settings, chosen))
+    obstacles = list(_list_obstacles(settings, chosen, raw))
     if obstacles:
         return NoJob(f"the job does not support {' or '.join(obstacles)}")
 
@@ -123,16 +128,18 @@ def _chosen_settings(settings: Settings, raw: RawSettings, file: File) -> dict[s
     return chosen
 
 
-def _list_obstacles(settings: Settings, chosen: Mapping[str, object]) -> Iterator[str]:
+def _list_obstacles(settings: Settings, chosen: Mapping[str, object], raw: RawSettings) -> Iterator[str]:
     """Yield the name of each setting that the job cannot have."""
     for field, value in chosen.items():
         setting = SETTINGS[field]
+        name = raw.origin(field) or setting.flag
+        is_one_ca_file = field == "ca_path" and isinstance(value, Path) and value.is_file()
         if setting.is_secret:
             yield setting.variables[0]
-        elif field in _UNSUPPORTED and value:
-            yield setting.flag
+        elif field in _UNSUPPORTED and value and not is_one_ca_file:
+            yield name
         elif isinstance(value, AgentUrl) and value.user_info:
-            yield f"a password in {setting.flag}"
+            yield f"a password in {name}"
     if settings.consul_address and settings.consul_address.address.path:
         yield f"a socket in {SETTINGS['consul_address'].flag}"
     # The job listens on all interfaces, which would expose an exporter that the user has limited to one.

@@ -79,7 +79,10 @@ def _agents_config(job: ScrapeJob, endpoint: Endpoint) -> dict[str, Any]:
 
 
 def _tls_config(tls: Tls) -> dict[str, Any]:
-    paths = {"ca_file": tls.ca_file, "cert_file": tls.cert_file, "key_file": tls.key_file}
+    ca_file = tls.ca_file
+    if ca_file is None and tls.ca_path and tls.ca_path.is_file():
+        ca_file = tls.ca_path
+    paths = {"ca_file": ca_file, "cert_file": tls.cert_file, "key_file": tls.key_file}
     # Symbolic links are not resolved, because renewing a certificate often changes where a link points.
     files = {key: str(path.absolute()) for key, path in paths.items() if path}
     return _without_empty_values({**files, "server_name": tls.server_name, "insecure_skip_verify": tls.skip_verify})
@@ -92,6 +95,10 @@ def _relabel_configs(job: ScrapeJob) -> Iterator[dict[str, Any]]:
         yield _filter("keep", "__meta_nomad_agent", job.only_agents)
     if job.except_agents:
         yield _filter("drop", "__meta_nomad_agent", job.except_agents)
+    if job.only_addresses:
+        yield _filter("keep", "__address__", job.only_addresses)
+    if job.except_addresses:
+        yield _filter("drop", "__address__", job.except_addresses)
     for source, target in _TARGET_LABELS.items():
         yield {"source_labels": [source], "target_label": target}
 

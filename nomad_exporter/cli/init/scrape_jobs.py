@@ -32,6 +32,8 @@ class ScrapeJob:
     region: str = ""
     only_agents: tuple[str, ...] = ()
     except_agents: tuple[str, ...] = ()
+    only_addresses: tuple[str, ...] = ()
+    except_addresses: tuple[str, ...] = ()
 
 
 def plan_scrape_jobs(clusters: Sequence[Cluster]) -> list[ScrapeJob]:
@@ -92,20 +94,27 @@ def _jobs_of(cluster: Cluster) -> Iterator[ScrapeJob]:
 
 
 def _jobs_of_discovered_agents(cluster: Cluster) -> Iterator[ScrapeJob]:
-    """Yield a scrape job for each region and role, because a certificate names both."""
+    """Yield a scrape job for each region and role, because a certificate names both.
+
+    An agent whose certificate lacks that name is polled as the seed, so such a seed gets a scrape job of its own.
+    """
     seeds = seeds_by_region(cluster)
     listed_names = tuple(agent.name for agent in cluster.listed)
+    own_tls = {agent.address.host_port: each.own_tls for agent, each in cluster.findings.items() if each.own_tls}
     for region, seed in seeds.items():
         for role in Role:
             tls = None
             if may_have_tls(seed.agent):
                 tls = replace(seed.agent.tls, server_name=required_server_name(seed, role, region))
             job = ScrapeJob(name=f"nomad-{role}s", tls=tls, role=str(role), except_agents=listed_names)
+            job = replace(job, except_addresses=tuple(own_tls))
             # Filter by region only if there are several. A single region may be a wrong guess, and a filter would then
             # drop all targets silently. Without the filter, the scrapes fail visibly.
             if len(seeds) > 1:
                 job = replace(job, name=f"{job.name}-{region}", region=region)
             yield job
+    for number, (address, tls) in enumerate(own_tls.items(), start=1):
+        yield ScrapeJob(name=f"nomad-seed-{number}", tls=tls, only_addresses=(address,), except_agents=listed_names)
 
 
 def _jobs_of_listed_agents(cluster: Cluster) -> Iterator[ScrapeJob]:

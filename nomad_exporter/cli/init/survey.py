@@ -13,13 +13,14 @@ from nomad_exporter.base.clock import now
 from nomad_exporter.cluster.discovery.cluster import by_cluster
 from nomad_exporter.cluster.discovery.round import DiscoveryError, RoundContext
 from nomad_exporter.cluster.discovery.seeds import ask_first_that_fits, tls_attempts
-from nomad_exporter.cluster.discovery.trust import Seed
+from nomad_exporter.cluster.discovery.trust import Seed, required_server_name
 from nomad_exporter.config.model import Config
-from nomad_exporter.nomad.agent import Agent, Credentials
+from nomad_exporter.nomad.agent import Agent, Credentials, Tls
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources.regions import REGIONS
 
 MAX_THREADS = 32
@@ -36,6 +37,8 @@ class Finding:
     has_acls: bool | None = None
     """None if that is not known."""
     failure: Failure | None = None
+    own_tls: Tls | None = None
+    """The TLS settings that have worked, if the certificate lacks the names that discovered agents must have."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -119,9 +122,28 @@ def _ask(context: RoundContext, attempts: Sequence[Agent]) -> Finding:
         agent, regions = ask_first_that_fits(attempts, REGIONS, context)
     except DiscoveryError as error:
         return Finding(failure=error.failure)
+    has_acls = _ask_for_acls(agent, context)
+    own_tls = agent.tls if _lacks_required_name(agent, regions.names, context) else None
+    return Finding(regions=regions.names, has_acls=has_acls, own_tls=own_tls)
+
+
+def _ask_for_acls(agent: Agent, context: RoundContext) -> bool | None:
     answer = context.identify(agent)
     if not isinstance(answer, Failure):
-        return Finding(regions=regions.names, has_acls=answer.acl_enabled)
+        return answer.acl_enabled
     if answer.reason is FailureReason.UNAUTHORIZED:
-        return Finding(regions=regions.names, has_acls=True)
-    return Finding(regions=regions.names)
+        return True
+    return None
+
+
+def _lacks_required_name(agent: Agent, regions: Sequence[str], context: RoundContext) -> bool:
+    """Return whether the agent's certificate has none of the names that discovery requires in these ``regions``."""
+    names = dict.fromkeys(required_server_name(Seed(agent), role, region) for region in regions for role in Role)
+    if agent.address.scheme != "https" or not names or agent.tls.server_name in names:
+        return False
+    attempts = [replace(agent, tls=replace(agent.tls, server_name=name)) for name in names]
+    try:
+        ask_first_that_fits(attempts, REGIONS, context)
+    except DiscoveryError as error:
+        return error.failure.reason is FailureReason.TLS
+    return False

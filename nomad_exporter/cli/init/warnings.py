@@ -13,12 +13,26 @@ from nomad_exporter.cli.init.scrape_jobs import may_have_tls, seeds_by_region
 from nomad_exporter.cli.init.survey import Cluster
 from nomad_exporter.cli.init.writing import Outcome
 from nomad_exporter.nomad.failures import failure_remedy
+from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS
+
+
+def list_failures(clusters: Sequence[Cluster]) -> Iterator[str]:
+    """Yield one line for each agent that could not be asked."""
+    for cluster in clusters:
+        for agent, finding in cluster.findings.items():
+            failure = finding.failure
+            if failure:
+                yield f"Nomad at {agent.address} could not be asked ({failure}). {failure_remedy(failure)}"
 
 
 def list_warnings(endpoint: Endpoint, clusters: Sequence[Cluster], outcomes: Mapping[Path, Outcome]) -> Iterator[str]:
-    """Yield one line for each warning."""
+    """Yield one line for each warning that follows the steps."""
+    if any(list_failures(clusters)):
+        yield (
+            "The files and the steps rest on assumptions, for the reason at the top of this output. "
+            "If you correct a setting, run init again with --force."
+        )
     for cluster in clusters:
-        yield from _about_failures(cluster)
         yield from _about_regions(cluster)
     yield from _about_ca_directories(clusters)
     yield from _about_endpoint(endpoint)
@@ -45,13 +59,6 @@ def _format_paths(paths: Sequence[Path]) -> str:
     return format_list([str(path) for path in paths])
 
 
-def _about_failures(cluster: Cluster) -> Iterator[str]:
-    for agent, finding in cluster.findings.items():
-        failure = finding.failure
-        if failure:
-            yield f"Nomad at {agent.address} could not be asked ({failure}). {failure_remedy(failure)}"
-
-
 def _about_regions(cluster: Cluster) -> Iterator[str]:
     if not cluster.seeds:
         return
@@ -66,13 +73,14 @@ def _about_regions(cluster: Cluster) -> Iterator[str]:
     if len(regions) > len(cluster.seeds):
         yield (
             f"The cluster {cluster.name} has the regions {format_list(regions)}, but the exporter finds only one "
-            "region from each address. To monitor all, list an address of each region under discover in --config.file."
+            "region from each address. To monitor all, list an address of each region under discover in --config.file. "
+            f"{MOVE_THE_SETTINGS}"
         )
 
 
 def _about_ca_directories(clusters: Sequence[Cluster]) -> Iterator[str]:
     settings = [agent.tls for cluster in clusters for agent in cluster.agents if may_have_tls(agent)]
-    if any(tls.ca_path and not tls.ca_file for tls in settings):
+    if any(tls.ca_path and not tls.ca_file and tls.ca_path.is_dir() for tls in settings):
         yield (
             "Prometheus cannot read a directory of CA certificates. "
             f"Add ca_file to each tls_config in {PROMETHEUS_CONFIG}, or the scrapes of the agents will fail."

@@ -7,6 +7,7 @@ import json
 import os
 import re
 import shlex
+import sys
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -20,6 +21,7 @@ from nomad_exporter.cli.entry import command
 from nomad_exporter.cli.errors import ERRORS
 from nomad_exporter.nomad.agent import Credentials
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.mistakes import Mistake
 from nomad_exporter.nomad.reply import Reply
 from tests.support.sentences import NOT_ASKED
 from tests.support.web_files import HASH, write_credentials
@@ -419,8 +421,8 @@ def test_commands_for_the_job_are_those_of_the_guide(init):
         ("NOMAD_EXPORTER_NOMAD_DISCOVER", "false", "needs --nomad.discover"),
         ("NOMAD_EXPORTER_CONFIG_FILE", "exporter.yml", "lists the agents"),
         ("NOMAD_HTTP_AUTH", f"u:{TOKEN}", "NOMAD_HTTP_AUTH"),
-        ("NOMAD_EXPORTER_NOMAD_PROXY", f"http://u:{TOKEN}@b:1", "a password in --nomad.proxy"),
-        ("NOMAD_EXPORTER_NOMAD_AGENT_NAME", "s1", "--nomad.agent-name"),
+        ("NOMAD_EXPORTER_NOMAD_PROXY", f"http://u:{TOKEN}@b:1", "a password in NOMAD_EXPORTER_NOMAD_PROXY"),
+        ("NOMAD_EXPORTER_NOMAD_AGENT_NAME", "s1", "NOMAD_EXPORTER_NOMAD_AGENT_NAME"),
         ("NOMAD_EXPORTER_CONSUL_ADDRESS", "unix:///consul.sock", "--consul.address"),
         ("NOMAD_EXPORTER_WEB_LISTEN_ADDRESS", "127.0.0.1:9441", "--web.listen-address"),
     ],
@@ -498,7 +500,7 @@ def test_no_token_is_sent(init, nomad, monkeypatch):
 
     init(*TLS_SEED, "--nomad.token-file=a", "--nomad.jobs-token-file=b")
 
-    assert [agent.credentials for agent in nomad.asked] == [Credentials(), Credentials()]
+    assert [agent.credentials for agent in nomad.asked] == [Credentials()] * 3
 
 
 @pytest.mark.parametrize(
@@ -769,3 +771,46 @@ def test_odd_directory_stays_text(init):
     assert commands(output)[1][-1] == f"{directory}/nomad/policy.hcl"
     provisioning = yaml.safe_load(Path(directory, "grafana/provisioning/dashboards/nomad-exporter.yml").read_bytes())
     assert provisioning["providers"][0]["options"]["path"] == f"{Path.cwd()}/it's $$HOME; #: é/grafana/dashboards"
+
+
+def test_failure_comes_before_all_other_output(capfd, monkeypatch):
+    monkeypatch.setattr("sys.stderr", sys.stdout)
+
+    command().main(["init", "setup", *PLAIN_SEED], standalone_mode=False)
+
+    first, *_, last = capfd.readouterr().out.splitlines()
+    assert NOT_ASKED in first
+    assert "run init again with --force" in last
+
+
+def test_switch_that_is_off_stays_off_in_the_printed_command(init):
+    assert " --nomad.skip-verify=false " in init(*TLS_SEED, "--nomad.skip-verify=false").out
+
+
+def test_seed_without_nomads_name_in_its_certificate_is_scraped_with_its_own_name(init, monkeypatch):
+    def transport(agent, *_):
+        wrong_name = Failure(FailureReason.TLS, "mismatch", mistake=Mistake.WRONG_NAME)
+        answers = {} if agent.tls.server_name else replies("global")
+        return SimpleNamespace(get=lambda path, *_, **__: answers.get(path, wrong_name), close=lambda: None)
+
+    monkeypatch.setattr("nomad_exporter.cli.init.survey.Transport", transport)
+
+    init("--nomad.discover", "--nomad.address=https://nomad:4646")
+
+    assert agent_jobs() == {
+        "nomad-servers": ("?role=server", "server.global.nomad", "drop nomad:4646"),
+        "nomad-clients": ("?role=client", "client.global.nomad", "drop nomad:4646"),
+        "nomad-seed-1": ("", None, "keep nomad:4646"),
+    }
+
+
+def test_ca_path_that_names_a_file_is_used_like_a_ca_file(init, nomad, monkeypatch):
+    trustme.CA().cert_pem.write_to_path("ca.pem")
+    monkeypatch.setenv("NOMAD_CAPATH", "ca.pem")
+    nomad.replies = replies("global")
+
+    output = init(*TLS_SEED)
+
+    assert scrape_jobs()["nomad-servers"]["tls_config"]["ca_file"] == str(Path("ca.pem").absolute())
+    assert "ca_path=@ca.pem" in output.out
+    assert output.err == ""
