@@ -32,7 +32,7 @@ def split_line(
 
     If the command ``has_subcommands``, all words from the first argument on are arguments.
     """
-    words, values_of_switches = _take_values_of_switches(words, options, has_subcommands=has_subcommands)
+    words, typed_switches = _take_values_of_switches(words, options, has_subcommands=has_subcommands)
     collector = click.Command(None, params=[_collecting(option) for option in options], add_help_option=False)
     parsed = collector.make_context(
         None,
@@ -42,9 +42,14 @@ def split_line(
         resilient_parsing=is_unfinished,
     )
     switches = {name: typed for name, typed in parsed.params.items() if isinstance(typed, bool)}
+    if not is_unfinished:
+        for name, (flag, text) in typed_switches.items():
+            # Click has seen the flag without its value, and has taken a negation into account.
+            if not _parse_switch(flag, text):
+                switches[name] = not switches[name]
     return CommandLine(
         values={name: typed for name, typed in parsed.params.items() if isinstance(typed, tuple) and typed},
-        switches=switches | values_of_switches,
+        switches=switches,
         arguments=parsed.args,
         words_for_click=words,
     )
@@ -52,8 +57,8 @@ def split_line(
 
 def _take_values_of_switches(
     words: Sequence[str], options: Sequence[click.Option], *, has_subcommands: bool
-) -> tuple[list[str], dict[str, bool]]:
-    """Return the words without the values of switches, and whether each switch is on. Raises UsageError."""
+) -> tuple[list[str], dict[str, tuple[str, str]]]:
+    """Return the words without the values of switches, and the last flag and value of each switch by its name."""
     by_flag = {flag: option for option in options for flag in (*option.opts, *option.secondary_opts)}
     plain_words = []
     switches = {}
@@ -62,8 +67,7 @@ def _take_values_of_switches(
         flag, equals_sign, text = word.partition("=")
         option = by_flag.get(flag)
         if option and option.is_flag and not option.is_eager:
-            is_true = _parse_switch(flag, text) if equals_sign else True
-            switches[str(option.name)] = is_true if flag in option.opts else not is_true
+            switches[str(option.name)] = (flag, text if equals_sign else "true")
             plain_words.append(flag)
             continue
         plain_words.append(word)

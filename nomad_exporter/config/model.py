@@ -192,7 +192,7 @@ def build_seed(settings: Settings, agent: Agent) -> Seed:
 def _example_network(address: Address) -> str:
     """Return a plausible network around ``address``, to show in an error."""
     ip = address.ip
-    if ip is None or address.host == "127.0.0.1":
+    if ip is None:
         return "10.0.0.0/24"
     prefix_length = 24 if ip.version == 4 else 64
     return str(ip_network((ip, prefix_length), strict=False))

@@ -18,13 +18,13 @@ RUN_INIT = "To get the policy and the commands that create the token, run nomad-
 """The last sentence of a remedy that asks for a token."""
 
 MOVE_THE_SETTINGS = (
-    "That file replaces the --nomad flags and their variables, so move them there: the seed's address, allow and "
-    "filter under discover, and the rest under defaults."
+    "That file replaces the --nomad flags and their variables, so move them there: the seed's address, allow, filter "
+    "and servers_only under discover, and the rest under defaults."
 )
 """The sentence that must follow any advice to list agents or seeds. Without it, the user would lose discovery."""
 
 LIST_THE_AGENT = (
-    f"list the agent's name, address and any server_name under agents in --config.file. {MOVE_THE_SETTINGS}"
+    f"list the agent's name, address, role and any server_name under agents in --config.file. {MOVE_THE_SETTINGS}"
 )
 """The end of a remedy for an agent that discovery cannot reach by its own rules. It continues a sentence."""
 

@@ -39,8 +39,9 @@ _NEVER_REACHED_SERVER = Remedy(
 _NEVER_REACHED_CLIENT = Remedy(
     "Check that the agent runs (systemctl status nomad), because the servers may need minutes to notice a failure. "
     "If it works on its own machine, do not restart it: its HTTP API is not reachable from here. Check addresses.http, "
-    "advertise.http and the firewall. If the client is behind NAT, leave it out with --nomad.discover-filter. "
-    f"The exporter then still reports what the servers say about its node. If it has another address, {LIST_THE_AGENT}"
+    "advertise.http and the firewall. If the client is behind NAT, leave it out with --nomad.discover-filter "
+    "(filter in --config.file). The exporter then still reports what the servers say about its node. "
+    f"If it has another address, {LIST_THE_AGENT}"
 )
 """The remedy if a discovered client has never answered at its address."""
 
@@ -62,7 +63,7 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     agent. If no recent poll proves anything, the agent counts as live.
 
     The discovered address of a server is only a guess. So a server that has never answered there counts as live until
-    gossip says that the server has failed. So does a server that is polled at what may be a load balancer.
+    gossip says that the server has failed. So does one of several servers that is polled at a seed.
     """
     problem = find_missing_polls(Question.LIVE, snapshot, now, thresholds)
     if problem:
@@ -83,7 +84,9 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
         message = f"{silence}, but the server's address is a guess, and gossip reports no failure."
         return Verdict(Question.LIVE, VerdictReason.OK, message)
     if _may_be_behind_load_balancer(snapshot):
-        message = f"{silence}, but its address may be that of a load balancer, and no server has reported a failure."
+        message = (
+            f"{silence}, but its address may be a load balancer or a tunnel, and no server has reported a failure."
+        )
         return Verdict(Question.LIVE, VerdictReason.OK, message)
     if failure and failure.counts_against_life:
         return failed_poll_verdict(Question.LIVE, snapshot, failure, f"{silence}.")
@@ -112,10 +115,10 @@ def may_listen_elsewhere(snapshot: Snapshot) -> bool:
 
 
 def _may_be_behind_load_balancer(snapshot: Snapshot) -> bool:
-    """Return whether one of several servers is polled at a seed on another machine, and gossip has not given it up."""
+    """Return whether one of several servers is polled at a seed, and gossip has not given it up."""
     agent = snapshot.agent
     answer = snapshot.server_answer
-    if not agent.is_at_seed or agent.address.is_local or agent.registration is None or answer is None:
+    if not agent.is_at_seed or agent.registration is None or answer is None:
         return False
     return len(answer.voters) > 1 and not agent.registration.is_given_up
 

@@ -62,15 +62,18 @@ class SeedAddressSearch:
     def _is_only_way(self, seed: SeedInfo, own_id: str) -> bool:
         """Return whether the agent that has last answered as ``seed`` must be polled there."""
         was_polled_here = self.previous.get(own_id) == seed.address
-        if was_polled_here and self.presence.is_answering(own_id, seed.address):
-            return True
+        has_failed = seed.address in self.failed_seeds
+        if seed.identity.has_several or (has_failed and not was_polled_here):
+            return False
         registered = self._find_registered(seed)
-        if registered is None or seed.identity.has_several:
+        if registered is None:
             return False
-        if seed.address in self.failed_seeds:
-            return was_polled_here and not self._can_do_without(seed, registered)
-        if self._can_do_without(seed, registered):
+        # At one address, only the TLS name can differ. Trying that name in each round would fill the agent's log.
+        is_settled = was_polled_here and registered.address == seed.address and seed.address.scheme == "https"
+        if not is_settled and self._can_do_without(seed, registered):
             return False
+        if was_polled_here and (has_failed or self.presence.is_answering(own_id, seed.address)):
+            return True
         return all(self._answers(seed.seed.agent, registered.registration) for _ in range(CONFIRMATIONS))
 
     def _find_registered(self, seed: SeedInfo) -> _Registered | None:

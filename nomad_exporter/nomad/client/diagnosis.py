@@ -62,7 +62,8 @@ def _tls_remedy_after_discovery(agent: Agent, mistake: Mistake | None) -> str:
     if mistake is Mistake.WRONG_NAME:
         return (
             f"Discovery requires a certificate with the name {agent.tls.server_name}. If the certificates of all "
-            f"agents share a name of your own, set --nomad.server-name to that name. Otherwise {LIST_THE_AGENT}"
+            "agents share a name of your own, set --nomad.server-name (server_name in --config.file) to that name. "
+            f"Otherwise {LIST_THE_AGENT}"
         )
     if mistake is Mistake.NEEDS_HTTPS:
         return f"The agent has TLS on, unlike the seed. Give both the same tls.http, or {LIST_THE_AGENT}"

@@ -44,6 +44,7 @@ pytestmark = pytest.mark.slow
 
 S1, C1 = "127.0.34.1", "127.0.34.101"
 ELSEWHERE = "127.0.35.1"
+ROLES = {"s1": "server", "c1": "client"}
 NETWORK = "127.0.34.0/24"
 
 
@@ -84,7 +85,7 @@ def move_the_settings(world, *agents):
     seed, defaults = {}, {}
     for name, value in world.settings.items():
         [key] = (each.key for each in SETTINGS.values() if name in (each.flag, *each.variables))
-        if key in ("address", "allow", "filter"):
+        if key in ("address", "allow", "filter", "servers_only"):
             seed[key] = value
         elif key != "discover":
             defaults[key] = value
@@ -93,7 +94,7 @@ def move_the_settings(world, *agents):
 
 
 def list_the_agent(name, address, **keys):
-    return lambda world: move_the_settings(world, {"name": name, "address": address, **keys})
+    return lambda world: move_the_settings(world, {"name": name, "address": address, "role": ROLES[name], **keys})
 
 
 def setting(**values):
@@ -141,7 +142,7 @@ CASES = [
     Case(
         "client's API with TLS is elsewhere",
         TLS.change("c1", listens=ELSEWHERE),
-        ("name, address and any server_name", LISTS),
+        ("name, address, role and any server_name", LISTS),
         list_the_agent("c1", f"https://{ELSEWHERE}:PORT", server_name="client.global.nomad"),
     ),
     Case(

@@ -148,7 +148,9 @@ def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View
     if snapshot.identity.has_several:  # The health may come from one server, and the ID from another.
         return None
     health_state = snapshot[HEALTH]
-    is_server_healthy = is_healthy(snapshot, now, thresholds)
+    # At a seed, a load balancer may have sent the poll of health to another server. Only self would show that.
+    may_be_other_server = snapshot.agent.is_at_seed and self_state.failure is not None
+    is_server_healthy = is_healthy(snapshot, now, thresholds) and not may_be_other_server
     changed_at = snapshot.changed_at
     if not is_server_healthy:
         changed_at = snapshot.unhealthy_since or snapshot.last_poll_ended
@@ -166,7 +168,7 @@ def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View
         is_unresponsive=is_unresponsive(snapshot),
         is_leader_unreachable=_is_leader_unreachable(_fresh_answer(health_state, now, thresholds)),
         is_process_down=health_state.failure is not None and health_state.failure.reason is FailureReason.REFUSED,
-        is_unproven=is_unproven(snapshot, now, thresholds),
+        is_unproven=is_unproven(snapshot, now, thresholds) or (may_be_other_server and not is_unresponsive(snapshot)),
         health_age=health_state.age(now),
         health_answered_at=health_state.answered,
         self_answered_at=self_state.answered,

@@ -47,7 +47,7 @@ def test_client_behind_nat_can_be_left_out(reason):
 
     assert verdict["message"].endswith(" as ready.")
     assert verdict["remedy"].startswith("Check that the agent runs")
-    assert "If the client is behind NAT, leave it out with --nomad.discover-filter." in verdict["remedy"]
+    assert "If the client is behind NAT, leave it out with --nomad.discover-filter (" in verdict["remedy"]
 
 
 def test_client_that_has_answered_before_is_not_behind_nat():

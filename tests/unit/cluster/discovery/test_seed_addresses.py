@@ -15,7 +15,7 @@ from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import HEALTH
+from nomad_exporter.nomad.sources import HEALTH, Reply
 from nomad_exporter.nomad.tokens import Tokens
 from tests.support.clusters import calm_cluster, elected_cluster, server_setups
 from tests.support.discovery import Watcher, seed
@@ -50,7 +50,6 @@ class Network(Watcher):
             if host in self.fronts:
                 host = next(self.fronts[host], None)
             elif host in self.hidden:
-                self.requests.append((f"hidden {host}", request[0]))
                 host = None
             if host is None:
                 return REFUSED
@@ -97,11 +96,11 @@ def test_agent_that_answers_at_its_own_address_keeps_it():
     assert watcher.agents == Watcher().run().agents
 
 
-def test_later_rounds_do_not_try_the_failing_address_again():
+def test_agent_returns_to_its_own_address_when_that_answers():
     watcher = tunnel_to(S1, "127.0.0.1")
-    watcher.requests.clear()
+    watcher.hidden.clear()
 
-    assert f"hidden {S1}" not in {host for host, _ in watcher.run(2).requests}
+    assert watcher.run().agents["s1"] == f"{S1}:4646"
 
 
 def test_agent_gets_the_tls_settings_of_its_own_seed():
@@ -186,12 +185,15 @@ def poll_health(watcher, name):
     poller.poll(watcher.polled(name), HEALTH)
 
 
-def test_health_of_the_next_server_does_not_count_after_a_failover():
-    watcher = behind_load_balancer(S1, hidden=[S1]).run(2)
+@pytest.mark.parametrize("rejects_token", [False, True], ids=["tells its ID", "rejects the token"])
+def test_health_of_the_next_server_does_not_count_after_a_failover(rejects_token):
+    watcher = behind_load_balancer(S2, hidden=[S2]).run(2)
     assert watcher.verdict("quorum", "s3")["ok"]
 
-    watcher.cluster.kill("s1.global")
-    poll_health(watcher.lead(FRONT, S2), "s1")
+    watcher.cluster.kill("s2.global")
+    if rejects_token:
+        watcher.tamper = lambda path, reply: Reply(403, b"Permission denied") if "/self" in path else reply
+    poll_health(watcher.lead(FRONT, S1), "s2")
 
     assert not watcher.verdict("quorum", "s3")["ok"]
 
@@ -215,17 +217,10 @@ def count_voters(watcher, health):
     return float(line.split()[-1])
 
 
-def test_server_behind_a_dead_load_balancer_is_live_until_gossip_gives_it_up():
-    watcher = behind_load_balancer(S1, hidden=[S1]).run()
+def test_server_behind_a_dead_tunnel_is_live_until_gossip_gives_it_up():
+    watcher = tunnel_to(S1, "127.0.0.1")
 
-    assert watcher.lead(FRONT).run(3).verdict("live", "s1")["ok"]
+    assert watcher.lead("127.0.0.1").run(3).verdict("live", "s1")["ok"]
 
     watcher.cluster.kill("s1.global")
     assert watcher.run(3).verdict("live", "s1")["reason"] == "unresponsive"
-
-
-def test_agent_returns_to_its_own_address_if_only_the_seed_fails():
-    watcher = behind_load_balancer(S1, hidden=[S1]).run()
-    watcher.hidden.clear()
-
-    assert watcher.lead(FRONT).run().agents["s1"] == f"{S1}:4646"
