@@ -44,6 +44,8 @@ class SeedInfo(NamedTuple):
     """The agent's answer to ``self``."""
     gossip: tuple[Member, ...] = ()
     """The servers of the region in the agent's gossip. A client forwards this question to one of its servers."""
+    federated_regions: frozenset[str] = frozenset()
+    """All regions that have a living server in the agent's gossip."""
     identity: Identity = Identity()
     """Which agents have answered in this round and in earlier rounds."""
 
@@ -107,6 +109,7 @@ def ask_seed(seed: Seed, previous: SeedInfo | None, context: RoundContext) -> Se
         port_offset=_port_offset(advertised, answer),
         answer=answer,
         gossip=tuple(member for member in members if member.region == answer.region),
+        federated_regions=frozenset(member.region for member in members if member.region and member.status == "alive"),
         identity=identity.after(answer),
     )
 

@@ -1,4 +1,4 @@
-"""The notices that a cluster has more agents than the exporter monitors without discovery."""
+"""The notices that a cluster has more agents or regions than the exporter monitors."""
 
 from __future__ import annotations
 
@@ -7,7 +7,10 @@ from collections.abc import Iterator
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.quorum.messages import format_names
 from nomad_exporter.agents.judge.quorum.remedies import MONITOR_WHOLE_CLUSTER
+from nomad_exporter.base.text import format_list
 from nomad_exporter.cluster.nodes.judge.conditions import RUNNING
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.finders.nodes import count_nodes
 from nomad_exporter.problems.kinds import Kind
@@ -15,9 +18,36 @@ from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.problems.situation.situation import Situation
 
+_ADD_A_SEED = Remedy(
+    "The exporter monitors the region of the agent in NOMAD_ADDR, and ignores NOMAD_REGION. To monitor several "
+    f"regions, list an address of each under discover in --config.file. {MOVE_THE_SETTINGS}"
+)
+
 
 def problems_of_coverage(situation: Situation) -> Iterator[Problem]:
-    """Yield a notice for each cluster without discovery of which only a part is monitored.
+    """Yield a notice for each cluster of which only a part is monitored."""
+    yield from _without_discovery(situation)
+    yield from _with_other_regions(situation)
+
+
+def _with_other_regions(situation: Situation) -> Iterator[Problem]:
+    """Yield a notice for each discovered cluster whose gossip has a region that is not monitored."""
+    monitored = {cluster.region for cluster in situation.clusters}
+    for discovery in situation.discoveries:
+        federated: set[str] = set()
+        for info in discovery.seed_infos.values():
+            # An exporter with servers_only usually runs beside one server, and is not meant to see everything.
+            if not info.seed.servers_only:
+                federated |= info.federated_regions
+        others = sorted(federated - monitored - discovery.regions.keys())
+        if others:
+            message = f"These regions are not monitored: {format_list(others)}."
+            region = RegionKey(discovery.cluster, UNKNOWN_REGION)
+            yield Problem(kind=Kind.AGENTS_LEFT_OUT, region=region, message=message, remedy=_ADD_A_SEED)
+
+
+def _without_discovery(situation: Situation) -> Iterator[Problem]:
+    """Yield the notices about clusters without discovery.
 
     A user who has listed several servers knows how to add agents, and gets no notice about omitted clients.
     """

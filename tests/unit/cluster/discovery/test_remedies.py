@@ -104,3 +104,13 @@ def test_host_name_and_foreign_address_are_refused_with_different_remedies():
 
     remedies = sorted(each["remedy"].split(",")[0] for each in problems if each["kind"] == "agents_refused")
     assert remedies == ["If it is yours", "It advertises a host name"]
+
+
+@pytest.mark.parametrize(("hosts", "is_named"), [(["127.0.1.1"], True), (["127.0.1.1", "127.0.2.1"], False)])
+def test_region_without_a_seed_is_named(hosts, is_named):
+    east, west = server_setups(1, region="east"), server_setups(1, region="west", net=2)
+    cluster = elected_cluster(*east, replace(west[0], retry_join=east[0].retry_join))
+    watcher = Watcher(*map(seed, hosts), cluster=cluster).run(2)
+
+    assert (b"These regions are not monitored: west." in watcher.get("/").body) is is_named
+    assert watcher.faults() == []
