@@ -61,10 +61,6 @@ class Kind(Enum):
         Severity.UNKNOWN, Fault.MONITORING, _ALL, SymptomGroup.ALONE, wait=600, normal_starts=ANY_NUMBER,
         of_one="the exporter cannot list the agents of cluster {regions}", of_several="",
     )
-    DISCOVERY_IGNORED = KindRow(
-        Severity.UNKNOWN, Fault.MONITORING, _ALL, SymptomGroup.ALONE, wait=600, normal_starts=ANY_NUMBER,
-        of_one="discovery of {regions} was asked for, but is off", of_several="",
-    )
     # The agent is a server, or its role is not known.
     AGENT_SILENT = KindRow(
         Severity.WARNING, Fault.SERVERS, _SERVERS, SymptomGroup.AGENT, wait=REBOOT, normal_starts=3,
@@ -235,6 +231,10 @@ class Kind(Enum):
     DISCOVERY_FAILING = KindRow(
         Severity.WARNING, Fault.MONITORING, _MACHINES, SymptomGroup.ALONE, wait=600, normal_starts=ANY_NUMBER,
         of_one="discovery may miss agents of {regions}", of_several="",
+    )
+    DISCOVERY_IGNORED = KindRow(
+        Severity.WARNING, Fault.MONITORING, _ALL, SymptomGroup.ALONE, wait=600, normal_starts=ANY_NUMBER,
+        of_one="discovery of {regions} was asked for, but is off", of_several="",
     )
     AGENTS_REFUSED = KindRow(
         Severity.WARNING, Fault.MONITORING, _MACHINES, SymptomGroup.ALONE, wait=600, normal_starts=ANY_NUMBER,

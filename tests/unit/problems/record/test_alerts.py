@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.metrics.formats import Format
@@ -132,11 +134,12 @@ def test_implied_problem_raises_its_alert_without_being_listed():
     assert Kind.VOTERS_MISSING not in {listed.kind for listed in run.record.problems}
 
 
-def test_problem_without_an_alert_of_its_own_is_still_told():
-    [line] = settled().see(HEALTHY, 600 + STEP, problem(Kind.NODE_ID_SHARED)).due_lines
+@pytest.mark.parametrize("kind", [Kind.NODE_ID_SHARED, Kind.DISCOVERY_IGNORED], ids=lambda kind: kind.label)
+def test_problem_without_an_alert_of_its_own_is_still_told(kind):
+    [line] = settled().see(HEALTHY, 600 + STEP, problem(kind)).due_lines
 
     assert 'alert="NomadOtherProblem"' in line
-    assert 'kind="node_id_shared"' in line
+    assert f'kind="{kind.label}"' in line
 
 
 def test_vague_problem_is_told_only_while_no_alert_about_the_servers_explains_it():
