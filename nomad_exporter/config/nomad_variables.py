@@ -35,10 +35,16 @@ def _read_http_auth(text: str) -> str:
     return text if ":" in text else f"{text}:"
 
 
+def _read_server_name(text: str) -> str:
+    """Drop the brackets around an IP address."""
+    return text.strip("[]") or text
+
+
 _READERS: Mapping[str, Callable[[str], str]] = {
     "NOMAD_ADDR": _read_address,
     "NOMAD_SKIP_VERIFY": _read_skip_verify,
     "NOMAD_HTTP_AUTH": _read_http_auth,
+    "NOMAD_TLS_SERVER_NAME": _read_server_name,
 }
 
 

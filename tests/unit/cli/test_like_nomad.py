@@ -52,6 +52,10 @@ def test_only_a_yes_in_nomad_skip_verify_switches_verification_off(load, text, i
     assert load(NOMAD_SKIP_VERIFY=text).agents[0].tls.skip_verify is is_skipped
 
 
+def test_server_name_may_have_brackets(load):
+    assert load(NOMAD_TLS_SERVER_NAME="[fd00::10]").agents[0].tls.server_name == "fd00::10"
+
+
 def test_user_without_a_password_has_the_empty_password(load):
     assert load(NOMAD_HTTP_AUTH="user").agents[0].credentials.basic_auth == Secret("user:")
 
