@@ -104,8 +104,8 @@ class Watcher:
         self.discovery = with_seeds(self.discovery, seeds)
         return self
 
-    def poll(self):
-        poller = Poller(
+    def poller(self):
+        return Poller(
             store=self.store,
             find_wire=self.wire,
             tokens=Tokens(self.now),
@@ -114,6 +114,9 @@ class Watcher:
             sources=enabled_sources(autopilot=False),
             on_changes=lambda *_: None,
         )
+
+    def poll(self):
+        poller = self.poller()
         for entry in self.store.entries():
             poll_wanted(poller, entry.snapshot.agent)
         read_regions(self.reader)

@@ -11,7 +11,7 @@ from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.failures import LOCKED_OUT, Failure
-from nomad_exporter.nomad.sources import HEALTH
+from nomad_exporter.nomad.sources import HEALTH, SELF
 
 
 def is_healthy(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> bool:
@@ -80,12 +80,20 @@ def is_unproven(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> boo
     """
     if is_unresponsive(snapshot):
         return False
-    if snapshot.other_agent:
+    if may_be_other_server(snapshot):
         return True
     health = snapshot[HEALTH]
     if health.failure:
         return health.failure.reason in LOCKED_OUT or not health.failure.proves_life
     return health.age(now) > thresholds.max_evidence_age
+
+
+def may_be_other_server(snapshot: Snapshot) -> bool:
+    """Return whether a load balancer at a seed may have sent the poll of ``health`` to another server.
+
+    Only ``self`` reports an ID. Its poll fails if another server answers, and also if the token is rejected.
+    """
+    return snapshot.agent.is_at_seed and (snapshot.other_agent is not None or snapshot[SELF].failure is not None)
 
 
 def _is_unresponsive_since_health(snapshot: Snapshot) -> bool:

@@ -106,8 +106,13 @@ def _jobs_of_discovered_agents(cluster: Cluster) -> Iterator[ScrapeJob]:
             tls = None
             if may_have_tls(seed.agent):
                 tls = replace(seed.agent.tls, server_name=required_server_name(seed, role, region))
-            job = ScrapeJob(name=f"nomad-{role}s", tls=tls, role=str(role), except_agents=listed_names)
-            job = replace(job, except_addresses=tuple(own_tls))
+            job = ScrapeJob(
+                name=f"nomad-{role}s",
+                tls=tls,
+                role=str(role),
+                except_agents=listed_names,
+                except_addresses=tuple(own_tls),
+            )
             # Filter by region only if there are several. A single region may be a wrong guess, and a filter would then
             # drop all targets silently. Without the filter, the scrapes fail visibly.
             if len(seeds) > 1:

@@ -89,8 +89,9 @@ def survey_clusters(config: Config) -> list[Cluster]:
             attempts[first_agent] = [first_agent]
     ask = partial(_ask, _context_without_tokens(config.poll.timeout))
     findings: dict[str, dict[Agent, Finding]] = defaultdict(dict)
+    are_seeds = [agent.cluster in seeds for agent in attempts]
     with ThreadPoolExecutor(MAX_THREADS) as threads:
-        for agent, finding in zip(attempts, threads.map(ask, attempts.values()), strict=True):
+        for agent, finding in zip(attempts, threads.map(ask, attempts.values(), are_seeds), strict=True):
             findings[agent.cluster][agent] = finding
     return [
         Cluster(
@@ -116,14 +117,14 @@ def _context_without_tokens(timeout: float) -> RoundContext:
     return RoundContext(connect=connect, clock=now, timeout=timeout, deadline=now() + TIMEOUTS * timeout)
 
 
-def _ask(context: RoundContext, attempts: Sequence[Agent]) -> Finding:
+def _ask(context: RoundContext, attempts: Sequence[Agent], is_seed: bool) -> Finding:
     """Ask one agent. ``attempts`` has the agent once for each TLS server name to try."""
     try:
         agent, regions = ask_first_that_fits(attempts, REGIONS, context)
     except DiscoveryError as error:
         return Finding(failure=error.failure)
     has_acls = _ask_for_acls(agent, context)
-    own_tls = agent.tls if _lacks_required_name(agent, regions.names, context) else None
+    own_tls = agent.tls if is_seed and _lacks_required_name(agent, regions.names, context) else None
     return Finding(regions=regions.names, has_acls=has_acls, own_tls=own_tls)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
@@ -229,7 +229,7 @@ def with_admissions(discovery: Discovery, before: Discovery) -> Discovery:
                 continue
             # The cache knows only the rules of the first seed, and an agent can be polled at any seed.
             unchanged = None if agent.is_at_seed else cached.get(agent)
-            admissions[agent] = unchanged or _admit(discovery, seeds, agent)
+            admissions[agent] = unchanged or _admit(discovery, seeds[0], agent)
         regions[name] = replace(region, admissions=admissions)
     return replace(discovery, regions=regions)
 
@@ -246,15 +246,15 @@ def _has_same_rules(discovery: Discovery, before: Discovery, region: str) -> boo
     return had_several_regions == has_several_regions
 
 
-def _admit(discovery: Discovery, seeds: Sequence[SeedInfo], agent: DiscoveredAgent) -> Agent | Refusal:
+def _admit(discovery: Discovery, seed: SeedInfo, agent: DiscoveredAgent) -> Agent | Refusal:
     """Return the settings, the name and the ID with which a discovered agent is polled, or why it is refused."""
-    seed = seeds[0]
-    admission = seed.admit(agent.role, agent.address)
-    if agent.is_at_seed:
-        # After a reload, the seed may be gone. Its address then gets no more trust than any other address.
-        for own_seed in seeds:
-            if own_seed.address == agent.address:
-                admission = admit_at_seed(seed.seed, seed.region, agent.role, own_seed.seed)
+    own_seed = discovery.seed_infos.get(agent.address) if agent.is_at_seed and agent.address else None
+    admission: Agent | Refusal
+    # After a reload, the agent's seed may be gone. Its address then gets no more trust than any other address.
+    if own_seed and own_seed.region == seed.region:
+        admission = admit_at_seed(seed.seed, seed.region, agent.role, own_seed.seed)
+    else:
+        admission = seed.admit(agent.role, agent.address)
     if isinstance(admission, Refusal):
         return admission
     return replace(

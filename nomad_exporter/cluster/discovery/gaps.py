@@ -16,6 +16,7 @@ from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent
 from nomad_exporter.cluster.discovery.trust import Refusal, refusal_remedy
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
+from nomad_exporter.nomad.mistakes import in_users_words
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.output.reports.remedy import Remedy
 
@@ -104,7 +105,7 @@ def _find_refused_agent(question: Question, discovery: Discovery, names: Collect
             name = discovery.agent_name(agent.name, region_name)
             if name in names:
                 message = f"The agent {name} of {discovery.cluster} is refused."
-                remedy = refusal_remedy(discovery.seeds[0], admission, agent.address)
+                remedy = in_users_words(refusal_remedy(admission, agent.address), discovery.seeds[0].agent.origins)
                 return Verdict(question, VerdictReason.NOT_DISCOVERED, message, Remedy(remedy))
     return None
 
@@ -151,8 +152,10 @@ def group_refused_agents(discovery: Discovery) -> Mapping[tuple[Refusal, str], S
     """Return the agents that are not contacted, by the reason and its remedy."""
     groups = defaultdict(list)
     for agent, refusal in discovery.refused_agents:
-        groups[refusal, refusal_remedy(discovery.seeds[0], refusal, agent.address)].append(agent)
-    return groups
+        groups[refusal, refusal_remedy(refusal, agent.address)].append(agent)
+    # Thousands of agents can share one remedy, so it is reworded once for each group.
+    origins = discovery.seeds[0].agent.origins
+    return {(refusal, in_users_words(remedy, origins)): agents for (refusal, remedy), agents in groups.items()}
 
 
 def find_shared_ids(region: Region) -> Gap | None:

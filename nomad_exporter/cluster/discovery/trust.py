@@ -14,7 +14,7 @@ from enum import StrEnum
 from ipaddress import IPv4Network, IPv6Network
 
 from nomad_exporter.nomad.agent import Address, Agent, Credentials
-from nomad_exporter.nomad.mistakes import LIST_THE_AGENT, in_users_words
+from nomad_exporter.nomad.mistakes import LIST_THE_AGENT
 from nomad_exporter.nomad.models import Role
 
 
@@ -93,10 +93,9 @@ def admit(seed: Seed, advertised: Address, region: str, role: Role, address: Add
 
 def admit_at_seed(first_seed: Seed, region: str, role: Role, own_seed: Seed) -> Agent:
     """Return the agent that answers only as ``own_seed``. It is reached in the same way as that seed."""
-    way = own_seed.agent
-    return replace(
-        _inherit(first_seed, region, role), address=way.address, tls=way.tls, proxy=way.proxy, is_at_seed=True
-    )
+    agent = _inherit(first_seed, region, role)
+    seed_agent = own_seed.agent
+    return replace(agent, address=seed_agent.address, tls=seed_agent.tls, proxy=seed_agent.proxy, is_at_seed=True)
 
 
 def _inherit(seed: Seed, region: str, role: Role) -> Agent:
@@ -108,11 +107,11 @@ def _inherit(seed: Seed, region: str, role: Role) -> Agent:
     return replace(seed.agent, credentials=credentials, roles=frozenset({role}), region=region)
 
 
-def refusal_remedy(seed: Seed, refusal: Refusal, address: Address | None) -> str:
+def refusal_remedy(refusal: Refusal, address: Address | None) -> str:
     """Return what the refusal of a discovered ``address`` means, and what the operator can do about it."""
     if refusal is Refusal.NOT_ALLOWED and address and not address.ip:
         return _HOST_NAME_REMEDY
-    return in_users_words(_REFUSAL_REMEDIES[refusal], seed.agent.origins)
+    return _REFUSAL_REMEDIES[refusal]
 
 
 def certificate_name(role: Role, region: str) -> str:

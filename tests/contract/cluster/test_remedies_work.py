@@ -21,7 +21,6 @@ import trustme
 
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.base.clock import now
-from nomad_exporter.cli import entry
 from nomad_exporter.cli.errors import ERRORS
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.problems.finders.all_problems import find_problems
@@ -34,6 +33,7 @@ from nomad_sim.model.timing import Timing
 from nomad_sim.setup import Tls
 from nomad_sim.sockets import Address
 from tests.support.clusters import client_setups, server_setups
+from tests.support.commands import load_by_command
 from tests.support.pages import get, handle
 from tests.support.profiles import share
 from tests.support.sim_cluster import SimCluster, running_loop
@@ -358,20 +358,13 @@ def serving(world, port):
 
 def load(world, port):
     """Return the configuration that the command makes of the settings. Raises one of ``ERRORS``."""
-    flags = []
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("nomad_exporter.app.process.run", lambda config, *_: config)
-        patch.setattr("signal.signal", lambda *_: None)
-        for name, text in world.settings.items():
-            value = text.replace("PORT", str(port))
-            if name.startswith("--"):
-                flags.append(f"{name}={value}")
-            else:
-                patch.setenv(name, value)
-        if world.file:
-            Path("exporter.yml").write_text(json.dumps(world.file).replace("PORT", str(port)))
-            flags.append("--config.file=exporter.yml")
-        return entry.command().main(flags, standalone_mode=False)
+    settings = {name: text.replace("PORT", str(port)) for name, text in world.settings.items()}
+    flags = [f"{name}={value}" for name, value in settings.items() if name.startswith("--")]
+    variables = {name: value for name, value in settings.items() if not name.startswith("--")}
+    if world.file:
+        Path("exporter.yml").write_text(json.dumps(world.file).replace("PORT", str(port)))
+        flags.append("--config.file=exporter.yml")
+    return load_by_command(*flags, **variables)
 
 
 @contextmanager

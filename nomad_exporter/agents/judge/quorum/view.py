@@ -6,7 +6,13 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from nomad_exporter.agents.contacts import repeated_contacts
-from nomad_exporter.agents.judge.server_health import is_healthy, is_lost, is_unproven, is_unresponsive
+from nomad_exporter.agents.judge.server_health import (
+    is_healthy,
+    is_lost,
+    is_unproven,
+    is_unresponsive,
+    may_be_other_server,
+)
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.replication import Replication
 from nomad_exporter.agents.snapshot import Snapshot, SourceState
@@ -148,9 +154,7 @@ def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View
     if snapshot.identity.has_several:  # The health may come from one server, and the ID from another.
         return None
     health_state = snapshot[HEALTH]
-    # At a seed, a load balancer may have sent the poll of health to another server. Only self would show that.
-    may_be_other_server = snapshot.agent.is_at_seed and self_state.failure is not None
-    is_server_healthy = is_healthy(snapshot, now, thresholds) and not may_be_other_server
+    is_server_healthy = is_healthy(snapshot, now, thresholds) and not may_be_other_server(snapshot)
     changed_at = snapshot.changed_at
     if not is_server_healthy:
         changed_at = snapshot.unhealthy_since or snapshot.last_poll_ended
@@ -168,7 +172,7 @@ def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View
         is_unresponsive=is_unresponsive(snapshot),
         is_leader_unreachable=_is_leader_unreachable(_fresh_answer(health_state, now, thresholds)),
         is_process_down=health_state.failure is not None and health_state.failure.reason is FailureReason.REFUSED,
-        is_unproven=is_unproven(snapshot, now, thresholds) or (may_be_other_server and not is_unresponsive(snapshot)),
+        is_unproven=is_unproven(snapshot, now, thresholds),
         health_age=health_state.age(now),
         health_answered_at=health_state.answered,
         self_answered_at=self_state.answered,

@@ -12,6 +12,7 @@ from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.cli import entry
 from nomad_exporter.cli.errors import ERRORS
 from nomad_exporter.nomad.sources import Reply
+from tests.support.commands import load_by_command
 from tests.support.discovery import Watcher
 from tests.support.pages import NOW, get, handle
 from tests.support.schedules import recorded_log
@@ -27,14 +28,12 @@ def main(*arguments):
 
 
 @pytest.fixture
-def load(monkeypatch, tmp_path):
+def load(tmp_path):
     """Return a function from flags, or from the text of a file, to the configuration."""
-    monkeypatch.setattr("nomad_exporter.app.process.run", lambda config, *_: config)
-    monkeypatch.setattr("signal.signal", lambda *_: None)
 
     def load(*flags, file=""):
         (tmp_path / "fleet.yml").write_text(file)
-        return main(*flags, *([f"--config.file={tmp_path / 'fleet.yml'}"] if file else []))
+        return load_by_command(*flags, *([f"--config.file={tmp_path / 'fleet.yml'}"] if file else []))
 
     return load
 

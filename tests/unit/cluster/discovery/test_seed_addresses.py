@@ -10,13 +10,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from nomad_exporter.agents.poller import Poller
 from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, Reply
-from nomad_exporter.nomad.tokens import Tokens
 from tests.support.clusters import calm_cluster, elected_cluster, server_setups
 from tests.support.discovery import Watcher, seed
 
@@ -172,19 +170,6 @@ def test_load_balancer_that_has_changed_back_and_forth_stands_for_no_server():
     assert f"{FRONT}:4646" not in watcher.agents.values()
 
 
-def poll_health(watcher, name):
-    poller = Poller(
-        store=watcher.store,
-        find_wire=watcher.wire,
-        tokens=Tokens(watcher.now),
-        clock=watcher.now,
-        seconds=4.0,
-        sources=[HEALTH],
-        on_changes=lambda *_: None,
-    )
-    poller.poll(watcher.polled(name), HEALTH)
-
-
 @pytest.mark.parametrize("rejects_token", [False, True], ids=["tells its ID", "rejects the token"])
 def test_health_of_the_next_server_does_not_count_after_a_failover(rejects_token):
     watcher = behind_load_balancer(S2, hidden=[S2]).run(2)
@@ -193,7 +178,7 @@ def test_health_of_the_next_server_does_not_count_after_a_failover(rejects_token
     watcher.cluster.kill("s2.global")
     if rejects_token:
         watcher.tamper = lambda path, reply: Reply(403, b"Permission denied") if "/self" in path else reply
-    poll_health(watcher.lead(FRONT, S1), "s2")
+    watcher.lead(FRONT, S1).poller().poll(watcher.polled("s2"), HEALTH)
 
     assert not watcher.verdict("quorum", "s3")["ok"]
 
