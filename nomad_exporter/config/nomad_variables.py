@@ -26,7 +26,7 @@ def _read_address(text: str) -> str:
 
 
 def _read_skip_verify(text: str) -> str:
-    """Let a word without a meaning leave the verification on."""
+    """Read an unknown word as false, so that certificates are still verified."""
     return "true" if text.strip().lower() in _WORDS_FOR_TRUE else "false"
 
 

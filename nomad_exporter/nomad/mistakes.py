@@ -18,8 +18,8 @@ RUN_INIT = "To get the policy and the commands that create the token, run nomad-
 """The last sentence of a remedy that asks for a token."""
 
 MOVE_THE_SETTINGS = (
-    "That file replaces the --nomad flags and their variables, so move them there: the seed's address, allow, filter "
-    "and servers_only under discover, and the rest under defaults."
+    "That file replaces the --nomad flags and their variables, so move them there. Put the seed's address and the "
+    "keys allow, filter and servers_only under discover. Put the other settings under defaults."
 )
 """The sentence that must follow any advice to list agents or seeds. Without it, the user would lose discovery."""
 
@@ -33,9 +33,10 @@ _SETTING = re.compile(r"(?P<flag>--nomad\.[a-z-]+)( \([\w ]+ in --config\.file\)
 
 
 def in_users_words(remedy: str, origins: Mapping[str, str]) -> str:
-    """Return a remedy with the variable in place of each flag that the user has set by a variable.
+    """Return a remedy that names each setting in the way in which the user has set it.
 
-    ``origins`` has the flag or the variable that is in use, by flag. The hint at the key is dropped for both.
+    ``origins`` maps a flag to the flag or the variable that the user has set. For such a setting, the remedy also loses
+    its hint at the key in the file, such as "(ca_file in --config.file)".
     """
     return _SETTING.sub(lambda found: origins.get(found["flag"], found[0]), remedy)
 

@@ -63,7 +63,10 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     agent. If no recent poll proves anything, the agent counts as live.
 
     The discovered address of a server is only a guess. So a server that has never answered there counts as live until
-    gossip says that the server has failed. So does one of several servers that is polled at a seed.
+    gossip says that the server has failed.
+
+    A seed may be a tunnel or a load balancer, which can fail while the server runs. So in a region with several
+    servers, a server that is polled at a seed also counts as live until gossip says that it has failed.
     """
     problem = find_missing_polls(Question.LIVE, snapshot, now, thresholds)
     if problem:
@@ -115,7 +118,7 @@ def may_listen_elsewhere(snapshot: Snapshot) -> bool:
 
 
 def _may_be_behind_load_balancer(snapshot: Snapshot) -> bool:
-    """Return whether one of several servers is polled at a seed, and gossip has not given it up."""
+    """Return whether a server is polled at a seed, is not the only voter, and has not failed according to gossip."""
     agent = snapshot.agent
     answer = snapshot.server_answer
     if not agent.is_at_seed or agent.registration is None or answer is None:

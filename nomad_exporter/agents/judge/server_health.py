@@ -54,7 +54,8 @@ def find_lockout_from_all(servers: Sequence[Snapshot]) -> Failure | None:
 def is_unresponsive(snapshot: Snapshot) -> bool:
     """Return whether the agent itself did not respond to its newest poll, not even with an error."""
     if snapshot.other_agent:
-        # Another agent has taken over the address. At a seed, a load balancer may only have chosen that agent.
+        # Another agent has usually taken over the address. But a seed may be a load balancer, which can send the poll
+        # to another agent while the expected agent still runs.
         return not snapshot.agent.is_at_seed
     # Not every failure counts. An unknown host name, for example, proves nothing about the agent.
     failure = snapshot[HEALTH].failure

@@ -153,7 +153,8 @@ def _run_job(directory: Path, job: Job | NoJob) -> Iterator[str]:
         variables += f' -var network="${SETTINGS["allow"].own_variable}"'
     yield f"#   nomad job run {variables} {_quote(directory / files.JOB)}"
     if job.asks_its_client:
-        yield "# The job asks its client's advertised address. If the API is only on loopback, edit address in the job."
+        yield "# The job connects to Nomad at the address that its client advertises."
+        yield "# If Nomad's API listens only on loopback, change the key address in the job's file."
     if job.endpoint.is_local:
         yield "# Prometheus finds that job only if both run on the same machine. For another client, first delete"
         yield f"# the job's file and prometheus.yml, and run init again with {ADDRESS_FLAG} HOST:{job.endpoint.port}."

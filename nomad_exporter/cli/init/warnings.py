@@ -29,7 +29,7 @@ def list_warnings(endpoint: Endpoint, clusters: Sequence[Cluster], outcomes: Map
     """Yield one line for each warning that follows the steps."""
     if any(list_failures(clusters)):
         yield (
-            "The files and the steps rest on assumptions, for the reason at the top of this output. "
+            "init got no answer from Nomad, so it has guessed some settings. The top of this output says why. "
             "If you correct a setting, run init again with --force."
         )
     for cluster in clusters:

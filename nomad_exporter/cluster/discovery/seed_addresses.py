@@ -3,8 +3,8 @@
 An agent may keep its API on loopback, be reached through a tunnel, or have a certificate only for the name in the
 seed's address. The user has already trusted that address, so polling it sends no credential to a new place.
 
-A seed may also be a load balancer, and an answer to ``health`` does not say which agent has sent it. So a seed stands
-for an agent only while no other agent answers there, and ``agents/poller.py`` confirms the ID after each such answer.
+A seed may also be a load balancer, and an answer to ``health`` does not say which agent has sent it. So an agent is
+polled at a seed only while no other agent answers there. ``agents/poller.py`` checks the ID after each poll of health.
 """
 
 from __future__ import annotations
@@ -68,7 +68,8 @@ class SeedAddressSearch:
         registered = self._find_registered(seed)
         if registered is None:
             return False
-        # At one address, only the TLS name can differ. Trying that name in each round would fill the agent's log.
+        # If the discovered address is the seed's address, only the TLS name has failed. Trying that name again in each
+        # round would fill the agent's log with failed handshakes.
         is_settled = was_polled_here and registered.address == seed.address and seed.address.scheme == "https"
         if not is_settled and self._can_do_without(seed, registered):
             return False
@@ -96,7 +97,10 @@ class SeedAddressSearch:
         return None
 
     def _can_do_without(self, seed: SeedInfo, registered: _Registered) -> bool:
-        """Return whether an agent needs no seed: it answers at its discovered address, or the settings decide."""
+        """Return whether an agent keeps its discovered address.
+
+        It does if it answers there, if the configuration lists it, or if ``allow`` excludes the seed's own address.
+        """
         registration, address = registered
         short_name = registration.name.removesuffix(f".{seed.region}")
         if self.context.listed_agents.find(registration, short_name, address):

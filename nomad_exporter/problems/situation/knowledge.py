@@ -31,7 +31,7 @@ class Knowledge:
     regions: RegionStore[Any]
     discoveries: Sequence[Discovery] = ()
     ignored_discovery: str = ""
-    """The flag or the variable that asks for discovery in vain, or an empty text."""
+    """The flag or the variable that asks for discovery, if the exporter ignores it. Otherwise an empty text."""
 
     fleet_state: Callable[[], FleetState] = FleetState
     """Returns the verdicts about all agents and clusters at the last check, including their timelines."""

@@ -68,7 +68,7 @@ class Situation:
     jobs: Sequence[RegionJobs] = ()
     discoveries: Sequence[Discovery] = ()
     ignored_discovery: str = ""
-    """The flag or the variable that asks for discovery in vain, or an empty text."""
+    """The flag or the variable that asks for discovery, if the exporter ignores it. Otherwise an empty text."""
 
     failed_reloads: Collection[str] = ()
     """The kinds of configuration files whose last reload has failed."""
