@@ -9,7 +9,9 @@ from typing import Any, Protocol
 
 from msgspec import structs
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.node_name import with_node_name
+from nomad_exporter.agents.outdated import find_outdated, has_returned
 from nomad_exporter.agents.rpc_probe import with_rpc_error
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
@@ -150,6 +152,8 @@ class Poller:
     """The enabled sources."""
     rests: Mapping[AgentSource[Any], float] = field(default_factory=dict)
     """How long a discovered client may rest after a poll of each source. Empty unless the fleet is large."""
+    max_leader_contact: float = Thresholds.max_leader_contact
+    """How long ago a server may have heard from its leader, if its answer to ``self`` is to count."""
     on_changes: Callable[[Sequence[Event]], None]
     """Receives the changes of a reading, which may be none. It is not called if a reading only repeats an answer.
 
@@ -158,7 +162,7 @@ class Poller:
     on_behind: Callable[[Agent], None] = _ignore
     """Called for each server that seems behind its leader."""
     on_return: Callable[[Agent], None] = _ignore
-    """Called when an agent responds again, and may be another process than before."""
+    """Called when an agent has answered ``health``, and its answer to ``self`` may be outdated."""
     on_membership_change: Callable[[Agent], None] = _ignore
     """Called when a poll shows that the agent's cluster has other agents than before, or other servers that respond."""
     on_region_change: Callable[[RegionKey], None] = _ignore
@@ -185,8 +189,8 @@ class Poller:
             reading = structs.replace(reading, rest=self.rests[source])
         else:  # In a large fleet, thousands of clients can be cut off at once, and the requests would delay all polls.
             reading = with_rpc_error(reading, before[SELF].answer, wire.get, self.clock, self.seconds)
-        if agent.is_at_seed and source is HEALTH and not isinstance(reading.outcome, Failure):
-            # A load balancer may have switched to another agent without closing the connection. Only self has an ID.
+        if source is HEALTH and _may_be_from_other_process(before, reading):
+            # If the health were recorded first, a healthy agent would not be ready until self has answered.
             self.poll(agent, SELF)
         changes = self.store.record(agent, reading)
         # In a large fleet, new statistics arrive all the time, and would cause a check of all verdicts every second.
@@ -201,13 +205,13 @@ class Poller:
     def _follow_up(self, before: Snapshot, reading: Reading[Any]) -> None:
         """Ask for the work that a recorded reading makes urgent. ``before`` is the snapshot before its poll."""
         agent = before.agent
+        after = self._snapshot(agent)
         if reading.source is HEALTH:
-            if _has_returned(before, reading):
+            if self._needs_new_self(before, after, reading):
                 self.on_return(agent)
-            if agent.is_discovered and not agent.is_client and _has_silence_changed(before, self._snapshot(agent)):
+            if agent.is_discovered and not agent.is_client and _has_silence_changed(before, after):
                 self.on_membership_change(agent)
             return
-        after = self._snapshot(agent)
         if reading.source is SELF:
             for behind in self.store.find_behind(agent):
                 self.on_behind(behind)
@@ -215,6 +219,16 @@ class Poller:
                 self.on_region_change(region)
         if _has_membership_changed(before, after):
             self.on_membership_change(agent)
+
+    def _needs_new_self(self, before: Snapshot, after: Snapshot, health: Reading[Any]) -> bool:
+        """Return whether ``self`` is to be polled at once after this poll of ``health``."""
+        if isinstance(health.outcome, Failure):
+            return False
+        if has_returned(before, after):
+            return True
+        if after[SELF].failure:
+            return health.was_closed and before.may_be_server
+        return after.reaches_leader and find_outdated(after, self.max_leader_contact) is not None
 
     def _with_token(self, agent: Agent, wire: Wire, reading: Reading[Any]) -> Reading[Any]:
         """Return ``reading`` with what is known about the token, if the agent has accepted a token."""
@@ -242,16 +256,19 @@ class Poller:
         return Snapshot(agent)
 
 
-def _has_returned(before: Snapshot, health: Reading[Any]) -> bool:
-    """Return whether a poll of ``health`` was answered after an interruption, perhaps by another process."""
+def _may_be_from_other_process(before: Snapshot, health: Reading[Any]) -> bool:
+    """Return whether ``health`` was answered without an interruption, but perhaps by another process than before."""
     if isinstance(health.outcome, Failure):
         return False
-    failure = before[HEALTH].failure
-    if failure and failure.counts_as_lost_voter:
-        return True
-    # A closed connection can mean a restart. But some gateways close every connection, and then each poll of health
-    # causes an extra poll of self. That is affordable for the few servers, but not for all clients.
-    return health.was_closed and before.may_be_server
+    if before.agent.is_at_seed:
+        return True  # A load balancer may have switched to another agent without closing the connection.
+    previous = before[HEALTH].last
+    if previous is None or before[HEALTH].failure or before[SELF].failure:
+        return False
+    if before.may_be_server:
+        return health.was_closed or before.history.may_have_restarted
+    # Some gateways close every connection. To poll self each time is affordable for the servers, but not for clients.
+    return health.was_closed and not previous.was_closed
 
 
 def _joined_or_left(before: Snapshot, after: Snapshot) -> list[RegionKey]:

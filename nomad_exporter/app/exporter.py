@@ -335,9 +335,10 @@ class Exporter:
             seconds=config.poll.timeout,
             sources=_agent_sources(config),
             rests=find_rests(config.poll),
+            max_leader_contact=config.thresholds.max_leader_contact,
             on_changes=self._watch.log_changes,
             on_behind=self._poll_again_soon,
-            on_return=self._identify_at_once,
+            on_return=self._poll_self_at_once,
             on_membership_change=self._hasten_discovery,
             on_region_change=self._update_region,
         )
@@ -387,8 +388,8 @@ class Exporter:
         # A single answer leaves open whether the server stores nothing, or whether its leader is just busy.
         self._hasten_poll(server, SELF, REPLICATION_SECONDS, ends_backoff=False)
 
-    def _identify_at_once(self, agent: Agent) -> None:
-        # Only self shows which agent has returned, and the polls of self may be in backoff.
+    def _poll_self_at_once(self, agent: Agent) -> None:
+        # Only self shows which agent has returned, and whether it votes. The polls of self may be in backoff.
         self._hasten_poll(agent, SELF, 0.0, ends_backoff=True)
 
     def _hasten_discovery(self, agent: Agent) -> None:

@@ -2,8 +2,8 @@
 
 Unlike the live verdict, this verdict depends on the cluster. For example, a server is not ready during an election.
 
-A server that has closed an idle connection may have restarted with an empty disk, and would then reject valid tokens.
-If it keeps rejecting the token, it is not ready as soon as its last answer is too old.
+An agent that has closed an idle connection may have restarted, and a server with an empty disk rejects valid tokens.
+So after that sign, a rejected token no longer counts as a fault of the exporter.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from nomad_exporter.agents.judge.live import failed_poll_verdict
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.verdict import Verdict, humanize, in_brackets
+from nomad_exporter.agents.outdated import Outdated, find_outdated
 from nomad_exporter.agents.replication import Replication
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
@@ -96,6 +97,7 @@ def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
         or _find_self_poll_problem(snapshot, now, thresholds)
         or _find_server_problem(snapshot, thresholds)
         or _find_client_problem(snapshot[SELF].answer, thresholds)
+        or _find_outdated_self(snapshot, thresholds)
     )
     return problem or _ready_verdict(snapshot, now, thresholds)
 
@@ -107,7 +109,7 @@ def _ready_verdict(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> 
         message = f"Ready {humanize(health.age(now))} ago; no poll has succeeded since{in_brackets(health.failure)}."
         return Verdict(Question.READY, VerdictReason.OK, message)
     self_state = snapshot[SELF]
-    if self_state.age_without_rest(now) > thresholds.max_age:
+    if self_state.age_without_rest(now) > thresholds.max_age or find_outdated(snapshot, thresholds.max_leader_contact):
         message = f"Ready by Nomad's own health check; the exporter can check no more{in_brackets(self_state.failure)}."
         not_checked = tuple(reason for role in sorted(snapshot.roles) for reason in _SHOWN_BY_SELF[role])
         return Verdict(Question.READY, VerdictReason.OK, message, not_checked=not_checked)
@@ -320,6 +322,25 @@ def _find_replication_problem(replication: Replication, thresholds: Thresholds) 
         message = "The server responds, but its state machine applies nothing."
         return _not_ready(VerdictReason.RAFT_APPLY_LAG, message, NOT_APPLYING)
     return None
+
+
+def _find_outdated_self(snapshot: Snapshot, thresholds: Thresholds) -> Verdict | None:
+    """Return a problem if the newest answer to ``self`` shows no fault, but is too outdated to prove anything."""
+    outdated = find_outdated(snapshot, thresholds.max_leader_contact)
+    if outdated is None:
+        return None
+    if outdated is Outdated.FROM_DISK:
+        message = "The server has not caught up with its leader since its start, so it may have lost its vote."
+        return _not_ready(VerdictReason.NOT_YET_VOTER, message)
+    failure = snapshot[SELF].failure
+    if _is_only_fault_of_exporter(snapshot, failure):
+        return None
+    if outdated is Outdated.WITHOUT_LEADER and not _has_reached_leader_since_self(snapshot):
+        return _not_ready(VerdictReason.NO_LEADER, "The server knew no leader at the last poll of /v1/agent/self.")
+    message = "The agent may have restarted or rejoined, and /v1/agent/self has not answered since"
+    if failure:
+        return failed_poll_verdict(Question.READY, snapshot, failure, f"{message}{in_brackets(failure)}.")
+    return _not_ready(VerdictReason.STARTING, f"{message}.")
 
 
 def _has_reached_leader_since_self(snapshot: Snapshot) -> bool:

@@ -193,9 +193,10 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     ),
     VerdictReason.NOT_YET_VOTER: ReasonRow(
         _READY,
-        "The server is not a voter in its own Raft configuration, although it should be. After a restart, this is "
-        "normal for about 15 seconds. During an upgrade migration of Nomad Enterprise it is normal for longer: new "
-        "servers of a newer version (or ap_version tag) wait as non-voters until there are enough of them.",
+        "The server is not a voter in its own Raft configuration, or has not caught up with its leader since its "
+        "start. After a restart, this is normal for about 15 seconds. During an upgrade migration of Nomad Enterprise "
+        "it is normal for longer: new servers of a newer version (or ap_version tag) wait as non-voters until there "
+        "are enough of them.",
         "Wait 15 seconds, or for the end of an upgrade migration. If the reason persists, check whether the server is "
         "a peer (nomad operator raft list-peers), then the leader's log.",
     ),

@@ -11,6 +11,8 @@ from typing import Any
 import pytest
 
 from nomad_exporter.agents.events import AgentChange
+from nomad_exporter.agents.judge.ready import ready
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.poller import Poller, PollGroup, log_poll, sources_to_poll
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
@@ -360,6 +362,37 @@ def test_agent_that_responds_again_is_asked_who_it_is() -> None:
     hanging: Replies = dict.fromkeys(CLIENT, Failure(FailureReason.TIMEOUT, "no response"))
 
     assert follow_ups_after(CLIENT, hanging, CLIENT, CLIENT) == ["return"]
+
+
+def test_server_is_asked_again_when_its_leader_returns_and_until_it_names_that_leader() -> None:
+    leaderless = replies_of("2.0.5/no-leader/s3-follower")
+    healthy_again = {**SERVER, SELF.path: leaderless[SELF.path]}
+
+    assert follow_ups_after(SERVER, leaderless, leaderless).count("return") == 0
+    assert follow_ups_after(SERVER, leaderless, healthy_again, healthy_again, healthy_again).count("return") == 3
+
+
+class ClosingWire(FakeWire):
+    """A wire whose agent closes every idle connection."""
+
+    def get(self, *arguments: Any, **options: Any) -> Reply | Failure:
+        self.closures += 1
+        return super().get(*arguments, **options)
+
+
+@pytest.mark.parametrize(("replies", "polls_of_self"), [(SERVER, 3), (CLIENT, 1)], ids=["server", "client"])
+def test_closed_connection_is_followed_by_self_before_the_health_counts(replies: Replies, polls_of_self: int) -> None:
+    harness = Harness(replies, takes=0.25)
+    poll_wanted(harness.poller, AGENT)
+    wire = ClosingWire(replies, harness.poller.clock, 0.25)
+    poller = replace(harness.poller, find_wire=lambda _: wire)
+
+    for _ in range(3):
+        poller.poll(AGENT, HEALTH)
+        assert ready(harness.snapshot, poller.clock(), Thresholds()).ok
+
+    assert wire.paths.count(SELF.path) == polls_of_self
+    assert harness.follow_ups == []
 
 
 @pytest.mark.parametrize("path", [SELF.path, MEMBERS.path])

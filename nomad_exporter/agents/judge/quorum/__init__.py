@@ -30,8 +30,9 @@ Missing and doubtful answers count as follows:
 
 - A server that knows no leader is unknown, because an election may be in progress. What it reports about other servers
   in gossip is ignored. A server is also unknown if agents with different IDs answer at its address in turn.
-- After a refused connection, a 502 or a 503, a server may have restarted as a non-voter. Its last answer to ``self`` is
-  then no longer valid. So is autopilot's report if its last contact with a server has not changed after 5 seconds.
+- A server that was away may have returned as a non-voter. It is unknown while its answer to ``self`` is outdated, as
+  ``agents/outdated.py`` defines.
+- Autopilot's report is no longer valid if its last contact with a server has not changed after 5 seconds.
 - A listed agent that has never answered may be a server, unless its ``role`` is ``client``. With a ``role`` but no
   ``region``, it counts in its cluster's region if exactly one is known. Otherwise it counts in the region ``unknown``.
 - If a discovered server has never answered, discovery may have guessed a wrong address. So polls without a response

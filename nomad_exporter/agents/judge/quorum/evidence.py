@@ -40,10 +40,8 @@ class Loss(StrEnum):
     """The follower's commit index stands still. The exporter cannot poll the leader, which may be at fault."""
 
 
-def collect_evidence(
-    voter: RaftServer, authoritative: View, leader: View | None, lookup: ServerLookup, thresholds: Thresholds
-) -> Evidence:
-    """Return what each source that should know a ``voter`` of the ``authoritative`` view says about the voter."""
+def collect_evidence(voter: RaftServer, leader: View | None, lookup: ServerLookup, thresholds: Thresholds) -> Evidence:
+    """Return what each source that should know a ``voter`` says about the voter."""
     evidence = {EvidenceSource.GOSSIP: _gossip_evidence(voter, lookup)}
 
     views = lookup.views_at_address_of(voter)
@@ -51,7 +49,7 @@ def collect_evidence(
     if _is_stalled_by_itself(voter, leader, lookup):
         evidence[EvidenceSource.DIRECT] = False
     elif views:
-        evidence[EvidenceSource.DIRECT] = _direct_evidence(voter, views, authoritative, leader, thresholds)
+        evidence[EvidenceSource.DIRECT] = _direct_evidence(voter, views, leader, thresholds)
     elif unseen and unseen.is_lost:
         evidence[EvidenceSource.DIRECT] = False
     elif unseen or lookup.has_unidentified:
@@ -77,10 +75,10 @@ def _gossip_evidence(voter: RaftServer, lookup: ServerLookup) -> bool | None:
 
 
 def _direct_evidence(
-    voter: RaftServer, views: Sequence[View], authoritative: View, leader: View | None, thresholds: Thresholds
+    voter: RaftServer, views: Sequence[View], leader: View | None, thresholds: Thresholds
 ) -> bool | None:
     """Return whether all ``views`` at the voter's address prove that the voter is healthy and keeps up."""
-    unconfirming = [view for view in views if not view.confirms(voter, authoritative)]
+    unconfirming = [view for view in views if not view.confirms(voter)]
     # A view that does not confirm the voter speaks against the voter, unless the view's polls prove nothing at all.
     if any(not view.is_unproven for view in unconfirming):
         return False
@@ -108,7 +106,7 @@ def _keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool
         return False
 
     # A suspicion of a fault is enough to keep the server from counting.
-    if own_log.may_hang or own_log.lagging_answers:
+    if own_log.may_hang or own_log.lagging_answers or server.is_outdated:
         return None
     if leader_log and own_log.may_have_delayed(leader_log):
         return None

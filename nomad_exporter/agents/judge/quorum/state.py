@@ -261,9 +261,7 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
     seemingly_lost = find_lost(authoritative, leader_view, lookup, thresholds)
     unreachable = find_unreachable(authoritative, leader, seemingly_lost, lookup)
     lost = {voter: loss for voter, loss in seemingly_lost.items() if voter not in unreachable}
-    evidence = {
-        voter: collect_evidence(voter, authoritative, leader_view, lookup, thresholds) for voter in authoritative.voters
-    }
+    evidence = {voter: collect_evidence(voter, leader_view, lookup, thresholds) for voter in authoritative.voters}
     for voter in unreachable:
         evidence[voter] = {**evidence[voter], EvidenceSource.DIRECT: None}
 

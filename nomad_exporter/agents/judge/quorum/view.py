@@ -14,6 +14,7 @@ from nomad_exporter.agents.judge.server_health import (
     may_be_other_server,
 )
 from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.outdated import find_outdated, is_before_return
 from nomad_exporter.agents.replication import Replication
 from nomad_exporter.agents.snapshot import Snapshot, SourceState
 from nomad_exporter.base.clock import Instant
@@ -50,7 +51,9 @@ class View:
     agent_self: AgentSelf
     """The newest answer to ``self``, however old."""
     is_fresh: bool
-    """Whether ``agent_self`` is fresh."""
+    """Whether ``agent_self`` is fresh. For a healthy server, it must also be from after the server's return."""
+    is_outdated: bool
+    """Whether ``agent_self`` may call the server a voter although it has lost its vote."""
     gossip: Members | None
     """The newest answer to ``members``; None unless it is fresh."""
     autopilot: Autopilot | None
@@ -125,17 +128,9 @@ class View:
         member = self.agent_self.member
         return member is not None and not self.voter_keys.isdisjoint(member_keys(member))
 
-    def confirms(self, voter: RaftServer, authoritative: View) -> bool:
-        """Return whether this view proves that ``voter`` is healthy and still has its vote.
-
-        ``authoritative`` is the view whose Raft configuration lists the voter.
-        """
+    def confirms(self, voter: RaftServer) -> bool:
+        """Return whether this view is that of ``voter``, is healthy, and does not deny that the server has a vote."""
         if not (self.is_healthy and self.is_view_of(voter)):
-            return False
-        # A server that was unavailable may have restarted, and may have returned without its vote. So a Raft
-        # configuration from after the outage must list the server as a voter. That is either the authoritative view, or
-        # a new answer of the server itself, which resets unavailable_at.
-        if self.unavailable_at and authoritative.self_answered_at.since(self.unavailable_at) < 0:
             return False
         denies_its_vote = self.is_fresh and is_nonvoter(self.agent_self)
         return not denies_its_vote
@@ -159,11 +154,14 @@ def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View
     if not is_server_healthy:
         changed_at = snapshot.unhealthy_since or snapshot.last_poll_ended
     is_self_recent = self_state.age(now) <= thresholds.max_age
+    is_superseded = is_server_healthy and is_before_return(snapshot)
+    unavailable_at = snapshot.history.unavailable_at
     return View(
         agent=snapshot.agent.name,
         cluster=snapshot.agent.cluster,
         agent_self=agent_self,
-        is_fresh=_fresh_answer(self_state, now, thresholds) is not None,
+        is_fresh=_fresh_answer(self_state, now, thresholds) is not None and not is_superseded,
+        is_outdated=bool(unavailable_at or find_outdated(snapshot, thresholds.max_leader_contact)),
         gossip=_fresh_answer(snapshot[MEMBERS], now, thresholds),
         autopilot=_fresh_answer(snapshot[AUTOPILOT], now, thresholds),
         repeated_contacts=repeated_contacts(snapshot.contacts, snapshot[AUTOPILOT].answered or now),
@@ -177,7 +175,7 @@ def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View
         health_answered_at=health_state.answered,
         self_answered_at=self_state.answered,
         stable_since=snapshot.stable_since,
-        unavailable_at=snapshot.history.unavailable_at,
+        unavailable_at=unavailable_at,
         changed_at=changed_at,
     )
 

@@ -341,12 +341,68 @@ def test_fault_of_the_exporter_hides_no_fault_of_the_agent(failure: Failure) -> 
     assert verdict_on(after_poll(before, HEALTH, UNRESOLVED)) == verdict_on(before)
 
 
-def test_newer_leader_contact_in_health_outweighs_last_contact() -> None:
-    old = server(numbers={"raft.last_contact": 20.0})
+# Outdated answers to self.
 
-    assert verdict_on(old).reason is VerdictReason.LEADER_CONTACT_LOST
-    reached = replace(health({Role.SERVER: HEALTHY}), leader_reachable=True)
-    assert verdict_on(after_poll(old, HEALTH, reached, 0.1)).ok
+REACHED = SERVER[HEALTH].answer
+WITHOUT_LEADER = server(texts={"raft.state": "Candidate"}, null_paths=frozenset({"nomad.leader_addr"}))
+WAS_FROZEN = server(numbers={"raft.last_contact": 20.0})
+RESTARTED = server(numbers={"raft.commit_index": 0, "raft.applied_index": 0})
+MOVED = server(member=replace(member(2), address="10.9.9.9:4647"))
+
+
+@pytest.mark.parametrize(
+    ("snapshot", "before_health", "after_health"),
+    [
+        pytest.param(WITHOUT_LEADER, VerdictReason.NO_LEADER, VerdictReason.STARTING, id="without a leader"),
+        pytest.param(WAS_FROZEN, VerdictReason.LEADER_CONTACT_LOST, VerdictReason.STARTING, id="was frozen"),
+        pytest.param(RESTARTED, VerdictReason.NOT_YET_VOTER, VerdictReason.NOT_YET_VOTER, id="restarted"),
+        pytest.param(MOVED, VerdictReason.NOT_YET_VOTER, VerdictReason.NOT_YET_VOTER, id="moved"),
+    ],
+)
+def test_server_out_of_touch_with_its_leader_proves_no_vote(
+    snapshot: Snapshot, before_health: VerdictReason, after_health: VerdictReason
+) -> None:
+    healthy = after_poll(snapshot, HEALTH, REACHED, ago=0.1)
+
+    assert verdict_on(snapshot).reason is before_health
+    assert verdict_on(healthy).reason is after_health
+    assert verdict_on(after_poll(healthy, SELF, SERVER[SELF].answer)).ok
+
+
+def test_leader_may_keep_its_old_address() -> None:
+    only_server = self_answer(1, raft(1), member=replace(member(1), address="10.9.9.9:4647"))
+
+    assert verdict_on(polled_server(1, only_server, gossip(1))).ok
+
+
+@pytest.mark.parametrize(
+    ("snapshot", "outcome"),
+    [(SERVER, TIMED_OUT), (SERVER, leaderless(SERVER)[HEALTH].answer), (CLIENT, TIMED_OUT)],
+    ids=["silent server", "server without a leader", "silent client"],
+)
+def test_agent_that_was_away_needs_a_self_answer_from_after_its_return(snapshot: Snapshot, outcome: Any) -> None:
+    away = after_poll(snapshot, HEALTH, outcome, ago=0.5)
+    returned = after_poll(away, HEALTH, snapshot[HEALTH].answer, ago=0.2)
+    asked_too_early = after_poll(returned, SELF, snapshot[SELF].answer, seconds=0.3)
+
+    assert verdict_on(returned).reason is VerdictReason.STARTING
+    assert verdict_on(asked_too_early).reason is VerdictReason.STARTING
+    assert verdict_on(after_poll(returned, SELF, ERROR)).reason is VerdictReason.POLL_ERROR
+    assert verdict_on(after_poll(returned, SELF, snapshot[SELF].answer)).ok
+
+
+def test_rejected_token_keeps_no_server_unready_after_an_election() -> None:
+    verdict = verdict_on(after_poll(after_poll(WITHOUT_LEADER, HEALTH, REACHED, ago=0.1), SELF, DENIED))
+
+    assert verdict.ok
+    assert VerdictReason.NOT_YET_VOTER in verdict.not_checked
+
+
+def test_rejected_token_does_not_excuse_a_server_that_has_restarted() -> None:
+    closed, _ = apply(SERVER, structs.replace(reading(HEALTH, REACHED, ago=0.1), was_closed=True))
+
+    assert verdict_on(after_poll(closed, SELF, DENIED)).reason is VerdictReason.POLL_ERROR
+    assert verdict_on(after_poll(RESTARTED, SELF, DENIED)).reason is VerdictReason.NOT_YET_VOTER
 
 
 @pytest.mark.parametrize(

@@ -904,28 +904,32 @@ def test_expired_denial_of_vote_is_ignored() -> None:
 
 
 def restarted(number: int, ago: float, failure: Failure = REFUSED) -> Snapshot:
-    """Return a server that refused a poll ``ago`` seconds ago, and has answered health but not self since."""
+    """Return a server that failed a poll ``ago`` seconds ago, and has answered health but not self since."""
     snapshot = cluster(3)[f"s{number}"]
     for outcome, when in ((failure, ago), (health({Role.SERVER: HEALTHY}), 0.2)):
         snapshot, _ = apply(snapshot, reading(HEALTH, outcome, when))
     return snapshot
 
 
-@pytest.mark.parametrize("failure", [REFUSED, GATEWAY], ids=lambda failure: failure.reason)
-def test_restarted_server_is_unhealthy_until_a_newer_self_answer(failure: Failure) -> None:
+@pytest.mark.parametrize(
+    ("failure", "ago"),
+    [(REFUSED, 0.5), (REFUSED, 1.5), (GATEWAY, 0.5), (GATEWAY, 1.5), (replace(GATEWAY, status=504), 0.5)],
+    ids=str,
+)
+def test_server_that_was_away_does_not_count_until_a_newer_self_answer(failure: Failure, ago: float) -> None:
     # All servers answered self a second ago. The server may have left since and returned without a vote.
-    fleet = {**cluster(3), "s2": restarted(2, 0.5, failure)}
+    fleet = {**cluster(3), "s2": restarted(2, ago, failure)}
     polled_again = {**fleet, "s2": apply(fleet["s2"], reading(SELF, self_answer(2, raft(1, 2, 3))))[0]}
 
     assert safe(confirmed(fleet, "s1", "s3")) == {"s2"}
     assert safe(polled_again) == {"s1", "s2", "s3"}
-    assert safe({**cluster(3), "s2": restarted(2, 1.5, failure)}) == {"s1", "s2", "s3"}
 
 
-def test_server_whose_gateway_timed_out_has_not_restarted() -> None:
-    timed_out = replace(GATEWAY, status=504)
+def test_server_that_has_moved_does_not_count_by_the_configuration_on_its_disk() -> None:
+    moved = self_answer(2, raft(1, 2, 3), member=replace(member(2), address="10.9.9.9:4647"))
+    fleet = {**cluster(3), "s2": after_poll(cluster(3)["s2"], SELF, moved, ago=0.5)}
 
-    assert safe({**cluster(3), "s2": restarted(2, 0.5, timed_out)}) == {"s1", "s2", "s3"}
+    assert safe(confirmed(fleet, "s1", "s3")) == {"s2"}
 
 
 def test_server_without_voters_is_unknown() -> None:
