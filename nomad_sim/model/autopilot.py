@@ -14,6 +14,9 @@ from nomad_sim.model.timing import Timing
 MAX_TRAILING_LOGS = 250
 """Maximum number of entries that a healthy server's log may be behind; Nomad's ``max_trailing_logs``."""
 
+MIN_PEERS_TO_REMOVE_LEADER = 3
+"""With fewer peers, a leader that has moved keeps its old address in the configuration."""
+
 
 @dataclass(frozen=True, slots=True)
 class ServerStats:
@@ -83,7 +86,7 @@ def observe(autopilot: Autopilot, raft: Raft, gossip: Gossip, now: float) -> Aut
 
 
 def reconcile(raft: Raft, gossip: Gossip) -> Change | None:
-    """Return the change that gossip requires at once: remove a server that left, or add or update a server."""
+    """Return the change that gossip requires at once: remove a server that left or has moved, or add a server."""
     configuration = raft.log.configuration
     region = gossip.local_member.setup.region
     for peer in configuration.peers:
@@ -91,6 +94,8 @@ def reconcile(raft: Raft, gossip: Gossip) -> Change | None:
         if member is not None and member.status == LEFT:
             return Change(configuration.without(peer.id), f"removed server that left: {member.setup.member}")
     for member in gossip.alive(region):
+        if member.setup.raft_id == raft.local_id and len(configuration.peers) < MIN_PEERS_TO_REMOVE_LEADER:
+            continue
         if not _has_lost_its_address(member, gossip) and (change := _add_server(configuration, member)):
             return change
     return None
@@ -107,7 +112,8 @@ def _has_lost_its_address(member: Member, gossip: Gossip) -> bool:
 def _add_server(configuration: Configuration, member: Member) -> Change | None:
     """Return the next change that makes a member a peer at its present address; None if no change is needed.
 
-    An address has only one peer, so a peer with another ID at this address is removed first.
+    A peer with another ID at this address is removed first. So is the member's own peer at another address, which
+    costs a server that has moved its vote.
     """
     setup = member.setup
     known = configuration.peer(setup.raft_id)
@@ -116,8 +122,7 @@ def _add_server(configuration: Configuration, member: Member) -> Change | None:
     if holder := next((peer for peer in configuration.peers if peer.address == setup.rpc_address), None):
         return Change(configuration.without(holder.id), f"removed server with duplicate address: {holder.address}")
     if known:
-        moved = replace(known, address=setup.rpc_address)
-        return Change(configuration.with_peer(moved), f"updated address of server: {setup.member}")
+        return Change(configuration.without(known.id), f"removed server with duplicate ID: {known.id}")
     suffrage = NONVOTER if setup.version.raft_protocol >= 3 else VOTER
     new = Peer(setup.raft_id, setup.rpc_address, suffrage)
     return Change(configuration.with_peer(new), f"added new server: {setup.member}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from nomad_sim.model import raft
-from nomad_sim.model.messages import Message
+from nomad_sim.model.messages import AppendEntries, Message, RequestVote
 from nomad_sim.model.network import Reach
 from nomad_sim.model.raft_log import Peer
 from nomad_sim.model.world import World
@@ -42,9 +42,15 @@ def _apply(world: World, name: str, outcome: raft.Outcome) -> None:
 
 def _send(world: World, name: str, raft_id: str, message: Message) -> None:
     recipient = world.by_raft_id(raft_id)
-    if recipient:
-        to = recipient.name
-        world.schedule(world.now + world.draw(world.timing.latency), lambda: _deliver(world, name, to, message))
+    if recipient is None:
+        return
+    # A request goes to the address in the sender's configuration. A response uses the connection of its request.
+    peer = world.server(name).raft.log.configuration.peer(raft_id)
+    has_moved = peer is not None and peer.address != recipient.setup.rpc_address
+    if has_moved and isinstance(message, RequestVote | AppendEntries):
+        return
+    to = recipient.name
+    world.schedule(world.now + world.draw(world.timing.latency), lambda: _deliver(world, name, to, message))
 
 
 def _deliver(world: World, name: str, to: str, message: Message) -> None:

@@ -251,9 +251,13 @@ def drain(scene: Scene, agent: Agent) -> None:
 
 @on_agent
 def move(scene: Scene, agent: Agent) -> None:
-    """Restart the agent with its data at a new address."""
-    if not _is_own_machine(scene, agent):
-        _restart_with(scene, replace(agent.setup, host=_new_host(scene, OWN_NETWORK)))
+    """Restart the agent with its data at a new address. An exporter beside the agent moves with it, as in a Pod."""
+    is_own_machine = _is_own_machine(scene, agent)
+    if is_own_machine and OWN_NAME in scene.datacenter.world.agents:  # The machine also has a client.
+        return
+    _restart_with(scene, replace(agent.setup, host=_new_host(scene, OWN_NETWORK)))
+    if is_own_machine:
+        scene.restart_exporter()
 
 
 @on_agent

@@ -33,6 +33,7 @@ THEMES = (
     Theme(("fill_disk", "fill_disk", "fill_disk", "free_disk")),
     Theme(("add_server", "leave", "remove_peer", "decommission", "force_leave", "restart")),
     Theme(("wipe", "replace_under_name", "replace_under_address", "move")),
+    Theme(("move", "move", "kill", "stop_if_safe")),
     Theme(("wipe", "replace_under_name", "replace_under_address", "move", "add_client"), "clients"),
     Theme(("drain", "isolate"), "clients"),
     Theme(("add_namesake_client", "add_namesake_client", "leave", "restart")),

@@ -15,6 +15,7 @@ from tests.simulation.invariants.recovery import find_no, is_whole
 from tests.simulation.invariants.safe_stop import SafeStop
 from tests.simulation.invariants.tokens import check_tokens
 from tests.simulation.invariants.violation import Violation
+from tests.simulation.invariants.votes import Votes
 from tests.simulation.scene import Scene
 
 WARM_UP_SECONDS = 20.0
@@ -49,7 +50,8 @@ class Play:
         self._report = report
         self.scene = Scene(history)
         self._began = self.scene.now
-        self._safe_stop = SafeStop(self.scene)
+        self._votes = Votes(self.scene)
+        self._safe_stop = SafeStop(self.scene, self._votes)
         self._readiness = Readiness(self.scene)
         self._liveness = Liveness(self.scene)
         self._exporter = self.scene.exporter
@@ -133,6 +135,7 @@ class Play:
             self._has_seen_other_id = False
         if self.scene.datacenter.misrouted or self.scene.datacenter.lies:
             self._has_seen_other_id = True
+        self._votes.observe()
         self._safe_stop.observe()
         self._readiness.observe()
         self._liveness.observe()
@@ -156,3 +159,4 @@ class Play:
             self._safe_stop.check(is_thorough=False)
             self._liveness.check()
             self._readiness.check()
+            self._votes.check()

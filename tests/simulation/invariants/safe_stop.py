@@ -13,6 +13,7 @@ from tests.simulation import limits
 from tests.simulation.datacenter import is_leaving
 from tests.simulation.exporter import describe
 from tests.simulation.invariants.violation import Violation
+from tests.simulation.invariants.votes import Votes
 from tests.simulation.machines import address_of
 from tests.simulation.scene import Scene
 from tests.support.clusters import copied, takes_writes
@@ -27,13 +28,14 @@ class SafeStop:
     Servers are known by their Raft IDs.
     """
 
-    def __init__(self, scene: Scene) -> None:
+    def __init__(self, scene: Scene, votes: Votes) -> None:
         self._scene = scene
+        self._votes = votes
         self._datacenter = scene.datacenter
         self._working: set[str] = set()
         """The servers that can acknowledge entries."""
         self._last_connected: dict[str, float] = {}
-        """When each server last ran and reached the others."""
+        """When each server last ran and reached the others. After an absence, that counts only once it votes again."""
         self._last_complete: dict[str, float] = {}
         """When each server had last missed no entry because of its disk."""
         self._addresses: dict[str, str] = {}
@@ -53,7 +55,7 @@ class SafeStop:
         self._working = set()
         for id_, (agent, raft) in servers.items():
             self._addresses[id_] = address_of(agent.setup)
-            is_connected = agent.is_running and agent.name not in datacenter.isolated
+            is_connected = not self._votes.is_away(agent)
             if is_connected:
                 self._last_connected[id_] = now
             if not raft.has_full_disk or raft.log.last == newest_entry:

@@ -8,6 +8,7 @@ import pytest
 
 from tests.simulation.generate import generate
 from tests.simulation.history import History, Layout, Step
+from tests.simulation.limits import POLL_INTERVAL
 from tests.simulation.play import play
 from tests.support.profiles import share
 
@@ -181,6 +182,27 @@ def test_every_verdict_is_yes_in_a_healthy_cluster(layout: Layout) -> None:
 def test_history_that_once_failed_keeps_the_invariants(name: str) -> None:
     if violation := play(REGRESSIONS[name]).violation:
         raise violation
+
+
+RETURNS = {
+    "new Pod": ("beside server", (Step("kill", "s1", wait=3), Step("move", "s1", wait=30))),
+    "new Pod of another server": ("beside server", (Step("kill", "s2", wait=3), Step("move", "s2", wait=30))),
+    "new address in the list": ("listed", (Step("move", "s2"), Step("reload", wait=30))),
+    "restart after the removal": ("server seed", (Step("kill", "s2", wait=55), Step("restart", "s2", wait=30))),
+    "end of a partition": ("server seed", (Step("isolate", "s2", wait=55), Step("reconnect", "s2", wait=30))),
+}
+"""Ways in which a server returns with its old data and without its vote, each with a layout."""
+
+
+@pytest.mark.parametrize("phase", share(range(int(POLL_INTERVAL)), full=range(1, int(POLL_INTERVAL), 2)))
+@pytest.mark.parametrize("name", RETURNS)
+def test_server_that_returns_without_its_vote_gets_no_yes(name: str, phase: int) -> None:
+    layout, steps = RETURNS[name]
+
+    outcome = play(History(layout=layout, chance=phase, steps=(Step("wait", wait=phase), *steps)))
+
+    assert outcome.violation is None
+    assert outcome.has_recovered
 
 
 @pytest.mark.parametrize("number", share(range(GENERATED), full=FURTHER))
