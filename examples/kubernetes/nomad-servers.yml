@@ -178,8 +178,9 @@ spec:
           #      - sh
           #      - -c
           #      - |
+          #        unset http_proxy
           #        url=http://127.0.0.1:9441/health/live
-          #        ! { wget -q -O /dev/null "$url" & sleep 2; kill $!; wait; } 2>&1 | grep "HTTP/1.1 503"
+          #        ! { wget -q -S -O /dev/null "$url" & sleep 2; kill $!; wait; } 2>&1 | grep "HTTP/1.1 503"
           #  timeoutSeconds: 5
           #  periodSeconds: 10
           #  failureThreshold: 60
@@ -195,6 +196,7 @@ spec:
                   - sh
                   - -c
                   - |
+                    unset http_proxy
                     timeout 60 sh -c '
                       sleep 5
                       url="http://127.0.0.1:9441/health/quorum?agent=$POD_NAME"

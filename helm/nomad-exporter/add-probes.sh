@@ -1,6 +1,6 @@
 #!/bin/sh
 # Add nomad-exporter to a StatefulSet of Nomad servers, and point the three probes of Nomad's container at it.
-# "Probes for Nomad" in README.md explains the probes, TLS and ACLs.
+# The probes are in probes-patch.yaml. "Probes for Nomad" in README.md explains them, and TLS and ACLs.
 set -eu
 
 usage() {
@@ -69,94 +69,34 @@ check_services() {
   [ -z "$names" ] || refuse \
     "These Services must have publishNotReadyAddresses:$names." \
     "A server is ready only with a leader, so after an outage the servers would never find each other." \
-    "This command sets the field:" \
+    "But with this field, a Service also sends requests to a frozen server." \
+    "If Nomad's clients or users use one of these Services, first move them to a copy without the field:" \
+    "  kubectl expose service SERVICE -n $namespace --name=nomad-ready" \
+    "Then set the field:" \
     "  kubectl patch service$names -n $namespace -p '{\"spec\": {\"publishNotReadyAddresses\": true}}'"
 }
 
-# Print a strategic merge patch. Each null removes a field that an existing probe may have.
+# Print the patch file, with our arguments in the lines that are marked for editing.
 print_patch() {
-  cat <<END
-apiVersion: apps/v1
-kind: StatefulSet
-metadata: {name: $(quote "$statefulset"), namespace: $(quote "$namespace")}
-spec:
-  template:
-    spec:
-      containers:
-        - name: $(quote "$container")
-          # Holds back the liveness probe until the exporter has called this server ready, and never gives up.
-          # So a wrong address, or an image without the programs of that probe, cannot cause a restart.
-          startupProbe:
-            exec:
-              command: [sh, -c, "exec wget -q -O /dev/null http://127.0.0.1:9441/health/ready"]
-            timeoutSeconds: 5
-            periodSeconds: 2
-            failureThreshold: 1000000000
-            httpGet: null
-            tcpSocket: null
-            grpc: null
-          # Allows 30 seconds of failures, which is longer than an election.
-          readinessProbe:
-            httpGet: {path: /health/ready, port: 9441, scheme: null, host: null, httpHeaders: null}
-            timeoutSeconds: 5
-            periodSeconds: 2
-            failureThreshold: 15
-            exec: null
-            tcpSocket: null
-            grpc: null
-          # Fails only if the exporter answers 503. httpGet would also restart a healthy Nomad whose exporter is down.
-          livenessProbe:
-            exec:
-              command:
-                - sh
-                - -c
-                - |
-                  url=http://127.0.0.1:9441/health/live
-                  ! { wget -q -O /dev/null "\$url" & sleep 2; kill \$!; wait; } 2>&1 | grep "HTTP/1.1 503"
-            timeoutSeconds: 5
-            periodSeconds: 10
-            failureThreshold: 60
-            terminationGracePeriodSeconds: 10
-            httpGet: null
-            tcpSocket: null
-            grpc: null
-        # No init container, because an exporter that cannot start must not hold Nomad back.
-        - name: nomad-exporter
-          image: $(quote "$image")
-          args: [$flags]
-          env:
-            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-          ports:
-            - {name: exporter, containerPort: 9441}
-          startupProbe:
-            httpGet: {path: /-/healthy, port: exporter}
-            timeoutSeconds: 5
-            periodSeconds: 2
-            failureThreshold: 90
-            terminationGracePeriodSeconds: 2
-          livenessProbe:
-            httpGet: {path: /-/healthy, port: exporter}
-            timeoutSeconds: 5
-            terminationGracePeriodSeconds: 2
-          resources:
-            requests: {cpu: 50m, memory: 96Mi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            capabilities: {drop: [ALL]}
-            readOnlyRootFilesystem: true
-            runAsNonRoot: true
-            runAsUser: 65532
-            seccompProfile: {type: RuntimeDefault}
-          volumeMounts:
-            - {name: nomad-exporter, mountPath: /secrets, readOnly: true}
-      volumes:
-        # Optional, because no container of a Pod starts while a required Secret is missing.
-        - name: nomad-exporter
-          secret: {secretName: $(quote "$statefulset-probes"), optional: true}
-END
+  while IFS= read -r line; do
+    case $line in
+      "#"*) ;;
+      "metadata: "*) printf '%s\n' "metadata: {name: $(quote "$statefulset"), namespace: $(quote "$namespace")}" ;;
+      *"# EDIT: container") print_field "$line" "$(quote "$container")" ;;
+      *"# EDIT: image") print_field "$line" "$(quote "$image")" ;;
+      *"# EDIT: flags") print_field "$line" "[$flags]" ;;
+      *"# EDIT: Secret") print_field "$line" "$(quote "$statefulset-probes")" ;;
+      *) printf '%s\n' "$line" ;;
+    esac
+  done <"$patch_file"
 }
 
+# Print a line of YAML with another value.
+print_field() {
+  printf '%s: %s\n' "${1%%:*}" "$2"
+}
+
+patch_file=$(dirname "$0")/probes-patch.yaml
 namespace=
 container=nomad
 is_printing=false
@@ -186,6 +126,7 @@ for flag in "$@"; do
   esac
 done
 
+[ -r "$patch_file" ] || refuse "This script needs the chart's file probes-patch.yaml in its own folder."
 namespace=$(read_statefulset '{.metadata.namespace}')
 check_container
 check_other_exporter

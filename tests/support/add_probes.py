@@ -1,4 +1,4 @@
-"""The chart's ``add-probes.sh``, run against a fake kubectl."""
+"""The chart's patch with the probes, and its ``add-probes.sh``, run against a fake kubectl."""
 
 from __future__ import annotations
 
@@ -10,6 +10,8 @@ from typing import Any
 import yaml
 
 from tests.support.helm import CHART, Manifest
+
+PATCH_FILE = CHART / "probes-patch.yaml"
 
 ARGUMENTS = ("nomad-server", "exporter:1")
 
@@ -39,9 +41,9 @@ def add_probes(folder: Path, *arguments: str, **answers: str) -> subprocess.Comp
     return subprocess.run(command, cwd=folder, env=env, capture_output=True, text=True, check=False)
 
 
-def added_fields(folder: Path) -> Manifest:
+def added_fields() -> Manifest:
     """Return the patch without the fields that it removes."""
-    patch = yaml.safe_load(add_probes(folder, "-p", *ARGUMENTS).stdout)
+    patch = yaml.safe_load(PATCH_FILE.read_text())
     return dict(_without_nulls(patch))
 
 

@@ -8,9 +8,7 @@ import re
 import socket
 import subprocess
 import sys
-import threading
 from collections.abc import Iterator, Mapping
-from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
@@ -19,6 +17,7 @@ from tests.support.add_probes import added_fields
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
 from tests.support.helm import ROOT, Manifest, budget, manifests, validate
+from tests.support.probe_commands import FakeExporter, link_programs, start_command
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually
 
@@ -35,6 +34,7 @@ def run_sed(script: str) -> str:
 TLS = manifests(EXAMPLE)
 PLAIN = manifests(run_sed(WITHOUT_TLS))
 WITH_LIVENESS = manifests(re.sub(r"^( +)#(livenessProbe:|  )", r"\1\2", EXAMPLE, flags=re.MULTILINE))
+PATCH = added_fields()
 
 CRASH_BACKOFF_SECONDS = 300
 """The longest time that the kubelet waits before it restarts a container."""
@@ -82,12 +82,12 @@ def test_pod_monitor_of_the_documents_finds_the_exporters() -> None:
 
 
 @pytest.mark.parametrize("probe", ["livenessProbe", "readinessProbe"])
-def test_probe_of_the_script_is_that_of_the_example(probe: str, tmp_path: Path) -> None:
-    assert nomad([added_fields(tmp_path)])[probe] == nomad(WITH_LIVENESS)[probe]
+def test_probe_of_the_patch_is_that_of_the_example(probe: str) -> None:
+    assert nomad([PATCH])[probe] == nomad(WITH_LIVENESS)[probe]
 
 
-def test_script_adds_valid_fields(tmp_path: Path) -> None:
-    validate({"apiVersion": "v1", "kind": "Pod", "spec": pod([added_fields(tmp_path)])}, "1.27")
+def test_patch_adds_valid_fields() -> None:
+    validate({"apiVersion": "v1", "kind": "Pod", "spec": pod([PATCH])}, "1.27")
 
 
 def test_only_the_image_must_be_edited() -> None:
@@ -236,102 +236,90 @@ def test_killed_server_changes_no_probe_of_the_other_pods(found: list[Manifest],
         assert seen == {("ok", "ok")}
 
 
-def is_live(port: int) -> bool:
-    """Return whether Nomad passes its liveness probe, with the programs of BusyBox and an exporter at ``port``."""
-    probe, busybox = nomad(WITH_LIVENESS)["livenessProbe"], require_tool("busybox")
-    replaced = {":9441": f":{port}", "wget": f"{busybox} wget"}
-    command = [busybox, *(replace_all(part, replaced) for part in probe["exec"]["command"])]
-    return subprocess.run(command, env={}, timeout=PATIENCE, check=False).returncode == 0
+# The commands, with both families of programs.
 
 
-def test_missing_or_hanging_exporter_restarts_no_server() -> None:
+@pytest.fixture(params=["BusyBox", "GNU"])
+def programs(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
+    return link_programs(tmp_path, request.param)
+
+
+def is_live(programs: Path, port: int, wait: str = "sleep 2") -> bool:
+    """Return whether Nomad passes its liveness probe. ``wait`` is the command that gives the exporter its time."""
+    command = nomad(WITH_LIVENESS)["livenessProbe"]["exec"]["command"]
+    return start_command(command, programs, port, {"sleep 2": wait}).wait(PATIENCE) == 0
+
+
+def has_started(programs: Path, port: int) -> bool:
+    """Return whether Nomad passes the startup probe of the patch."""
+    command = nomad([PATCH])["startupProbe"]["exec"]["command"]
+    return start_command(command, programs, port, {}).wait(PATIENCE) == 0
+
+
+@pytest.mark.parametrize(("status", "expected"), [(200, True), (404, True), (503, False)])
+def test_only_a_no_of_the_exporter_restarts_a_server(programs: Path, status: int, expected: bool) -> None:
+    with FakeExporter(status) as exporter:
+        assert is_live(programs, exporter.server_port, wait="wait") is expected
+        assert exporter.paths == ["/health/live"]
+
+
+def test_missing_or_hanging_exporter_restarts_no_server(programs: Path) -> None:
     with socket.socket() as exporter:
         exporter.bind(("127.0.0.1", 0))
-        assert is_live(exporter.getsockname()[1])
+        assert is_live(programs, exporter.getsockname()[1], wait="wait")
 
         exporter.listen()
-        assert is_live(exporter.getsockname()[1])
+        assert is_live(programs, exporter.getsockname()[1], wait="sleep 0.2")
 
 
 @pytest.mark.full
 @pytest.mark.slow
-def test_only_a_dead_server_is_restarted() -> None:
+def test_only_a_dead_server_is_restarted(programs: Path) -> None:
     with running_demo("--clients=0") as demo, running_sidecar(demo, "s1", PLAIN) as exporter:
         port = int(exporter.url.rpartition(":")[2])
-        assert is_live(port)
+        assert is_live(programs, port)
 
         demo.do("s1.global", "kill")
         eventually(lambda: not exporter.get("/health/live").ok)
-        assert not is_live(port)
+        assert not is_live(programs, port)
 
 
-# The wait before a stop.
+@pytest.mark.parametrize(("status", "expected"), [(200, True), (503, False)])
+def test_server_has_started_once_it_is_ready(programs: Path, status: int, expected: bool) -> None:
+    with FakeExporter(status) as exporter:
+        assert has_started(programs, exporter.server_port) is expected
+        assert exporter.paths == ["/health/ready"]
 
 
-class QuorumPath(HTTPServer):
-    """An exporter whose /health/quorum returns ``statuses``, the last one from then on; ``asked`` counts requests."""
-
-    def __init__(self, *statuses: int) -> None:
-        super().__init__(("127.0.0.1", 0), _Handler)
-        self.statuses, self.asked = statuses, 0
-
-    def __enter__(self) -> QuorumPath:
-        self._thread = threading.Thread(target=self.serve_forever, args=(0.01,))
-        self._thread.start()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.shutdown()
-        self._thread.join()
-        self.server_close()
-
-
-class _Handler(BaseHTTPRequestHandler):
-    server: QuorumPath
-
-    def do_GET(self) -> None:
-        assert self.path == f"/health/quorum?agent={PODS[0]}"
-        self.server.asked += 1
-        self.send_response(self.server.statuses[min(self.server.asked, len(self.server.statuses)) - 1])
-        self.end_headers()
-
-    def log_message(self, *_: object) -> None:
-        pass
-
-
-def start_pre_stop(port: int, folder: Path, limit: int) -> subprocess.Popen[bytes]:
-    """Start the hook of the first server with the programs of BusyBox, as in Nomad's image."""
-    busybox = require_tool("busybox")
-    for program in ("sh", "timeout", "wget", "sleep"):
-        (folder / program).symlink_to(busybox)
-    *_, script = nomad(TLS)["lifecycle"]["preStop"]["exec"]["command"]
-    replaced = {
-        "127.0.0.1:9441": f"127.0.0.1:{port}",
-        "timeout 60": f"timeout {limit}",
-        "sleep 5": "sleep 0",
-        "sleep 2": "sleep 0.1",
-    }
-    assert all(old in script for old in replaced)
-    hook = [f"{folder}/sh", "-c", replace_all(script, replaced)]
-    return subprocess.Popen(hook, env={"PATH": str(folder), "POD_NAME": PODS[0]})
-
-
-def test_stop_waits_for_the_quorum(tmp_path: Path) -> None:
-    with QuorumPath(503, 503, 200) as exporter:
-        assert start_pre_stop(exporter.server_port, tmp_path, limit=60).wait(PATIENCE) == 0
-        assert exporter.asked == 3
-
-
-def test_wait_for_the_quorum_has_an_end(tmp_path: Path) -> None:
-    with QuorumPath(503) as exporter:
-        assert start_pre_stop(exporter.server_port, tmp_path, limit=1).wait(PATIENCE) == 0
-        assert exporter.asked > 1
-
-
-def test_stop_goes_on_without_the_exporter(tmp_path: Path) -> None:
+def test_server_has_not_started_without_the_exporter(programs: Path) -> None:
     with socket.socket() as refusing:
         refusing.bind(("127.0.0.1", 0))
-        assert start_pre_stop(refusing.getsockname()[1], tmp_path, limit=1).wait(PATIENCE) == 0
+        assert not has_started(programs, refusing.getsockname()[1])
+
+
+def start_pre_stop(programs: Path, port: int, limit: int) -> subprocess.Popen[bytes]:
+    """Start the hook of the first server, which waits for ``limit`` seconds at most."""
+    command = nomad(TLS)["lifecycle"]["preStop"]["exec"]["command"]
+    replaced = {"timeout 60": f"timeout {limit}", "sleep 5": "sleep 0", "sleep 2": "sleep 0.1"}
+    return start_command(command, programs, port, replaced, POD_NAME=PODS[0])
+
+
+def test_stop_waits_for_the_quorum(programs: Path) -> None:
+    with FakeExporter(503, 503, 200) as exporter:
+        assert start_pre_stop(programs, exporter.server_port, limit=60).wait(PATIENCE) == 0
+        assert exporter.paths == 3 * [f"/health/quorum?agent={PODS[0]}"]
+
+
+def test_wait_for_the_quorum_has_an_end(programs: Path) -> None:
+    with FakeExporter(503) as exporter:
+        assert start_pre_stop(programs, exporter.server_port, limit=1).wait(PATIENCE) == 0
+        assert len(exporter.paths) > 1
+
+
+def test_stop_goes_on_without_the_exporter(programs: Path) -> None:
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        assert start_pre_stop(programs, refusing.getsockname()[1], limit=1).wait(PATIENCE) == 0
 
 
 def test_exporter_stays_until_nomad_has_ended() -> None:
@@ -356,6 +344,7 @@ def refusals(exporter: Exporter) -> int:
 @pytest.mark.full
 @pytest.mark.slow
 def test_stop_waits_while_another_server_hangs(tmp_path: Path) -> None:
+    programs = link_programs(tmp_path, "BusyBox")
     with (
         running_demo("--clients=0", "--verify-https-client") as demo,
         running_sidecar(demo, "s1", TLS) as exporter,
@@ -365,7 +354,7 @@ def test_stop_waits_while_another_server_hangs(tmp_path: Path) -> None:
         eventually(lambda: not exporter.get("/health?agent=s2").ok)
         before = refusals(exporter)
 
-        with start_pre_stop(int(exporter.url.rpartition(":")[2]), tmp_path, limit=60) as hook:
+        with start_pre_stop(programs, int(exporter.url.rpartition(":")[2]), limit=60) as hook:
             eventually(lambda: refusals(exporter) > before)
             assert hook.poll() is None
 

@@ -1,4 +1,4 @@
-"""The chart's ``add-probes.sh`` neither restarts a healthy Nomad by its probes, nor keeps Nomad from starting."""
+"""The chart's patch and ``add-probes.sh`` neither restart a healthy Nomad, nor keep Nomad from starting."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.support.add_probes import ARGUMENTS, add_probes
+from tests.support.add_probes import ARGUMENTS, PATCH_FILE, add_probes
 from tests.support.helm import Manifest, budget
 
 TEN_YEARS = 10 * 365 * 24 * 3600
@@ -18,8 +18,16 @@ def pod_of(patch: str) -> Manifest:
 
 
 @pytest.fixture
-def pod(tmp_path: Path) -> Manifest:
-    return pod_of(add_probes(tmp_path, "-p", *ARGUMENTS).stdout)
+def pod() -> Manifest:
+    return pod_of(PATCH_FILE.read_text())
+
+
+def test_script_prints_the_patch_file_with_its_arguments(tmp_path: Path) -> None:
+    expected = yaml.safe_load(PATCH_FILE.read_text().replace("nomad-server", "servers"))
+    expected["metadata"]["namespace"] = "lab"
+    image = expected["spec"]["template"]["spec"]["containers"][1]["image"]
+
+    assert yaml.safe_load(add_probes(tmp_path, "-n", "lab", "-p", "servers", image).stdout) == expected
 
 
 def test_printed_patch_is_applied_only_without_the_option(tmp_path: Path) -> None:
@@ -46,6 +54,12 @@ def test_unfit_statefulset_is_not_changed(answers: dict[str, str], message: str,
     assert refused.returncode == 1
     assert message in refused.stderr
     assert not (tmp_path / "patched").exists()
+
+
+def test_clients_are_moved_before_their_service_gets_unready_servers(tmp_path: Path) -> None:
+    advice = add_probes(tmp_path, *ARGUMENTS, services="peers,, 4646 4647 ").stderr
+
+    assert 0 < advice.find("kubectl expose service") < advice.find("kubectl patch service peers")
 
 
 @pytest.mark.parametrize("rest", ["", "--log.level=debug", "exporter:1 -p", "exporter:1 --namespace=lab"])
