@@ -32,6 +32,8 @@ spec:
             timeoutSeconds: 5
             periodSeconds: 2
             failureThreshold: 15
+            # A new exporter needs a second to be sure that the server has caught up.
+            successThreshold: 2
             exec: null
             tcpSocket: null
             grpc: null

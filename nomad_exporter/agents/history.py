@@ -99,7 +99,7 @@ class History:
     """The transitions of an agent since its first answers, and the signs that the agent may have restarted.
 
     The signs are ``refused_at``, ``unavailable_at`` and ``disconnected_at``. A later answer to ``self`` resets them and
-    ``returned_at`` to None, because that answer shows which process runs now.
+    ``outdated_until`` to None, because that answer shows which process runs now.
     """
 
     counts: Counts = field(default_factory=dict)
@@ -116,8 +116,8 @@ class History:
     """When the agent last refused a connection, or a gateway last reported that the agent is unavailable."""
     disconnected_at: Instant | None = None
     """When the agent last closed a connection, or left several polls in a row without a response."""
-    returned_at: Instant | None = None
-    """When an answer to ``health`` last showed that the agent responds again, or reaches a leader again."""
+    outdated_until: Instant | None = None
+    """After the agent's return, when a poll of ``self`` must begin at the earliest to count. See ``outdated.py``."""
     gossip: Gossip = Gossip()
 
     def after_failure(self, failure: Failure, at: Instant) -> History:
@@ -135,7 +135,7 @@ class History:
             refused_at=_keep_if_later(self.refused_at, began),
             unavailable_at=_keep_if_later(self.unavailable_at, began),
             disconnected_at=_keep_if_later(self.disconnected_at, began),
-            returned_at=_keep_if_later(self.returned_at, began),
+            outdated_until=_keep_if_later(self.outdated_until, began),
         )
 
     @property

@@ -2,29 +2,32 @@
 
 A server that restarts or is cut off can lose its vote, and passes Nomad's health check ten seconds before it gets that
 vote back. Meanwhile, an earlier answer to ``self`` still calls it a voter. So does a new answer, until the server has
-replaced the Raft configuration on its disk with that of its leader.
+received the Raft entry that removed it. No stat shows that a server has caught up, so it gets ``REPLICATION_SECONDS``.
 
-An outdated answer supports no yes, and the poller asks again at once.
+An outdated answer supports no yes, and the poller asks again without waiting for the interval.
 """
 
 from __future__ import annotations
 
 from enum import Enum, auto
+from typing import Any
 
-from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.agents.replication import REPLICATION_SECONDS
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.models import AgentSelf, Role, find_own_server
-from nomad_exporter.nomad.sources import HEALTH
+from nomad_exporter.nomad.sources import HEALTH, SELF
 
 
 class Outdated(Enum):
     """Why an answer to ``self`` is outdated."""
 
     FROM_DISK = auto()
-    """The server has restarted, and had not caught up with a leader when it answered."""
-    BEFORE_RETURN = auto()
-    """The agent was away after the answer, and has answered ``health`` since."""
+    """The server has restarted, and still had the Raft configuration from its disk."""
     WITHOUT_LEADER = auto()
-    """The server did not hear from a leader when it answered."""
+    """The server did not hear from a leader."""
+    BEFORE_RETURN = auto()
+    """The agent has returned since, or had only just returned."""
 
 
 def find_outdated(snapshot: Snapshot, max_leader_contact: float) -> Outdated | None:
@@ -32,10 +35,20 @@ def find_outdated(snapshot: Snapshot, max_leader_contact: float) -> Outdated | N
     answer = snapshot.server_answer
     if answer and _is_from_disk(answer):
         return Outdated.FROM_DISK
-    if is_before_return(snapshot):
-        return Outdated.BEFORE_RETURN
-    if answer and _is_without_leader(answer, max_leader_contact):
+    if answer and (_knows_no_leader(answer) or answer.numbers.get("raft.last_contact", 0.0) > max_leader_contact):
         return Outdated.WITHOUT_LEADER
+    if snapshot.history.outdated_until or _withholds_self_after_possible_restart(snapshot):
+        return Outdated.BEFORE_RETURN
+    return None
+
+
+def find_outdated_until(before: Snapshot, after: Snapshot, reading: Reading[Any]) -> Instant | None:
+    """If an answer shows that an agent is back, return when a poll of ``self`` must begin at the earliest to count."""
+    if reading.source is HEALTH and has_returned(before, after):
+        return reading.ended + (REPLICATION_SECONDS if after.may_be_server else 0.0)
+    previous = before.server_answer
+    if reading.source is SELF and previous and (_is_from_disk(previous) or _knows_no_leader(previous)):
+        return reading.ended + REPLICATION_SECONDS
     return None
 
 
@@ -49,16 +62,18 @@ def has_returned(before: Snapshot, after: Snapshot) -> bool:
     return had_no_leader and after.reaches_leader
 
 
-def is_before_return(snapshot: Snapshot) -> bool:
-    """Return whether the agent has answered ``health``, but not ``self``, since it was last away."""
-    history = snapshot.history
-    if history.returned_at:
-        return True
+def is_first_answer_of_follower(snapshot: Snapshot) -> bool:
+    """Return whether a follower has answered only once, so that it may have just returned without anyone seeing it."""
+    is_following = snapshot.leadership is not None and not snapshot.is_leader
+    return is_following and len(snapshot.replication.commits) == 1
+
+
+def _withholds_self_after_possible_restart(snapshot: Snapshot) -> bool:
+    """Return whether a server has answered ``health`` after a sign of a restart, but fails the poll of ``self``."""
     answered_at = snapshot[HEALTH].answered
-    # A client is not polled again after every closed connection.
-    if answered_at is None or not snapshot.may_be_server:
+    if answered_at is None or not snapshot.may_be_server or not snapshot[SELF].failure:
         return False
-    signs = (history.unavailable_at, history.disconnected_at)
+    signs = (snapshot.history.unavailable_at, snapshot.history.disconnected_at)
     return any(sign and answered_at.since(sign) >= 0 for sign in signs)
 
 
@@ -74,7 +89,5 @@ def _is_from_disk(answer: AgentSelf) -> bool:
     return answer.member.address not in ("", server.address)
 
 
-def _is_without_leader(answer: AgentSelf, max_leader_contact: float) -> bool:
-    # A server that was frozen names its former leader for another moment.
-    has_lost_contact = answer.numbers.get("raft.last_contact", 0.0) > max_leader_contact
-    return has_lost_contact or "nomad.leader_addr" in answer.null_paths
+def _knows_no_leader(answer: AgentSelf) -> bool:
+    return "nomad.leader_addr" in answer.null_paths

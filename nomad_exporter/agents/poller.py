@@ -11,7 +11,7 @@ from msgspec import structs
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.node_name import with_node_name
-from nomad_exporter.agents.outdated import find_outdated, has_returned
+from nomad_exporter.agents.outdated import find_outdated, has_returned, is_first_answer_of_follower
 from nomad_exporter.agents.rpc_probe import with_rpc_error
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
@@ -160,9 +160,9 @@ class Poller:
     For a client that may rest, it is called only if there are changes.
     """
     on_behind: Callable[[Agent], None] = _ignore
-    """Called for each server that seems behind its leader."""
+    """Called for each server that seems behind its leader, or may still be catching up."""
     on_return: Callable[[Agent], None] = _ignore
-    """Called when an agent has answered ``health``, and its answer to ``self`` may be outdated."""
+    """Called when an agent responds or reaches a leader again, and may be another process than before."""
     on_membership_change: Callable[[Agent], None] = _ignore
     """Called when a poll shows that the agent's cluster has other agents than before, or other servers that respond."""
     on_region_change: Callable[[RegionKey], None] = _ignore
@@ -189,7 +189,7 @@ class Poller:
             reading = structs.replace(reading, rest=self.rests[source])
         else:  # In a large fleet, thousands of clients can be cut off at once, and the requests would delay all polls.
             reading = with_rpc_error(reading, before[SELF].answer, wire.get, self.clock, self.seconds)
-        if source is HEALTH and _may_be_from_other_process(before, reading):
+        if source is HEALTH and _may_be_from_other_process(self._snapshot(agent), reading):
             # If the health were recorded first, a healthy agent would not be ready until self has answered.
             self.poll(agent, SELF)
         changes = self.store.record(agent, reading)
@@ -206,8 +206,10 @@ class Poller:
         """Ask for the work that a recorded reading makes urgent. ``before`` is the snapshot before its poll."""
         agent = before.agent
         after = self._snapshot(agent)
+        if self._may_be_catching_up(after):
+            self.on_behind(agent)
         if reading.source is HEALTH:
-            if self._needs_new_self(before, after, reading):
+            if _needs_self_at_once(before, after, reading):
                 self.on_return(agent)
             if agent.is_discovered and not agent.is_client and _has_silence_changed(before, after):
                 self.on_membership_change(agent)
@@ -220,15 +222,11 @@ class Poller:
         if _has_membership_changed(before, after):
             self.on_membership_change(agent)
 
-    def _needs_new_self(self, before: Snapshot, after: Snapshot, health: Reading[Any]) -> bool:
-        """Return whether ``self`` is to be polled at once after this poll of ``health``."""
-        if isinstance(health.outcome, Failure):
+    def _may_be_catching_up(self, snapshot: Snapshot) -> bool:
+        """Return whether a server is healthy, and only another answer to ``self`` can show that it votes."""
+        if not snapshot.reaches_leader or snapshot[SELF].failure:
             return False
-        if has_returned(before, after):
-            return True
-        if after[SELF].failure:
-            return health.was_closed and before.may_be_server
-        return after.reaches_leader and find_outdated(after, self.max_leader_contact) is not None
+        return is_first_answer_of_follower(snapshot) or find_outdated(snapshot, self.max_leader_contact) is not None
 
     def _with_token(self, agent: Agent, wire: Wire, reading: Reading[Any]) -> Reading[Any]:
         """Return ``reading`` with what is known about the token, if the agent has accepted a token."""
@@ -256,14 +254,28 @@ class Poller:
         return Snapshot(agent)
 
 
+def _needs_self_at_once(before: Snapshot, after: Snapshot, health: Reading[Any]) -> bool:
+    """Return whether a poll of ``health`` was answered after an interruption, and ``self`` has not answered since."""
+    if isinstance(health.outcome, Failure):
+        return False
+    if has_returned(before, after):
+        return True
+    if not before.may_be_server:
+        return False
+    failure = before[HEALTH].failure
+    if failure and failure.is_own:
+        return True  # The exporter has seen nothing of the server for a while.
+    return health.was_closed and after[SELF].failure is not None
+
+
 def _may_be_from_other_process(before: Snapshot, health: Reading[Any]) -> bool:
-    """Return whether ``health`` was answered without an interruption, but perhaps by another process than before."""
+    """Return whether ``health`` was answered, but perhaps by another process than the newest answer to ``self``."""
     if isinstance(health.outcome, Failure):
         return False
     if before.agent.is_at_seed:
         return True  # A load balancer may have switched to another agent without closing the connection.
     previous = before[HEALTH].last
-    if previous is None or before[HEALTH].failure or before[SELF].failure:
+    if previous is None or before[SELF].failure:  # A poll of self that hangs must not delay the health.
         return False
     if before.may_be_server:
         return health.was_closed or before.history.may_have_restarted

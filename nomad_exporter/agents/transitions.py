@@ -11,7 +11,7 @@ from nomad_exporter.agents.attribution import attribute
 from nomad_exporter.agents.differences import comparable_answers, find_changes
 from nomad_exporter.agents.history import Gossip, History, LastLeader, Transition, initial_counts
 from nomad_exporter.agents.identity import Identity
-from nomad_exporter.agents.outdated import has_returned
+from nomad_exporter.agents.outdated import find_outdated_until
 from nomad_exporter.agents.replication import Replication
 from nomad_exporter.agents.restarts import find_restart_proofs
 from nomad_exporter.agents.snapshot import Reading, Snapshot
@@ -95,25 +95,14 @@ def _update_history(before: Snapshot, after: Snapshot, reading: Reading[Any], ha
     history = history.with_zeros(initial_counts(outcome))
     if after[reading.source].answer is not outcome:  # A poll that began later has overtaken this poll.
         return history
-    if reading.source is HEALTH:
-        return _after_health(history, before, after, reading)
+    if outdated_until := find_outdated_until(before, after, reading):
+        history = replace(history, outdated_until=outdated_until)
     if isinstance(outcome, Members):
         gossip = history.gossip if before[MEMBERS].answer else Gossip()
         return replace(history, gossip=gossip.after(outcome))
     if isinstance(outcome, AgentSelf):
         leader = _update_leader(history.leader, after.identity, outcome, has_restarted)
         return replace(history.after_self(reading.began), leader=leader)
-    return history
-
-
-def _after_health(history: History, before: Snapshot, after: Snapshot, reading: Reading[Any]) -> History:
-    """Return the history after an answer to ``health``."""
-    if has_returned(before, after):
-        history = replace(history, returned_at=reading.ended)
-    # The poller may have recorded a later answer to self before this reading.
-    self_state = after[SELF]
-    if self_state.last and not self_state.failure:
-        return history.after_self(self_state.last.began)
     return history
 
 

@@ -337,7 +337,7 @@ def _find_outdated_self(snapshot: Snapshot, thresholds: Thresholds) -> Verdict |
         return None
     if outdated is Outdated.WITHOUT_LEADER and not _has_reached_leader_since_self(snapshot):
         return _not_ready(VerdictReason.NO_LEADER, "The server knew no leader at the last poll of /v1/agent/self.")
-    message = "The agent may have restarted or rejoined, and /v1/agent/self has not answered since"
+    message = "The agent may have restarted or rejoined, and /v1/agent/self has not confirmed its state yet"
     if failure:
         return failed_poll_verdict(Question.READY, snapshot, failure, f"{message}{in_brackets(failure)}.")
     return _not_ready(VerdictReason.STARTING, f"{message}.")

@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cache
 from typing import Any, NamedTuple
 
+from nomad_exporter.agents.outdated import is_first_answer_of_follower
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.snapshot import Snapshot
@@ -63,6 +64,7 @@ def poll_agents(
     collector.identify_agents_without_health(deadline)
     collector.poll_missing_leaders(configured, deadline)
     collector.poll_servers_behind(deadline, time.sleep)
+    collector.poll_followers_without_leader(deadline, time.sleep)
     return collector.snapshots()
 
 
@@ -138,6 +140,21 @@ class Collector:
                 return
             sleep(max(0.0, behind.due.since(self._clock())))
             self.poll(behind.servers, (SELF,), deadline.since(self._clock()))
+
+    def poll_followers_without_leader(self, deadline: Instant, sleep: Callable[[float], object]) -> None:
+        """Poll ``self`` again for each healthy follower whose leader was not polled, if there is time for it.
+
+        A follower that has just returned calls itself a voter until it has caught up, and only its leader knows better.
+        """
+        led = {snapshot.leadership for snapshot in self.snapshots() if snapshot.is_leader}
+        followers = [
+            snapshot.agent
+            for snapshot in self.snapshots()
+            if snapshot.reaches_leader and snapshot.leadership not in led and is_first_answer_of_follower(snapshot)
+        ]
+        if followers and deadline.since(self._clock()) > 2 * REPLICATION_SECONDS:
+            sleep(REPLICATION_SECONDS)
+            self.poll(followers, (SELF,), deadline.since(self._clock()))
 
     def _find_behind(self) -> _Behind | None:
         """Return the servers that the store wants polled again, or None if there are none."""

@@ -14,6 +14,7 @@ from nomad_exporter.agents.events import AgentChange
 from nomad_exporter.agents.judge.ready import ready
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.poller import Poller, PollGroup, log_poll, sources_to_poll
+from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.nomad.agent import Agent, Secret
@@ -364,12 +365,32 @@ def test_agent_that_responds_again_is_asked_who_it_is() -> None:
     assert follow_ups_after(CLIENT, hanging, CLIENT, CLIENT) == ["return"]
 
 
-def test_server_is_asked_again_when_its_leader_returns_and_until_it_names_that_leader() -> None:
-    leaderless = replies_of("2.0.5/no-leader/s3-follower")
-    healthy_again = {**SERVER, SELF.path: leaderless[SELF.path]}
+@pytest.mark.parametrize(
+    "away",
+    [replies_of("2.0.5/no-leader/s3-follower"), dict.fromkeys(SERVER, Failure(FailureReason.DNS, "no such host"))],
+    ids=["without a leader", "out of sight"],
+)
+def test_server_that_returns_is_asked_at_once_whether_it_votes(away: Replies) -> None:
+    assert "return" not in follow_ups_after(SERVER, away, away)
+    assert follow_ups_after(SERVER, away, SERVER, SERVER).count("return") == 1
 
-    assert follow_ups_after(SERVER, leaderless, leaderless).count("return") == 0
-    assert follow_ups_after(SERVER, leaderless, healthy_again, healthy_again, healthy_again).count("return") == 3
+
+def test_follower_that_may_be_catching_up_is_asked_again_soon() -> None:
+    replies = dict(SERVER)
+    harness = Harness(replies, takes=REPLICATION_SECONDS)
+    behind: list[Agent] = []
+    poller = replace(harness.poller, on_behind=behind.append)
+    poller.poll(AGENT, HEALTH)
+
+    def is_asked_again(situation: Replies) -> bool:
+        behind.clear()
+        replies[SELF.path] = situation[SELF.path]
+        poller.poll(AGENT, SELF)
+        return bool(behind)
+
+    assert [is_asked_again(SERVER) for _ in range(2)] == [True, False]
+    assert is_asked_again(replies_of("2.0.5/no-leader/s3-follower"))
+    assert [is_asked_again(SERVER) for _ in range(3)] == [True, True, False]
 
 
 class ClosingWire(FakeWire):

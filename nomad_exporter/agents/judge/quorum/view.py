@@ -14,7 +14,7 @@ from nomad_exporter.agents.judge.server_health import (
     may_be_other_server,
 )
 from nomad_exporter.agents.judge.thresholds import Thresholds
-from nomad_exporter.agents.outdated import find_outdated, is_before_return
+from nomad_exporter.agents.outdated import find_outdated
 from nomad_exporter.agents.replication import Replication
 from nomad_exporter.agents.snapshot import Snapshot, SourceState
 from nomad_exporter.base.clock import Instant
@@ -51,7 +51,7 @@ class View:
     agent_self: AgentSelf
     """The newest answer to ``self``, however old."""
     is_fresh: bool
-    """Whether ``agent_self`` is fresh. For a healthy server, it must also be from after the server's return."""
+    """Whether ``agent_self`` is fresh."""
     is_outdated: bool
     """Whether ``agent_self`` may call the server a voter although it has lost its vote."""
     gossip: Members | None
@@ -154,13 +154,12 @@ def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View
     if not is_server_healthy:
         changed_at = snapshot.unhealthy_since or snapshot.last_poll_ended
     is_self_recent = self_state.age(now) <= thresholds.max_age
-    is_superseded = is_server_healthy and is_before_return(snapshot)
     unavailable_at = snapshot.history.unavailable_at
     return View(
         agent=snapshot.agent.name,
         cluster=snapshot.agent.cluster,
         agent_self=agent_self,
-        is_fresh=_fresh_answer(self_state, now, thresholds) is not None and not is_superseded,
+        is_fresh=_fresh_answer(self_state, now, thresholds) is not None,
         is_outdated=bool(unavailable_at or find_outdated(snapshot, thresholds.max_leader_contact)),
         gossip=_fresh_answer(snapshot[MEMBERS], now, thresholds),
         autopilot=_fresh_answer(snapshot[AUTOPILOT], now, thresholds),

@@ -12,6 +12,7 @@ from nomad_exporter.agents.judge.ready import apply_lag, ready
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.verdict import Verdict
+from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.nomad.agent import Credentials, Secret
@@ -245,7 +246,7 @@ def refusing(source: Source[Any], ago: float) -> Snapshot:
 
 def test_refused_connection_invalidates_the_self_answer() -> None:
     restarted = after_poll(refusing(HEALTH, 0.8), HEALTH, health({Role.SERVER: HEALTHY}), 0.2)
-    polled_again, _ = apply(restarted, reading(SELF, SERVER[SELF].answer, 0.1))
+    polled_again, _ = apply(restarted, reading(SELF, SERVER[SELF].answer, -REPLICATION_SECONDS))
 
     assert verdict_on(refusing(HEALTH, 0.8)).reason is VerdictReason.UNRESPONSIVE
     assert verdict_on(refusing(SELF, 0.5)).reason is VerdictReason.UNRESPONSIVE, "any source counts"
@@ -366,7 +367,17 @@ def test_server_out_of_touch_with_its_leader_proves_no_vote(
 
     assert verdict_on(snapshot).reason is before_health
     assert verdict_on(healthy).reason is after_health
-    assert verdict_on(after_poll(healthy, SELF, SERVER[SELF].answer)).ok
+    assert verdict_on(polled_twice(healthy, SERVER[SELF].answer)).ok
+
+
+def polled_twice(snapshot: Snapshot, answer: AgentSelf | None) -> Snapshot:
+    """Return the snapshot after an answer to ``self`` now, and another when the server has had time to catch up."""
+    return after_poll(after_poll(snapshot, SELF, answer), SELF, answer, ago=-REPLICATION_SECONDS)
+
+
+@pytest.mark.parametrize("snapshot", [WITHOUT_LEADER, RESTARTED], ids=["without a leader", "restarted"])
+def test_first_answer_with_a_leader_may_be_from_the_middle_of_the_log(snapshot: Snapshot) -> None:
+    assert verdict_on(after_poll(snapshot, SELF, SERVER[SELF].answer)).reason is VerdictReason.STARTING
 
 
 def test_leader_may_keep_its_old_address() -> None:
@@ -388,7 +399,8 @@ def test_agent_that_was_away_needs_a_self_answer_from_after_its_return(snapshot:
     assert verdict_on(returned).reason is VerdictReason.STARTING
     assert verdict_on(asked_too_early).reason is VerdictReason.STARTING
     assert verdict_on(after_poll(returned, SELF, ERROR)).reason is VerdictReason.POLL_ERROR
-    assert verdict_on(after_poll(returned, SELF, snapshot[SELF].answer)).ok
+    assert verdict_on(after_poll(returned, SELF, snapshot[SELF].answer)).ok is (snapshot is CLIENT)
+    assert verdict_on(polled_twice(returned, snapshot[SELF].answer)).ok
 
 
 def test_rejected_token_keeps_no_server_unready_after_an_election() -> None:

@@ -17,11 +17,11 @@ from nomad_exporter.cli.check.collect import Collector
 from nomad_exporter.cli.check.reports import check
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure
-from nomad_exporter.nomad.models import AgentSelf, Role
+from nomad_exporter.nomad.models import AgentSelf, RaftServer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
 from nomad_exporter.output.reports.report import CheckState, Report
 from tests.support.answers import AGENT, FakeClock, FakeWire, agent, self_body
-from tests.support.fleets import gossip, self_answer
+from tests.support.fleets import gossip, raft, self_answer
 from tests.unit.cli.check.once import ALL, HEALTHY_SERVER, ONCE, TIMED_OUT
 
 LEADER_HOST = "10.0.0.1"
@@ -134,6 +134,7 @@ class Cluster:
         deadline = self.clock() + 60.0
         collector.poll(wires, [HEALTH, SELF, MEMBERS], 60.0)
         collector.poll_servers_behind(deadline, self.clock.advance)
+        collector.poll_followers_without_leader(deadline, self.clock.advance)
         (report,) = check(question, collector.snapshots(), [name], self.clock(), ONCE).reports
         return report
 
@@ -157,6 +158,18 @@ def test_follower_must_store_the_entry_that_its_leader_commits_during_the_check(
 
     assert report.state is state
     assert cluster.polls == {"s1": 2, "s2": 1, "s3": 2}
+
+
+@pytest.mark.parametrize(("voters", "reason"), [(ALL, VerdictReason.OK), (raft(1, 3), VerdictReason.NOT_YET_VOTER)])
+def test_follower_without_its_leader_gets_a_second_to_learn_of_its_removal(
+    cluster: Cluster, voters: tuple[RaftServer, ...], reason: VerdictReason
+) -> None:
+    began = cluster.clock()
+
+    report = cluster.check("ready", "s2", s2=[answer(2, 100), replace(answer(2, 3000), configuration=voters)])
+
+    assert report.reason is reason
+    assert cluster.clock().since(began) == 1.0
 
 
 def test_check_of_a_busy_cluster_ends_after_three_rounds(cluster: Cluster) -> None:

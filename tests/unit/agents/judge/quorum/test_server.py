@@ -15,6 +15,7 @@ from nomad_exporter.agents.judge.quorum.remedies import LIST_EVERY_SERVER
 from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.nomad.agent import Tls
@@ -793,7 +794,7 @@ def test_rejected_token_does_not_make_voter_unhealthy() -> None:
 def test_recovered_voter_is_unhealthy_after_next_failed_poll() -> None:
     fleet = cluster(3)
     recovered = after_poll(dead(fleet["s3"]), HEALTH, fleet["s3"][HEALTH].answer)
-    recovered = after_poll(recovered, SELF, fleet["s3"][SELF].answer)
+    recovered = after_poll(recovered, SELF, fleet["s3"][SELF].answer, ago=-REPLICATION_SECONDS)
 
     assert safe({**fleet, "s3": recovered}) == {"s1", "s2", "s3"}
     assert safe({**fleet, "s3": dead(recovered)}) == {"s3"}
@@ -914,12 +915,13 @@ def restarted(number: int, ago: float, failure: Failure = REFUSED) -> Snapshot:
 @pytest.mark.parametrize(
     ("failure", "ago"),
     [(REFUSED, 0.5), (REFUSED, 1.5), (GATEWAY, 0.5), (GATEWAY, 1.5), (replace(GATEWAY, status=504), 0.5)],
-    ids=str,
+    ids=["refused", "refused earlier", "502", "502 earlier", "504"],
 )
 def test_server_that_was_away_does_not_count_until_a_newer_self_answer(failure: Failure, ago: float) -> None:
     # All servers answered self a second ago. The server may have left since and returned without a vote.
     fleet = {**cluster(3), "s2": restarted(2, ago, failure)}
-    polled_again = {**fleet, "s2": apply(fleet["s2"], reading(SELF, self_answer(2, raft(1, 2, 3))))[0]}
+    answer = self_answer(2, raft(1, 2, 3))
+    polled_again = {**fleet, "s2": after_poll(fleet["s2"], SELF, answer, ago=-REPLICATION_SECONDS)}
 
     assert safe(confirmed(fleet, "s1", "s3")) == {"s2"}
     assert safe(polled_again) == {"s1", "s2", "s3"}
