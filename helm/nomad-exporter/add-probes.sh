@@ -70,8 +70,8 @@ check_services() {
     "These Services must have publishNotReadyAddresses:$names." \
     "A server is ready only with a leader, so after an outage the servers would never find each other." \
     "But with this field, a Service also sends requests to a frozen server." \
-    "If Nomad's clients or users use one of these Services, first move them to a copy without the field:" \
-    "  kubectl expose service SERVICE -n $namespace --name=nomad-ready" \
+    "If Nomad's clients or users use one of these Services, first move them to another Service," \
+    "which has only the ports 4646 and 4647, and does not have this field." \
     "Then set the field:" \
     "  kubectl patch service$names -n $namespace -p '{\"spec\": {\"publishNotReadyAddresses\": true}}'"
 }

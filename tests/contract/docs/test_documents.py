@@ -150,7 +150,8 @@ def test_settings_exist(document: str) -> None:
 
 @pytest.mark.parametrize("name", ["reference/health", "guide/probes", "reference/demo", "reference/init"])
 def test_options_of_commands_exist(name: str) -> None:
-    flags = set(re.findall(r"(?<![\w-])--[a-z]+(?:[.-][a-z]+)*", TEXTS[f"docs/{name}.md"]))
+    text = re.sub(r"`kubectl [^`]*`", "", TEXTS[f"docs/{name}.md"])
+    flags = set(re.findall(r"(?<![\w-])--[a-z]+(?:[.-][a-z]+)*", text))
 
     assert flags <= options()
 

@@ -59,7 +59,7 @@ def test_unfit_statefulset_is_not_changed(answers: dict[str, str], message: str,
 def test_clients_are_moved_before_their_service_gets_unready_servers(tmp_path: Path) -> None:
     advice = add_probes(tmp_path, *ARGUMENTS, services="peers,, 4646 4647 ").stderr
 
-    assert 0 < advice.find("kubectl expose service") < advice.find("kubectl patch service peers")
+    assert 0 < advice.find("first move them to another Service") < advice.find("kubectl patch service peers")
 
 
 @pytest.mark.parametrize("rest", ["", "--log.level=debug", "exporter:1 -p", "exporter:1 --namespace=lab"])
