@@ -229,8 +229,8 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
         "http_max_conns_per_client.",
     ),
     FailureReason.CONNECTION_LIMIT: FailureRow(
-        "The agent runs, but has too many connections from the exporter's address. It returned 429, or closed a new "
-        "connection within a minute after a 429.",
+        "The agent runs, but has too many connections from the exporter's address. Within the last minute, it has "
+        "returned 429, or has answered a TLS handshake and closed the connection without waiting for the rest.",
         "Check which program on the exporter's machine holds connections to the agent (ss -tnp). Behind NAT or a "
         "proxy, the connections of other machines count, too. Then stop or move that program, or raise "
         "http_max_conns_per_client in the agent's block limits. A restart of the agent alone does not help.",

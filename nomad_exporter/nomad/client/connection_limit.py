@@ -2,20 +2,31 @@
 
 At its limit, Nomad returns 429 at most ten times a second, for all its callers together. It closes the other
 connections without a response. So the exporter may need several attempts to see a 429, and then remembers that 429.
+
+With TLS, Nomad allows only 10 ms for the handshake and the 429 together, so a distant or busy exporter never gets one.
+But Nomad still answers the first message of the handshake, and then closes without waiting for the second message.
+That is a sign of the limit, too. A TCP proxy in front of a dead agent sends nothing, and a proxy that terminates TLS
+waits for the rest of the handshake.
 """
 
 from __future__ import annotations
 
 import math
+import socket
+import ssl
+import time
 from collections.abc import Callable
+from contextlib import suppress
 
-from nomad_exporter.nomad.client.exchange import Dropped
+from nomad_exporter.nomad.client.exchange import CLOSED_ERRORS, Dropped
+from nomad_exporter.nomad.client.sockets import remaining
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.sizes import KIB
 from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT, is_at_connection_limit
 
 MEMORY_SECONDS = 60.0
-"""For how long a 429 explains closed connections."""
+"""For how long a sign of the limit explains closed connections."""
 
 RETRY_SECONDS = 1.0
 """For how long a request is retried at most. Nomad sends ten responses in that time."""
@@ -23,13 +34,31 @@ RETRY_SECONDS = 1.0
 RETRY_PAUSE_SECONDS = 0.02
 """The pause before each retry. It is short, because other callers compete for the same responses."""
 
+HANDSHAKE_SECONDS = 0.25
+"""How soon after its answer the other side must close an unfinished handshake. A proxy waits for several seconds."""
+
+_HANDSHAKE_RECORD = b"\x16"
+"""The first byte of a TLS record with a message of the handshake. An alert begins with another byte."""
+
+_PIECE_BYTES = 16 * KIB
+"""How many bytes are read at once."""
+
 
 class ConnectionLimit:
-    """What is known about the connection limit of one agent. ``clock`` returns monotonic seconds."""
+    """What is known about the connection limit of one agent. ``clock`` returns monotonic seconds.
 
-    def __init__(self, clock: Callable[[], float], pause: Callable[[float], None]) -> None:
+    ``is_handshake_cut_off`` takes a deadline, and looks for that sign of the limit on a new connection.
+    """
+
+    def __init__(
+        self,
+        clock: Callable[[], float],
+        pause: Callable[[float], None],
+        is_handshake_cut_off: Callable[[float], bool],
+    ) -> None:
         self._clock = clock
         self._pause = pause
+        self._is_handshake_cut_off = is_handshake_cut_off
         self._reported_at = -math.inf
         self._can_retry = True
 
@@ -45,6 +74,10 @@ class ConnectionLimit:
             try:
                 return self._record(request())
             except Dropped:
+                # Look even while an earlier sign still counts, because most attempts get no answer if others compete.
+                if self._is_handshake_cut_off(deadline):
+                    self._can_retry = True
+                    self._reported_at = self._clock()
                 now = self._clock()
                 if now - self._reported_at <= MEMORY_SECONDS:
                     return AT_CONNECTION_LIMIT
@@ -58,3 +91,29 @@ class ConnectionLimit:
         if is_at_connection_limit(reply):
             self._reported_at = self._clock()
         return reply
+
+
+def try_half_handshake(sock: socket.socket, context: ssl.SSLContext, server_name: str, deadline: float) -> bool:
+    """Send only the first message of a TLS handshake. Return whether the other side answers, and then closes at once.
+
+    Raises OSError if the connection breaks before the answer, or is still open when the time is up.
+    """
+    sock.settimeout(remaining(deadline))
+    sock.sendall(_create_client_hello(context, server_name))
+    if not sock.recv(_PIECE_BYTES).startswith(_HANDSHAKE_RECORD):
+        return False
+    close_deadline = min(deadline, time.monotonic() + HANDSHAKE_SECONDS)
+    with suppress(*CLOSED_ERRORS):
+        while True:
+            sock.settimeout(remaining(close_deadline))
+            if not sock.recv(_PIECE_BYTES):
+                break
+    return True
+
+
+def _create_client_hello(context: ssl.SSLContext, server_name: str) -> bytes:
+    outgoing = ssl.MemoryBIO()
+    handshake = context.wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname=server_name)
+    with suppress(ssl.SSLWantReadError):
+        handshake.do_handshake()
+    return outgoing.read()

@@ -14,6 +14,7 @@ from requests import PreparedRequest
 from requests.adapters import HTTPAdapter
 
 from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.client.connection_limit import try_half_handshake
 from nomad_exporter.nomad.client.exchange import CLOSED_ERRORS, Dropped, Limits, RawResponse, exchange, format_request
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.proxy import connect_to_proxy, open_tunnel
@@ -143,6 +144,28 @@ class Connections(HTTPAdapter):
             return not isinstance(error, TimeoutError)
         return True
 
+    def is_handshake_cut_off(self, deadline: float) -> bool:
+        """Return whether the agent answers a TLS handshake, and closes without waiting for the rest, as at its limit.
+
+        The connection is for this question only. It carries no client certificate, token or request.
+        """
+        if self.trust is None:
+            return False
+        try:
+            with self._network.waiting(), self._open_plain(deadline) as sock:
+                self._track(sock)
+                if self._agent.proxy:
+                    open_tunnel(sock, self._agent.proxy, self._agent.address, deadline)
+                return try_half_handshake(sock, self.trust.context, self._server_name, deadline)
+        except OSError:
+            return False
+
+    @property
+    def _server_name(self) -> str:
+        """The name that the agent's certificate must have."""
+        name = self._agent.tls.server_name or self._agent.address.http_host
+        return name.rstrip(".")
+
     def _request_target(self, url: str) -> str:
         """Return what follows the method in the request line."""
         if self._agent.proxy and self._agent.address.scheme == "http":
@@ -227,13 +250,12 @@ class Connections(HTTPAdapter):
         return connect(self._agent.address, self._network, deadline)
 
     def _shake_hands(self, sock: socket.socket, context: ssl.SSLContext, deadline: float) -> ssl.SSLSocket:
-        server_name = self._agent.tls.server_name or self._agent.address.http_host
         sock.settimeout(remaining(deadline))  # Python applies this timeout to the whole handshake.
         # wrap_socket detaches the socket from its descriptor, so ``abort`` needs a duplicate to end the handshake.
         with sock.dup() as duplicate:
             self._track(duplicate)
             try:
-                tls_socket = context.wrap_socket(sock, server_hostname=server_name.rstrip("."))
+                tls_socket = context.wrap_socket(sock, server_hostname=self._server_name)
             except CLOSED_ERRORS:
                 raise Dropped from None
         self._track(tls_socket)

@@ -75,7 +75,7 @@ class Transport:
         self._base_url = _base_url(agent.address)
         self._lock = threading.Lock()
         self._connections: Connections | None = None
-        self._connection_limit = ConnectionLimit(time.monotonic, network.pause)
+        self._connection_limit = ConnectionLimit(time.monotonic, network.pause, self._is_handshake_cut_off)
         self._earlier_closures = 0
         self._prepared: dict[_TokenKind, _PreparedHeaders] = {}
         self._last_failure: Failure | None = None
@@ -243,6 +243,9 @@ class Transport:
             previous = self._last_failure
             self._last_failure = failure
         return previous
+
+    def _is_handshake_cut_off(self, deadline: float) -> bool:
+        return self._connections is not None and self._connections.is_handshake_cut_off(deadline)
 
     def _read_unverified_certificate(self, deadline: float) -> None:
         """Find out when the agent's certificate expires. If the time runs out, try again at the next failure."""

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from nomad_exporter.nomad.client import sockets, transport
+from nomad_exporter.nomad.client.connections import Connections
 from tests.support.waiting import PATIENCE
 
 
@@ -20,5 +21,6 @@ def stopped_clock(monkeypatch):
 
 @pytest.fixture
 def without_search_for_limit(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Leave no time for the retries that look for a 429, so that a test can count all other connections."""
+    """Open no connection that only looks for the connection limit, so that a test can count all other connections."""
+    monkeypatch.setattr(Connections, "is_handshake_cut_off", lambda *_: False)
     monkeypatch.setattr("nomad_exporter.nomad.client.connection_limit.RETRY_SECONDS", 0.0)

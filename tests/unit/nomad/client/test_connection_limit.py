@@ -1,4 +1,4 @@
-"""A closed connection counts as the connection limit only if the agent has recently returned its 429."""
+"""A closed connection counts as the connection limit only if the agent has recently shown a sign of that limit."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ class Caller:
 
     def __init__(self):
         self.now = 0.0
-        self._limit = ConnectionLimit(lambda: self.now, self.pass_time)
+        self.is_handshake_cut_off = False
+        self._limit = ConnectionLimit(lambda: self.now, self.pass_time, lambda _: self.is_handshake_cut_off)
 
     def pass_time(self, seconds):
         self.now += seconds
@@ -43,6 +44,31 @@ def test_429_explains_closed_connections_for_a_while():
     caller.pass_time(MEMORY_SECONDS + 1)
     with pytest.raises(Dropped):
         caller.send()
+
+
+def test_cut_off_handshake_counts_like_a_429_even_after_the_retries_have_ended():
+    caller = Caller()
+    with pytest.raises(Dropped):
+        caller.send()
+
+    caller.is_handshake_cut_off = True
+    assert caller.send() == AT_CONNECTION_LIMIT
+    caller.is_handshake_cut_off = False
+    assert caller.send() == AT_CONNECTION_LIMIT
+    caller.pass_time(MEMORY_SECONDS + 1)
+    assert caller.send(Dropped, TOO_MANY) == TOO_MANY
+
+
+def test_cut_off_handshake_renews_an_earlier_sign():
+    caller = Caller()
+    caller.send(TOO_MANY)
+    caller.pass_time(MEMORY_SECONDS - 1)
+    caller.is_handshake_cut_off = True
+    caller.send()
+
+    caller.is_handshake_cut_off = False
+    caller.pass_time(MEMORY_SECONDS - 1)
+    assert caller.send() == AT_CONNECTION_LIMIT
 
 
 @pytest.mark.parametrize(

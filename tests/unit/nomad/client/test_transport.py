@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import socket
+import ssl
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import NoReturn
@@ -22,6 +24,7 @@ from nomad_exporter.nomad.client.transport import Transport, find_transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
+from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT
 from tests.support.agents import RecordedAgent, answer, free_port, scripted, sending
 from tests.support.answers import recorded
 from tests.support.transports import (
@@ -382,6 +385,39 @@ def test_closed_new_connection_is_retried_in_search_of_a_limit(monkeypatch: pyte
     monkeypatch.setattr("nomad_exporter.nomad.client.connection_limit.RETRY_SECONDS", PATIENCE)
     with scripted(KeepAliveAgent([NOTHING], [COMPLETE])) as address, transport(address) as wire:
         assert wire.get("/1", PATIENCE) == Reply(200, b"body")
+
+
+def test_agent_that_cuts_off_handshakes_is_at_its_limit(
+    ca_file: Path, server_context: ServerContext, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("nomad_exporter.nomad.client.connection_limit.HANDSHAKE_SECONDS", PATIENCE)
+    context = server_context()
+
+    def answer_only_the_first_message(connection: socket.socket, _: threading.Event) -> None:
+        incoming = ssl.MemoryBIO()
+        outgoing = ssl.MemoryBIO()
+        incoming.write(connection.recv(65536))
+        with suppress(ssl.SSLWantReadError):
+            context.wrap_bio(incoming, outgoing, server_side=True).do_handshake()
+        connection.sendall(outgoing.read())
+
+    with scripted(answer_only_the_first_message) as address:
+        assert send_request(https(address), tls=Tls(ca_file=ca_file)) == AT_CONNECTION_LIMIT
+
+
+@pytest.mark.parametrize("terminates_tls", [False, True])
+def test_dead_agent_behind_a_proxy_is_not_at_its_limit(
+    ca_file: Path, server_context: ServerContext, monkeypatch: pytest.MonkeyPatch, terminates_tls: bool
+) -> None:
+    monkeypatch.setattr("nomad_exporter.nomad.client.connection_limit.RETRY_SECONDS", 0.0)
+    context = server_context()
+
+    def proxy(connection: socket.socket, _: threading.Event) -> None:
+        if terminates_tls:
+            context.wrap_socket(connection, server_side=True).close()
+
+    with scripted(proxy) as address:
+        assert send_request(https(address), tls=Tls(ca_file=ca_file)) == CLOSED
 
 
 def test_closed_idle_connection_is_replaced() -> None:
