@@ -42,61 +42,22 @@ next_member() {
   echo "$servers" | sort -k3,3 -k1,1 | awk -v version="$version" '$4 "" != version { print $1; exit }'
 }
 
-# Set $info to the statistics of the server at $server_url.
-read_info() {
-  info=$(NOMAD_ADDR=$server_url NOMAD_TLS_SERVER_NAME=$server_name nomad agent-info)
-}
-
-# Print the value of a key in $info. Fail if the key is missing.
-info_value() {
-  echo "$info" | awk -v key="$1" '$1 == key && $2 == "=" { print $3; exit }' | grep .
-}
-
-# Set $server_url and $server_name for a server of this cluster, and read its $info.
-find_server() {
-  server_url=$NOMAD_ADDR
-  server_name=${NOMAD_TLS_SERVER_NAME:-}
-  if read_info && info_value commit_index >/dev/null; then
-    return 0
-  fi
-
-  # A client has no Raft log, so ask the leader. Like the exporter, keep only a certificate name of the user's own.
-  leader=$(nomad operator api /v1/status/leader </dev/null | tr -d '"' | grep ':[0-9][0-9]*$') || return 1
-  case $server_name in
-    "" | *.nomad) server_name=server.$region.nomad ;;
-  esac
-  # Nomad publishes only the leader's RPC port, so its HTTP port is a guess, at which another cluster could answer.
-  own_port=$(echo "$NOMAD_ADDR" | sed -n 's|^[^/]*//[^/]*:\([0-9][0-9]*\)\(/.*\)*$|\1|p')
-  for port in $((${leader##*:} - 1)) $own_port; do
-    server_url=${NOMAD_ADDR%%://*}://${leader%:*}:$port
-    if read_info && [ "$(info_value leader_addr)" = "$leader" ]; then
-      return 0
-    fi
-  done
-  return 1
+# Print the highest commit index of all servers, which is that of the leader.
+read_commit_index() {
+  answer=$(check --json ready) || return 1
+  echo "$answer" | sed -n 's/^ *"commit_index": \([0-9][0-9]*\).*/\1/p' | sort -n | tail -n 1 | grep .
 }
 
 # "check" looks only once, so it cannot see a leader whose disk hangs. A healthy leader commits an entry every minute.
-# Call this after all_are_healthy_voters, which proves that every server has stored what the leader has committed.
 wait_for_commit() {
-  find_server || stop "no server's commit index could be read. Set NOMAD_ADDR to the address of a server."
-  # A follower's commit index also rises when it catches up. Only an entry that the server does not have yet is new.
-  last_entry=$(info_value last_log_index) || stop "$server_url does not report its last_log_index."
-  last_snapshot=$(info_value last_snapshot_index) || stop "$server_url does not report its last_snapshot_index."
-
+  first=$(read_commit_index) || stop "the commit index could not be read."
   echo "Waiting until the cluster commits a new entry, which can take a minute"
   attempts=0
-  while [ "$attempts" -lt 15 ]; do
+  until newest=$(read_commit_index) && [ "$newest" -gt "$first" ]; do
     attempts=$((attempts + 1))
+    [ "$attempts" -le 15 ] || stop "no new commit was seen for 75 seconds. Check the leader's disk, and stop no follower."
     sleep 5
-    read_info || continue
-    committed=$(info_value commit_index) || continue
-    if [ "$committed" -gt "$last_entry" ] && [ "$committed" -gt "$last_snapshot" ]; then
-      return 0
-    fi
   done
-  stop "$server_url has reported no new commit for 75 seconds, so the leader's disk may hang." \
-    "No server was touched. Check the leader's disk and log, and stop no follower."
 }
 
 [ $# -ge 2 ] || stop "usage: $0 VERSION COMMAND [ARGUMENT...]"

@@ -86,6 +86,7 @@ def _server_details(agent_self: AgentSelf) -> _RawDetails:
         "raft_state": agent_self.texts.get("raft.state"),
         "suffrage": server.suffrage if server else None,
         "last_contact_seconds": agent_self.numbers.get("raft.last_contact"),
+        "commit_index": agent_self.numbers.get("raft.commit_index"),
         "apply_lag": apply_lag(agent_self),
     }
 

@@ -22,24 +22,15 @@ s4.east    10.1.0.1  4648  alive   true    3             1.9.7  dc1         east
 # Time passes only in `sleep`. A follower catches up in the first sleep, and the leader commits an entry in the second.
 # An old process runs on until the first sleep after its upgrade, and everything looks healthy meanwhile. The new
 # process votes after one more sleep. $FAULT names what goes wrong.
-# The leader's HTTP API is at $LEADER_URL, and a server of another cluster answers at every unknown address.
 STAND_INS = {
-    "nomad": """
-        case "$1 $NOMAD_ADDR $NOMAD_TLS_SERVER_NAME" in
-          server*) cat members ;;
-          operator*) printf '"10.0.0.1:4647"' ;;
-          *client:*) echo "  known_servers = 10.0.0.1:4647" ;;
-          *server:* | "agent-info $LEADER_URL server.global.nomad") raft-stats 10.0.0.1:4647 ;;
-          *) raft-stats 10.0.0.1:5647 ;;
-        esac
-    """,
-    # At first, the server has stored entry 9, but knows only entry 7 to be committed.
-    "raft-stats": """
-        committed=7
-        [ ! -e caught-up ] || committed=9
-        [ ! -e committed ] || committed=10
-        [ ! -e caught-up ] || [ "$FAULT" != "reads fail" ] || exit 1
-        printf '  %s = %s\\n' leader_addr "$1" commit_index "$committed" last_log_index 9 last_snapshot_index 0
+    "nomad": "cat members",
+    "commit-indexes": """
+        follower=7
+        leader=9
+        [ ! -e caught-up ] || follower=9
+        [ ! -e committed ] || leader=10
+        printf '  "commit_index": %s,\\n' "$follower" "$leader" "$follower"
+        [ ! -e caught-up ] || [ "$FAULT" != "reads fail" ]
     """,
     "nomad-exporter": """
         voters=3
@@ -47,6 +38,7 @@ STAND_INS = {
         [ "$FAULT" != "voter missing" ] || voters=2
         case "$*" in
           *--agent*) echo "ask $7" >> steps; [ "$FAULT" != "$7 unsafe" ] ;;
+          *"--json ready") commit-indexes ;;
           *ready) [ "$FAULT" != "not ready" ] ;;
           *) echo "OK default/global quorum: Text. | voters=$voters healthy=$voters quorum_size=2"
              [ "$FAULT" != "no tolerance" ] ;;
@@ -87,13 +79,13 @@ class Result(NamedTuple):
     error: str
 
 
-def upgrade(folder: Path, fault: str = "", version: str = "1.10.5", **variables: str) -> Result:
+def upgrade(folder: Path, fault: str = "", version: str = "1.10.5") -> Result:
     for name, body in STAND_INS.items():
         (folder / name).write_text(f"#!/bin/sh\n{body}\n")
         (folder / name).chmod(0o755)
     (folder / "members").write_text(MEMBERS)
     (folder / "steps").touch()
-    environment = {"PATH": f"{folder}:{os.defpath}", "NOMAD_ADDR": "http://server:4646", "FAULT": fault, **variables}
+    environment = {"PATH": f"{folder}:{os.defpath}", "NOMAD_ADDR": "http://127.0.0.1:1", "FAULT": fault}
 
     command = ["sh", str(SCRIPT), version, "upgrade"]
     process = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
@@ -112,25 +104,6 @@ def test_leader_that_is_elected_during_the_wait_is_last(tmp_path: Path) -> None:
 
 def test_script_does_not_wait_if_there_is_nothing_to_upgrade(tmp_path: Path) -> None:
     assert upgrade(tmp_path, "leader hangs", version="1.9.7") == Result(0, [], "")
-
-
-@pytest.mark.parametrize(
-    ("leader_port", "code"),
-    [
-        pytest.param(4646, 0, id="below the RPC port"),
-        pytest.param(8443, 0, id="port of the client"),
-        pytest.param(9000, 1, id="only another cluster answers"),
-    ],
-)
-def test_leader_is_asked_in_place_of_a_client(tmp_path: Path, leader_port: int, code: int) -> None:
-    result = upgrade(
-        tmp_path,
-        NOMAD_ADDR="https://client:8443",
-        NOMAD_TLS_SERVER_NAME="client.global.nomad",
-        LEADER_URL=f"https://10.0.0.1:{leader_port}",
-    )
-
-    assert result.code == code
 
 
 @pytest.mark.parametrize(

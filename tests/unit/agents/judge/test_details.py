@@ -68,6 +68,7 @@ def test_ready_details_of_server() -> None:
         "raft_state": "Follower",
         "suffrage": "Nonvoter",
         "last_contact_seconds": 0.02,
+        "commit_index": 20,
         "apply_lag": 2,
     }
 
