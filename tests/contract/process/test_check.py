@@ -293,19 +293,21 @@ def test_variables_of_nomad_set_address_and_token() -> None:
 
 
 @pytest.mark.parametrize(
-    ("question", "paths"),
+    ("question", "more_paths"),
     [
-        ("live", {"/v1/agent/health?stale", "/v1/agent/health"}),
-        ("health", {"/v1/agent/health?stale", "/v1/agent/health"}),
-        ("ready", {"/v1/agent/health?stale", "/v1/agent/health", "/v1/agent/self"}),
-        ("quorum", {"/v1/agent/health?stale", "/v1/agent/health", "/v1/agent/self", "/v1/agent/members"}),
+        ("live", []),
+        ("health", []),
+        # A follower without its leader is asked twice, because it may still be catching up.
+        ("ready", ["/v1/agent/self", "/v1/agent/self"]),
+        ("quorum", ["/v1/agent/self", "/v1/agent/self", "/v1/agent/members"]),
     ],
 )
-def test_check_polls_only_the_required_sources_once(question: str, paths: set[str]) -> None:
+def test_check_polls_only_the_required_sources(question: str, more_paths: list[str]) -> None:
     with RecordedAgent(FOLLOWER) as agent:
-        check(question, "--nomad.address", agent.url)
+        check(question, "--nomad.address", agent.url, "--timeout=30s")
 
-    assert sorted(path for path, _ in agent.requests) == sorted(paths)
+    expected = ["/v1/agent/health?stale", "/v1/agent/health", *more_paths]
+    assert sorted(path for path, _ in agent.requests) == sorted(expected)
 
 
 def test_unresponsive_leader_is_reported() -> None:
