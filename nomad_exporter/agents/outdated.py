@@ -15,7 +15,7 @@ from typing import Any
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.nomad.models import AgentSelf, Role, find_own_server
+from nomad_exporter.nomad.models import AgentSelf, find_own_server
 from nomad_exporter.nomad.sources import HEALTH, SELF
 
 
@@ -35,7 +35,7 @@ def find_outdated(snapshot: Snapshot, max_leader_contact: float) -> Outdated | N
     answer = snapshot.server_answer
     if answer and _is_from_disk(answer):
         return Outdated.FROM_DISK
-    if answer and (_knows_no_leader(answer) or answer.numbers.get("raft.last_contact", 0.0) > max_leader_contact):
+    if answer and (answer.knows_no_leader or answer.leader_contact_age > max_leader_contact):
         return Outdated.WITHOUT_LEADER
     if snapshot.history.outdated_until or _withholds_self_after_possible_restart(snapshot):
         return Outdated.BEFORE_RETURN
@@ -47,7 +47,7 @@ def find_outdated_until(before: Snapshot, after: Snapshot, reading: Reading[Any]
     if reading.source is HEALTH and has_returned(before, after):
         return reading.ended + (REPLICATION_SECONDS if after.may_be_server else 0.0)
     previous = before.server_answer
-    if reading.source is SELF and previous and (_is_from_disk(previous) or _knows_no_leader(previous)):
+    if reading.source is SELF and previous and (_is_from_disk(previous) or previous.knows_no_leader):
         return reading.ended + REPLICATION_SECONDS
     return None
 
@@ -57,7 +57,7 @@ def has_returned(before: Snapshot, after: Snapshot) -> bool:
     health = before[HEALTH]
     if health.failure and health.failure.counts_as_lost_voter:
         return True
-    check = health.answer.plain.checks.get(Role.SERVER) if health.answer else None
+    check = health.answer.server_check if health.answer else None
     had_no_leader = check is not None and not check.ok
     return had_no_leader and after.reaches_leader
 
@@ -87,7 +87,3 @@ def _is_from_disk(answer: AgentSelf) -> bool:
     if server is None or answer.member is None or answer.is_leader:
         return False
     return answer.member.address not in ("", server.address)
-
-
-def _knows_no_leader(answer: AgentSelf) -> bool:
-    return "nomad.leader_addr" in answer.null_paths

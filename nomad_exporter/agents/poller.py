@@ -183,13 +183,14 @@ class Poller:
         if isinstance(reading.outcome, Failure) and reading.seconds > self.seconds + PAUSE_SECONDS:
             reading = poll(source, wire, self.clock, self.seconds, lateness)
         log_poll(agent, reading)
-        reading = with_node_name(reading, self._snapshot(agent).node_name, wire.get, self.clock, self.seconds)
+        current = self._snapshot(agent)  # Polls of other sources may have ended meanwhile.
+        reading = with_node_name(reading, current.node_name, wire.get, self.clock, self.seconds)
         reading = self._with_token(agent, wire, reading)
         if self.rests and agent.is_discovered_client:
             reading = structs.replace(reading, rest=self.rests[source])
         else:  # In a large fleet, thousands of clients can be cut off at once, and the requests would delay all polls.
             reading = with_rpc_error(reading, before[SELF].answer, wire.get, self.clock, self.seconds)
-        if source is HEALTH and _may_be_from_other_process(self._snapshot(agent), reading):
+        if source is HEALTH and _may_be_from_other_process(current, reading):
             # If the health were recorded first, a healthy agent would not be ready until self has answered.
             self.poll(agent, SELF)
         changes = self.store.record(agent, reading)

@@ -366,7 +366,7 @@ class Snapshot(Struct, frozen=True):
         health = self[HEALTH]
         if health.answer is None or health.failure or self.other_agent:
             return False
-        check = health.answer.plain.checks.get(Role.SERVER)
+        check = health.answer.server_check
         return check is not None and check.ok and self.may_be_server
 
     @property

@@ -95,7 +95,8 @@ def _update_history(before: Snapshot, after: Snapshot, reading: Reading[Any], ha
     history = history.with_zeros(initial_counts(outcome))
     if after[reading.source].answer is not outcome:  # A poll that began later has overtaken this poll.
         return history
-    if outdated_until := find_outdated_until(before, after, reading):
+    outdated_until = find_outdated_until(before, after, reading)
+    if outdated_until:
         history = replace(history, outdated_until=outdated_until)
     if isinstance(outcome, Members):
         gossip = history.gossip if before[MEMBERS].answer else Gossip()
@@ -120,7 +121,7 @@ def _reported_leader(answer: AgentSelf) -> str | None:
     """Return the leader's address, an empty text if the server has no leader, or None if the answer lacks the field."""
     if answer.leader_address:
         return answer.leader_address
-    if "nomad.leader_addr" in answer.null_paths:
+    if answer.knows_no_leader:
         return ""
     return None
 

@@ -129,6 +129,16 @@ class AgentSelf:
         """The RPC address of the agent's leader. It is empty if the agent knows no leader."""
         return self.texts.get("nomad.leader_addr", "")
 
+    @property
+    def knows_no_leader(self) -> bool:
+        """Whether the agent reports that it has no leader. False if the answer lacks that field."""
+        return "nomad.leader_addr" in self.null_paths
+
+    @property
+    def leader_contact_age(self) -> Number:
+        """The seconds since a server last heard from its leader. 0 if the server reports no such time."""
+        return self.numbers.get("raft.last_contact", 0.0)
+
 
 @dataclass(frozen=True, slots=True)
 class Members:
@@ -175,6 +185,11 @@ class Health:
     @property
     def roles(self) -> frozenset[Role]:
         return frozenset(self.plain.checks)
+
+    @property
+    def server_check(self) -> Check | None:
+        """The server's check that must reach the leader. None if the agent is not a server."""
+        return self.plain.checks.get(Role.SERVER)
 
 
 @dataclass(frozen=True, slots=True)

@@ -90,6 +90,7 @@ def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     last answer stays valid for ``max_age``. If the fault makes only the polls of ``self`` fail, Nomad's own health
     check decides.
     """
+    outdated = find_outdated(snapshot, thresholds.max_leader_contact)
     problem = (
         _find_health_poll_problem(snapshot, now, thresholds)
         or find_identity_problem(Question.READY, snapshot)
@@ -97,19 +98,19 @@ def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
         or _find_self_poll_problem(snapshot, now, thresholds)
         or _find_server_problem(snapshot, thresholds)
         or _find_client_problem(snapshot[SELF].answer, thresholds)
-        or _find_outdated_self(snapshot, thresholds)
+        or _find_outdated_problem(snapshot, outdated)
     )
-    return problem or _ready_verdict(snapshot, now, thresholds)
+    return problem or _ready_verdict(snapshot, outdated, now, thresholds)
 
 
-def _ready_verdict(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
+def _ready_verdict(snapshot: Snapshot, outdated: Outdated | None, now: Instant, thresholds: Thresholds) -> Verdict:
     """Return the verdict about an agent without a known problem. Say what the exporter could not check."""
     health = snapshot[HEALTH]
     if health.failure or health.age_without_rest(now) > thresholds.max_health_age:
         message = f"Ready {humanize(health.age(now))} ago; no poll has succeeded since{in_brackets(health.failure)}."
         return Verdict(Question.READY, VerdictReason.OK, message)
     self_state = snapshot[SELF]
-    if self_state.age_without_rest(now) > thresholds.max_age or find_outdated(snapshot, thresholds.max_leader_contact):
+    if outdated or self_state.age_without_rest(now) > thresholds.max_age:
         message = f"Ready by Nomad's own health check; the exporter can check no more{in_brackets(self_state.failure)}."
         not_checked = tuple(reason for role in sorted(snapshot.roles) for reason in _SHOWN_BY_SELF[role])
         return Verdict(Question.READY, VerdictReason.OK, message, not_checked=not_checked)
@@ -296,7 +297,7 @@ def _find_server_problem(snapshot: Snapshot, thresholds: Thresholds) -> Verdict 
         membership = f"is a {server.suffrage} in" if server else "is not in"
         return _not_ready(VerdictReason.NOT_YET_VOTER, f"The server {membership} its own Raft configuration.")
 
-    last_contact = agent_self.numbers.get("raft.last_contact", 0.0)
+    last_contact = agent_self.leader_contact_age
     # If the server has reached its leader since it reported last_contact, that value is out of date.
     if last_contact > thresholds.max_leader_contact and not _has_reached_leader_since_self(snapshot):
         limit = humanize(thresholds.max_leader_contact)
@@ -324,9 +325,8 @@ def _find_replication_problem(replication: Replication, thresholds: Thresholds) 
     return None
 
 
-def _find_outdated_self(snapshot: Snapshot, thresholds: Thresholds) -> Verdict | None:
+def _find_outdated_problem(snapshot: Snapshot, outdated: Outdated | None) -> Verdict | None:
     """Return a problem if the newest answer to ``self`` shows no fault, but is too outdated to prove anything."""
-    outdated = find_outdated(snapshot, thresholds.max_leader_contact)
     if outdated is None:
         return None
     if outdated is Outdated.FROM_DISK:
@@ -349,7 +349,7 @@ def _has_reached_leader_since_self(snapshot: Snapshot) -> bool:
     self_answered_at = snapshot[SELF].answered
     if health.answer is None or health.answered is None or self_answered_at is None:
         return False
-    check = health.answer.plain.checks.get(Role.SERVER)
+    check = health.answer.server_check
     return check is not None and check.ok and health.answered.since(self_answered_at) > 0
 
 
