@@ -170,7 +170,7 @@ spec:
             timeoutSeconds: 5
             periodSeconds: 2
             failureThreshold: 15
-            # A new exporter needs a second to be sure that the server has caught up.
+            # The first answer of a new exporter can be wrong for a second, while its server is still catching up.
             successThreshold: 2
           # Off: a needless restart of a server costs more than a late one. Only the answer 503 counts; httpGet would also
           # restart a healthy Nomad whose exporter is missing. No `timeout`, which would leave a zombie at each probe.

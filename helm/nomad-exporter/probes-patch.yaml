@@ -32,7 +32,7 @@ spec:
             timeoutSeconds: 5
             periodSeconds: 2
             failureThreshold: 15
-            # A new exporter needs a second to be sure that the server has caught up.
+            # The first answer of a new exporter can be wrong for a second, while its server is still catching up.
             successThreshold: 2
             exec: null
             tcpSocket: null

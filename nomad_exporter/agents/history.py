@@ -117,7 +117,7 @@ class History:
     disconnected_at: Instant | None = None
     """When the agent last closed a connection, or left several polls in a row without a response."""
     outdated_until: Instant | None = None
-    """After the agent's return, when a poll of ``self`` must begin at the earliest to count. See ``outdated.py``."""
+    """Set when the agent returns. The answer to a poll of ``self`` that begins before this instant is outdated."""
     gossip: Gossip = Gossip()
 
     def after_failure(self, failure: Failure, at: Instant) -> History:

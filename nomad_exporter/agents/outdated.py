@@ -1,10 +1,13 @@
-"""Outdated answers: when an agent's newest answer to ``self`` must not be joined with its newest health.
+"""Outdated answers: when an agent's newest answer to ``self`` no longer describes the agent.
 
-A server that restarts or is cut off can lose its vote, and passes Nomad's health check ten seconds before it gets that
-vote back. Meanwhile, an earlier answer to ``self`` still calls it a voter. So does a new answer, until the server has
-received the Raft entry that removed it. No stat shows that a server has caught up, so it gets ``REPLICATION_SECONDS``.
+A server that restarts or is cut off can lose its vote. When it returns, it passes Nomad's health check about ten
+seconds before it gets that vote back. Meanwhile, an answer to ``self`` from before its absence still calls it a voter.
 
-An outdated answer supports no yes, and the poller asks again without waiting for the interval.
+Even a new answer calls the server a voter until the server has received the Raft entry that removed it. Nomad does not
+report whether a server has caught up. So the exporter waits ``REPLICATION_SECONDS`` before it believes a new answer.
+
+An outdated answer does not prove that an agent is ready, or that a server is a healthy voter. The poller then polls
+``self`` again, without waiting for the interval.
 """
 
 from __future__ import annotations
@@ -27,7 +30,7 @@ class Outdated(Enum):
     WITHOUT_LEADER = auto()
     """The server did not hear from a leader."""
     BEFORE_RETURN = auto()
-    """The agent has returned since, or had only just returned."""
+    """The agent was away, and the answer is from before its return or from the first moment after it."""
 
 
 def find_outdated(snapshot: Snapshot, max_leader_contact: float) -> Outdated | None:
@@ -37,13 +40,16 @@ def find_outdated(snapshot: Snapshot, max_leader_contact: float) -> Outdated | N
         return Outdated.FROM_DISK
     if answer and (answer.knows_no_leader or answer.leader_contact_age > max_leader_contact):
         return Outdated.WITHOUT_LEADER
-    if snapshot.history.outdated_until or _withholds_self_after_possible_restart(snapshot):
+    if snapshot.history.outdated_until or _is_self_failing_after_possible_restart(snapshot):
         return Outdated.BEFORE_RETURN
     return None
 
 
 def find_outdated_until(before: Snapshot, after: Snapshot, reading: Reading[Any]) -> Instant | None:
-    """If an answer shows that an agent is back, return when a poll of ``self`` must begin at the earliest to count."""
+    """Return the instant from which polls of ``self`` count again, if ``reading`` shows that the agent has returned.
+
+    Return None for any other reading.
+    """
     if reading.source is HEALTH and has_returned(before, after):
         return reading.ended + (REPLICATION_SECONDS if after.may_be_server else 0.0)
     previous = before.server_answer
@@ -63,12 +69,15 @@ def has_returned(before: Snapshot, after: Snapshot) -> bool:
 
 
 def is_first_answer_of_follower(snapshot: Snapshot) -> bool:
-    """Return whether a follower has answered only once, so that it may have just returned without anyone seeing it."""
+    """Return whether a server follows a leader, and has answered ``self`` only once.
+
+    The exporter cannot know whether such a server has only just returned, and is still catching up.
+    """
     is_following = snapshot.leadership is not None and not snapshot.is_leader
     return is_following and len(snapshot.replication.commits) == 1
 
 
-def _withholds_self_after_possible_restart(snapshot: Snapshot) -> bool:
+def _is_self_failing_after_possible_restart(snapshot: Snapshot) -> bool:
     """Return whether a server has answered ``health`` after a sign of a restart, but fails the poll of ``self``."""
     answered_at = snapshot[HEALTH].answered
     if answered_at is None or not snapshot.may_be_server or not snapshot[SELF].failure:
@@ -78,7 +87,7 @@ def _withholds_self_after_possible_restart(snapshot: Snapshot) -> bool:
 
 
 def _is_from_disk(answer: AgentSelf) -> bool:
-    # Raft does not store its commit index, and a heartbeat does not carry it.
+    # After a restart, the commit index is 0 until the leader sends entries. A heartbeat does not change it.
     if answer.numbers.get("raft.commit_index") == 0:
         return True
     # A leader reaches a follower only at the address in its configuration. If a follower has moved, Nomad removes it

@@ -153,7 +153,7 @@ class Poller:
     rests: Mapping[AgentSource[Any], float] = field(default_factory=dict)
     """How long a discovered client may rest after a poll of each source. Empty unless the fleet is large."""
     max_leader_contact: float = Thresholds.max_leader_contact
-    """How long ago a server may have heard from its leader, if its answer to ``self`` is to count."""
+    """A server that has not heard from its leader for longer than this gives an outdated answer to ``self``."""
     on_changes: Callable[[Sequence[Event]], None]
     """Receives the changes of a reading, which may be none. It is not called if a reading only repeats an answer.
 
@@ -191,7 +191,7 @@ class Poller:
         else:  # In a large fleet, thousands of clients can be cut off at once, and the requests would delay all polls.
             reading = with_rpc_error(reading, before[SELF].answer, wire.get, self.clock, self.seconds)
         if source is HEALTH and _may_be_from_other_process(current, reading):
-            # If the health were recorded first, a healthy agent would not be ready until self has answered.
+            # Poll self before the health is recorded, so that no verdict joins the answers of two processes.
             self.poll(agent, SELF)
         changes = self.store.record(agent, reading)
         # In a large fleet, new statistics arrive all the time, and would cause a check of all verdicts every second.
@@ -256,7 +256,7 @@ class Poller:
 
 
 def _needs_self_at_once(before: Snapshot, after: Snapshot, health: Reading[Any]) -> bool:
-    """Return whether a poll of ``health`` was answered after an interruption, and ``self`` has not answered since."""
+    """Return whether the agent has answered ``health`` after an interruption, so that ``self`` must be polled again."""
     if isinstance(health.outcome, Failure):
         return False
     if has_returned(before, after):
@@ -270,7 +270,7 @@ def _needs_self_at_once(before: Snapshot, after: Snapshot, health: Reading[Any])
 
 
 def _may_be_from_other_process(before: Snapshot, health: Reading[Any]) -> bool:
-    """Return whether ``health`` was answered, but perhaps by another process than the newest answer to ``self``."""
+    """Return whether this answer to ``health`` and the newest answer to ``self`` may come from different processes."""
     if isinstance(health.outcome, Failure):
         return False
     if before.agent.is_at_seed:

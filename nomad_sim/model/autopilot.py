@@ -112,8 +112,8 @@ def _has_lost_its_address(member: Member, gossip: Gossip) -> bool:
 def _add_server(configuration: Configuration, member: Member) -> Change | None:
     """Return the next change that makes a member a peer at its present address; None if no change is needed.
 
-    A peer with another ID at this address is removed first. So is the member's own peer at another address, which
-    costs a server that has moved its vote.
+    A peer with another ID at this address is removed first. If the member is a peer at another address, it is also
+    removed first. So a server that has moved loses its vote.
     """
     setup = member.setup
     known = configuration.peer(setup.raft_id)

@@ -2,8 +2,8 @@
 
 Unlike the live verdict, this verdict depends on the cluster. For example, a server is not ready during an election.
 
-An agent that has closed an idle connection may have restarted, and a server with an empty disk rejects valid tokens.
-So after that sign, a rejected token no longer counts as a fault of the exporter.
+An agent that has closed an idle connection may have restarted. If a server has restarted with an empty disk, it rejects
+valid tokens. So after a closed connection, a rejected token does not count as a fault of the exporter.
 """
 
 from __future__ import annotations

@@ -144,7 +144,8 @@ class Collector:
     def poll_followers_without_leader(self, deadline: Instant, sleep: Callable[[float], object]) -> None:
         """Poll ``self`` again for each healthy follower whose leader was not polled, if there is time for it.
 
-        A follower that has just returned calls itself a voter until it has caught up, and only its leader knows better.
+        A follower that has just returned calls itself a voter until it has caught up, even if it has lost its vote.
+        Without the leader's answer, only a later answer of the follower can show that loss.
         """
         led = {snapshot.leadership for snapshot in self.snapshots() if snapshot.is_leader}
         followers = [
