@@ -89,6 +89,13 @@ class KindRow(NamedTuple):
     normal_starts: float
     """How often normal work can start this problem within a short time. ``recurrence.py`` counts the starts."""
 
+    is_risk: bool
+    """Whether the problem only warns of harm to come, as a certificate that will expire does.
+
+    A risk explains no other problem. Any other alert about servers keeps ``NomadOtherProblem`` from reporting the vague
+    problems of the same cluster.
+    """
+
     of_one: str
     of_several: str
     """Empty if ``of_one`` also fits several problems."""

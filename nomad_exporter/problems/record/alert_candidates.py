@@ -16,15 +16,6 @@ from nomad_exporter.problems.traits import NEVER, Area
 
 _ROWS_BY_KIND = {kind: [row for row in ALERTS if kind in row.kinds] for kind in Kind}
 
-_RISKS = (
-    Kind.ACL_OFF,
-    Kind.CERTIFICATE_EXPIRING,
-    Kind.EXPORTER_CERTIFICATE_EXPIRING,
-    Kind.JOBS_TOKEN_EXPIRING,
-    Kind.TOKEN_EXPIRING,
-)
-"""The kinds with which everything still works, so that they explain no other problem."""
-
 
 class Candidate(NamedTuple):
     """A problem that calls for an alert about a subject."""
@@ -67,7 +58,7 @@ def _left_over(
     reported = [alert.problem for key, alert in before.items() if alert.has_begun and key.row is not OTHER_PROBLEM]
     implying = [problem.cause for problem in with_alert if problem.is_implied and problem.cause]
     covered = {problem.symptom_group_key for problem in (*with_alert, *implying, *reported)}
-    faults = [problem for problem in reported if Area.SERVERS in problem.areas and problem.kind not in _RISKS]
+    faults = [problem for problem in reported if Area.SERVERS in problem.areas and not problem.kind.value.is_risk]
     explained_clusters = {problem.region.cluster for problem in faults}
     # The rules raise NomadExporterStalled themselves, because a stalled exporter may judge nothing.
     explained_clusters |= {each.region.cluster for each in problems if each.reason is VerdictReason.EXPORTER_STALLED}
