@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 import dataclasses
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from itertools import chain
 from typing import Any
 
 from msgspec.structs import replace
 
 from nomad_exporter.agents.judge.cluster import cluster_states
 from nomad_exporter.agents.judge.evaluate import evaluate
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.findings import Finding
 from nomad_exporter.problems.situation.cut_off_servers import advise_servers
+from nomad_exporter.problems.situation.healthy_clients import profile_of, select_agents_to_inspect
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.web.status.overview import Overview, build_overview
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead, leaderless
@@ -42,7 +47,43 @@ def situation_of(fleet: Fleet | None = None, **fields: Any) -> Situation:
 
 
 def problems_of(fleet: Fleet | None = None, **fields: Any) -> list[Problem]:
-    return [problem for problem in find_problems(situation_of(fleet, **fields)) if not problem.is_implied]
+    """Return the listed problems. Fail if the exporter, which skips most healthy clients, would find others."""
+    situation = situation_of(fleet, **fields)
+    if fleet:
+        _assert_selection_hides_nothing(situation, fields)
+    return [problem for problem in find_problems(situation) if not problem.is_implied]
+
+
+def _assert_selection_hides_nothing(situation: Situation, fields: Mapping[str, Any]) -> None:
+    by_profile = defaultdict(list)
+    for evaluation in situation.agents:
+        profile = profile_of(evaluation, situation.now)
+        by_profile[profile].append(evaluation.snapshot)
+        if profile:
+            # The selection never skips a client that is alone, and most tests have only one.
+            by_profile[profile].append(_twin_of(evaluation.snapshot))
+    selected = select_agents_to_inspect(by_profile)
+
+    of_all = _find_among(chain.from_iterable(by_profile.values()), fields)
+    of_selected = _find_among(selected.snapshots, {**fields, "left_out": selected.left_out})
+
+    differing = sorted(f"{kind} {name}".strip() for kind, name, _ in of_all ^ of_selected)
+    assert not differing, (
+        f"The exporter inspects only one healthy client of each ClientProfile, which changes these problems: "
+        f"{', '.join(differing)}. See profile_of in problems/situation/healthy_clients.py."
+    )
+
+
+def _twin_of(snapshot: Snapshot) -> Snapshot:
+    return replace(snapshot, agent=dataclasses.replace(snapshot.agent, name=f"{snapshot.agent.name}-twin"))
+
+
+def _find_among(snapshots: Iterable[Snapshot], fields: Mapping[str, Any]) -> set[tuple[str, str, str]]:
+    """Return the kind, the name and the whole text of each problem of some agents."""
+    in_order = sorted(snapshots, key=lambda snapshot: snapshot.agent.key)
+    fleet = {str(snapshot.agent.key): snapshot for snapshot in in_order}
+    problems = find_problems(situation_of(fleet, **fields))
+    return {(problem.kind.label, problem.name, repr(problem)) for problem in problems}
 
 
 def findings_of(fleet: Fleet | None = None, *, at: float | None = None, **fields: Any) -> list[Finding]:

@@ -60,10 +60,7 @@ def test_agents_without_acls_are_a_problem_only_beside_one_with_acls(have_server
     fleet = {name: with_acls(server, is_enabled=have_servers_acls) for name, server in cluster(3).items()}
     fleet |= {name: with_acls(client(name), is_enabled=False) for name in ("c1", "c2")}
 
-    state = next_state(FleetState(), list(fleet.values()), {"default"}, AT, THRESHOLDS)
-    to_inspect = {snapshot.agent.name: snapshot for snapshot in state.to_inspect.snapshots}
-
-    assert [problem.name for problem in problems_of(to_inspect)] == names
+    assert [problem.name for problem in problems_of(fleet)] == names
 
 
 def test_healthy_client_with_an_expiring_token_is_inspected():
