@@ -22,16 +22,6 @@ IDENTIFYING_LABELS = (
 )
 """The labels that tell the alerts of one rule apart, or by which ``alertmanager.yml`` groups and inhibits alerts."""
 
-LIFETIMES = {
-    "NomadAllocationsLost": "15m",
-    "NomadTaskOutOfMemory": "1h",
-    "NomadAllocationsFailing": "1d",
-    "NomadClientsNotPolled": "1d",
-    "NomadExporterDown": "1d",
-    "NomadJobsUnread": "1d",
-}
-"""How long a rule sees one fault, for the rules that look back for a limited time."""
-
 JOB_ALERT = re.compile(r"(Job|Deployment)[A-Z]")
 """Occurs in the name of each alert about the state of one job."""
 
@@ -110,10 +100,15 @@ def _about_labels(key: str, labels: Iterable[str]) -> Iterator[str]:
 
 
 def _about_wait(alert: _Alert) -> Iterator[str]:
-    lifetime = LIFETIMES.get(alert.name)
-    if lifetime and _to_seconds(alert.change.wait) >= _to_seconds(lifetime):
+    if not alert.change.wait:
+        return
+    # The table imports all finders of problems, which init needs nowhere else.
+    from nomad_exporter.problems.record.alert_table import LOOK_BACKS
+
+    look_back = LOOK_BACKS.get(alert.name)
+    if look_back and _to_seconds(alert.change.wait) >= _to_seconds(look_back):
         yield (
-            f"{alert.name}: the rule looks back for only {lifetime}, so with for: {alert.change.wait} it may never "
+            f"{alert.name}: the rule looks back for only {look_back}, so with for: {alert.change.wait} it may never "
             "fire. Choose a shorter time."
         )
 

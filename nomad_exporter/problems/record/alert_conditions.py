@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.reasons import LEADERLESS_REASONS, VerdictReason
@@ -77,19 +78,21 @@ def at_once(problem: Problem, context: Context, age: Age) -> bool:
     return True
 
 
-def after(wait: float, *, at_start: float) -> Pending:
-    """Return the condition that a wait is over. It is shorter for a fault for which a predecessor may have waited."""
-    return lambda _problem, _context, age: age.seconds >= (at_start if age.is_from_start else wait)
+@dataclass(frozen=True, slots=True)
+class After:
+    """The condition that a wait is over. It is shorter for a fault for which a predecessor may have waited."""
+
+    seconds: float
+    at_start: float
+
+    def __call__(self, _problem: Problem, _context: Context, age: Age) -> bool:
+        """Return whether the wait is over."""
+        return age.seconds >= (self.at_start if age.is_from_start else self.seconds)
 
 
 def is_confirmed(problem: Problem, context: Context, seconds: float) -> bool:
     """Return whether a problem is confirmed."""
     return bool(problem.is_confirmed)
-
-
-def has_lasted(wait: float) -> Beginning:
-    """Return the condition that a problem is confirmed, and that the subject has had it for ``wait`` seconds."""
-    return lambda problem, _, seconds: bool(problem.is_confirmed) and seconds >= wait
 
 
 def has_outlasted_own_wait(problem: Problem, context: Context, seconds: float) -> bool:

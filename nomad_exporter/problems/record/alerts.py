@@ -125,7 +125,7 @@ def _with_problem(key: AlertKey, candidate: Candidate, before: Alerts, context: 
     age = Age(seconds, is_from_start=alert.first_seen.since(before.started) < FIRST_POLLS_SECONDS)
     is_pending = key.row.pending is not None and key.row.pending(problem, context, age)
     is_taken_over = is_pending and alert.is_old and seconds >= key.row.takeover
-    begins = is_taken_over or key.row.begins(problem, context, seconds)
+    begins = is_taken_over or (seconds >= key.row.min_age and key.row.begins(problem, context, seconds))
     labels = _labels_of(key, candidate.subject, context) if begins or is_pending else ()
     return alert._replace(labels=labels, has_begun=begins, pending_at=now if is_pending else None)
 

@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.problems.record.alert_table import ALL_ROWS
 from nomad_exporter.web.routes import ROUTES
 from nomad_exporter.web.self_metrics import SelfMetrics
 from tools.catalogue import FAMILY_NAMES
-from tools.docs.alerts import NEEDS, OFFSETS
 from tools.docs.runbooks import to_text
-from tools.rules import WORKLOAD_RULES, load_alerts, load_job_alerts, load_rules
+from tools.rules import WORKLOAD_RULES, load_alerts, load_job_alerts
 
 ROOT = Path(__file__).parents[3]
 TEXT = (ROOT / "docs" / "runbooks.md").read_text()
@@ -49,33 +49,21 @@ def test_table_has_one_row_for_each_alert_with_a_link_to_its_section() -> None:
     assert rows == [(name, name.lower()) for name in SECTIONS]
 
 
-def test_every_alert_has_its_needs() -> None:
-    assert NEEDS.keys() == NAMES_OF_ALERTS
-
-
 def test_alerts_from_telemetry_say_that_they_need_it() -> None:
     expected = {alert["alert"] for alert in load_alerts([WORKLOAD_RULES])}
 
-    assert {name for name, needs in NEEDS.items() if "telemetry" in needs} == expected
+    assert {row.name for row in ALL_ROWS if "telemetry" in row.needs} == expected
 
 
 def test_alerts_about_jobs_say_that_they_need_jobs() -> None:
     expected = {alert["alert"] for alert in load_job_alerts()}
 
-    assert {name for name, needs in NEEDS.items() if needs == "jobs"} == expected
+    assert {row.name for row in ALL_ROWS if row.needs == "jobs"} == expected
 
 
 def test_every_link_of_the_rules_has_its_section() -> None:
     for alert in load_alerts():
         assert re.findall(r"/runbooks#(\w+)", alert["annotations"]["runbook_url"]) == [alert["alert"]]
-
-
-@pytest.mark.parametrize(("name", "offset"), OFFSETS.items())
-def test_table_adds_the_offset_that_the_rule_has(name: str, offset: str) -> None:
-    [expression] = [alert["expr"] for alert in load_alerts() if alert["alert"] == name]
-    inputs = [rule["expr"] for rule in load_rules() if "record" in rule and rule["record"] in expression]
-
-    assert any(f"offset {offset}" in each for each in (expression, *inputs))
 
 
 def test_commands_use_existing_paths() -> None:

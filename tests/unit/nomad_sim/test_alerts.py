@@ -6,9 +6,9 @@ import re
 
 import pytest
 
+from nomad_exporter.problems.record.alert_table import ALL_ROWS
 from nomad_sim.alerts import MAX_SECONDS, MAX_SPEED, RULE_FILES, production_rules, speed, speed_up
 from nomad_sim.incidents.catalogue import INCIDENTS
-from tools.docs.alerts import seconds_until_firing
 from tools.rules import load_alerts
 
 RULES = """\
@@ -46,7 +46,7 @@ def test_alerts_follow_the_pace_of_the_cluster(pace: float, expected: float) -> 
 
 def test_alerts_fire_within_a_step() -> None:
     """The range that begins before the fault, the time until gossip notices it, and the wait."""
-    slower = {rule["alert"] for rule in load_alerts() if (seconds_until_firing(rule) or 0) + 300 > MAX_SECONDS}
+    slower = {row.name for row in ALL_ROWS if (row.fires_after or 0) + 300 > MAX_SECONDS}
 
     assert slower == {"NomadVersionSkew", "NomadClientsIneligible"}
 
