@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -14,6 +13,7 @@ from tools.dashboards.fleet import FLEET
 from tools.dashboards.jobs import JOBS
 from tools.dashboards.node import NODE
 from tools.dashboards.server import SERVER
+from tools.generated import write
 
 FOLDER = Path(__file__).parents[2] / "grafana"
 
@@ -28,8 +28,7 @@ def files() -> Mapping[Path, Board]:
 def main() -> None:
     """Write the files."""
     for file, board in files().items():
-        file.write_text(render(board))
-        sys.stdout.write(f"grafana/{file.name} is up to date\n")
+        write(file, render(board))
 
 
 if __name__ == "__main__":

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import re
-import sys
 from collections.abc import Callable, Iterator, Mapping
 from functools import reduce
 from operator import getitem
@@ -35,6 +34,7 @@ from tools.docs.exporter import (
 from tools.docs.markdown import format_table
 from tools.docs.runbooks import to_html, to_text
 from tools.docs.waits import waits
+from tools.generated import write
 
 DOCS = Path(__file__).parent.parent.parent / "docs"
 WEB = DOCS.parent / "nomad_exporter/web"
@@ -110,12 +110,6 @@ def main() -> None:
         write(DOCS / page, regenerate(page, (DOCS / page).read_text()))
     for path, text in served_runbooks().items():
         write(path, text)
-
-
-def write(path: Path, text: str) -> None:
-    """Write a file, and say so."""
-    path.write_text(text)
-    sys.stdout.write(f"{path.resolve().relative_to(DOCS.parent)} is up to date\n")
 
 
 if __name__ == "__main__":

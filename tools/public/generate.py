@@ -5,10 +5,10 @@ Nothing is removed: a name in the file that the code no longer has is a broken p
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Iterable, Mapping, Set
 
 from tools.docs.generate import DOCS
+from tools.generated import write
 from tools.public import declared, observed
 
 FILE = DOCS / "public.txt"
@@ -65,8 +65,7 @@ def add(text: str, names: Names) -> str:
 
 def main() -> None:
     """Rewrite the file."""
-    FILE.write_text(add(FILE.read_text(), current_names()))
-    sys.stdout.write(f"docs/{FILE.name} is up to date\n")
+    write(FILE, add(FILE.read_text(), current_names()))
 
 
 if __name__ == "__main__":
