@@ -156,8 +156,6 @@ FAULTS: Mapping[str, tuple[Fault, set[tuple[str, str]]]] = {
     ),
 }
 
-EXPORTER_ALERTS = {name for _, alerts in FAULTS.values() for name, _ in alerts}
-
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:

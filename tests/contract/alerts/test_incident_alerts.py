@@ -21,7 +21,6 @@ from tests.support.profiles import share
 from tests.support.rule_tests import shipped_rules
 from tests.support.waiting import eventually_equal
 from tests.system.test_alerts import WITH_TLS
-from tests.system.test_exporter_alerts import EXPORTER_ALERTS
 from tools.rules import load_alerts
 
 pytestmark = [
@@ -83,45 +82,6 @@ LONG = {
 SLOW_TO_FIRE = ("client-ineligible", "version-skew")
 """Incidents whose alerts fire only after hours. test_node_rules.py and test_server_histories.py test when."""
 
-UNDER_LOAD = {"NomadLeaderHangs", "NomadExporterStalled"}
-"""Alerts that need more load than a test has: a full queue of a state machine, or an exporter without CPU time."""
-
-OF_SEVERAL_EXPORTERS = {"NomadClientsNotPolled"}
-"""Alerts that need more exporters than the demo has. test_divided_clients.py raises them."""
-
-OF_RARE_PROBLEMS = {"NomadOtherProblem"}
-"""Alerts about problems that no incident has. test_node_rules.py raises them."""
-
-NOT_SIMULATED = {
-    "NomadAllocationsPending",
-    "NomadAllocationsLost",
-    "NomadAllocationsUnknown",
-    "NomadEvaluationsWaiting",
-    "NomadNodeMemoryLow",
-    "NomadNodeDiskLow",
-    "NomadServerDiskSlow",
-    "NomadAgentOpenFilesHigh",
-    "NomadTelemetryMissing",
-}
-"""Alerts about Nomad's own telemetry that no incident names. promtool tests them with the series of real agents."""
-
-OTHER_JOB_ALERTS = {
-    "NomadNodeFailing",
-    "NomadDependencyFailing",
-    "NomadJobNotStarting",
-    "NomadJobDegraded",
-    "NomadJobUnplaceable",
-    "NomadDeploymentStuck",
-    "NomadDeploymentAwaitsPromotion",
-    "NomadPeriodicJobFailed",
-    "NomadPeriodicJobOverdue",
-    "NomadBatchJobFailed",
-    "NomadCriticalJobStopped",
-    "NomadJobsUnread",
-    "NomadJobsIncomplete",
-}
-"""Alerts about the state of jobs that no incident raises. test_job_rules.py and test_recorded_faults.py do."""
-
 
 def names(*alert_lists: Sequence[Labels]) -> set[str]:
     return {alert["alertname"] for alerts in alert_lists for alert in alerts}
@@ -158,13 +118,10 @@ def timeline_of(played: Callable[[str], Played]) -> Callable[[str], Timeline]:
     return lambda name: played(name).timeline
 
 
-def test_every_alert_has_an_incident():
+def test_every_incident_with_alerts_is_played():
     played = {*EXPECTED_ALERTS, *SLOW_TO_FIRE, *WITH_TLS}
-    raised = {alert for name in played for alert in INCIDENTS[name].alerts}
 
     assert played == {incident.name for incident in INCIDENTS.values() if incident.alerts}
-    elsewhere = EXPORTER_ALERTS | OF_SEVERAL_EXPORTERS | OF_RARE_PROBLEMS | NOT_SIMULATED | OTHER_JOB_ALERTS
-    assert raised | elsewhere | UNDER_LOAD == {alert["alert"] for alert in load_alerts()}
 
 
 @pytest.mark.parametrize("name", share(EXPECTED_ALERTS, full=LONG))

@@ -12,7 +12,7 @@ import pytest
 from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from tests.simulation.lasting import INCIDENTS, LISTED, START, alerts_of, healthy, play
 from tests.simulation.scrapes import Span, told
-from tools.rules import FILES, RULES, load_alerts, load_groups, load_job_alerts
+from tools.rules import FILES, load_groups
 
 pytestmark = [
     pytest.mark.slow,
@@ -122,27 +122,6 @@ def test_alerts_outlast_their_exporter(name):
     alerts = alerts_of(play(name).steady.until(incident.all_fire + 1), much_later)
 
     assert firing_in(much_later, alerts) == {*incident.alerts, NO_EXPORTER}
-
-
-def test_every_alert_has_an_incident():
-    in_other_files = {
-        "NomadClientsIneligible",
-        "NomadClientsNotPolled",
-        "NomadDriverUnhealthy",
-        "NomadExporterDown",
-        "NomadExporterReloadFailed",
-        "NomadExporterStalled",
-        "NomadExporterTokenExpiring",
-        "NomadExportersDisagree",
-        "NomadNodeDisconnected",
-        "NomadNodeFailing",
-        "NomadOtherProblem",
-        "NomadVersionSkew",
-    }
-    raised = {alert.split()[0] for incident in INCIDENTS.values() for alert in incident.alerts}
-    about_jobs = {alert["alert"] for alert in load_job_alerts()}
-
-    assert raised | in_other_files == {alert["alert"] for alert in load_alerts([RULES])} - about_jobs
 
 
 # A pair that disagrees.

@@ -48,12 +48,8 @@ def test_fault_is_refused_in_wrong_state(prepared: list[str], fault: str, messag
 
 def test_every_fault_can_be_applied_to_a_tls_server(tmp_path: Path) -> None:
     files = certificates.make_certificates(tmp_path, ["127.0.0.1"], ["global"], datetime.now(UTC))
-    order = [
-        "run-big-job",
-        "run-crashing-job",
-        "run-leaking-job",
-        "purge-jobs",
-        "collect-nodes",
+    # Each of these needs the state that an earlier one leaves, or would disturb the other faults.
+    in_order = [
         "partition",
         "destabilize",
         "heal",
@@ -72,10 +68,13 @@ def test_every_fault_can_be_applied_to_a_tls_server(tmp_path: Path) -> None:
         "disable-gossip-encryption",
         "restart",
         "disable-acl",
+        "leave",
     ]
+    of_servers = [name for name, fault in FAULTS.items() if not fault.client_only]
+    others = [name for name in of_servers if name not in (*in_order, "remove")]
 
     async def scenario(harness: SimHarness) -> None:
-        for fault in (*order, "leave"):
+        for fault in (*others, *in_order):
             assert fault in available_faults(harness.cluster.world.agents[S1])
             await inject(harness.server, S1, fault)
             await harness.later(1.0)
@@ -85,7 +84,6 @@ def test_every_fault_can_be_applied_to_a_tls_server(tmp_path: Path) -> None:
         await inject(harness.server, S1, "remove")
         assert S1 not in harness.runner.agents
 
-    assert {*order, "leave", "remove"} == {name for name, fault in FAULTS.items() if not fault.client_only}
     run_with_harness(scenario, files, tls=True, acl=True)
 
 
