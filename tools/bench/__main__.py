@@ -120,36 +120,53 @@ def measure_checks(sizes: Sequence[int], repeats: int) -> Table:
     return table
 
 
-def measure_rules(size: int, repeats: int, other: Path | None, program: str) -> Table:
-    """Measure the rules about a fleet: healthy, with faults, and with telemetry. Also those in the folder ``other``."""
-    shipped = rules.load_groups()
-    group_sets = {
-        "": shipped,
-        ", no deprecated records": [group for group in shipped if not group["name"].startswith(DEPRECATED_PREFIX)],
-    }
+def measure_rules(size: int, repeats: int, other: Path | None, program: str, dearest: int) -> Table:
+    """Measure the rules about ``size`` clients in each layout, and also the rules in the folder ``other``.
+
+    For each layout, print the ``dearest`` of this checkout's rules, by the samples that they read.
+    """
+    group_sets: dict[Build, Sequence[rules.Group]] = {None: rules.load_groups()}
     if other:
-        group_sets[", other rules"] = rules.load_groups(sorted(other.glob(RULE_FILES)))
-    prefixes = rule_cost.metric_prefixes([rule for groups in group_sets.values() for rule in _rules_of(groups)])
-    exported = rule_series.scrape_exporter(SERVER, CLIENT, size)
-    fleets = {
-        f"{size:,} clients": exported,
-        f"{size:,} clients with faults": rule_series.with_faults(exported),
-        f"{size:,} clients with telemetry": [*exported, *rule_series.make_telemetry(exported, prefixes)],
+        group_sets[other] = rules.load_groups(sorted(other.glob(RULE_FILES)))
+    expressions = [rule["expr"] for groups in group_sets.values() for group in groups for rule in group["rules"]]
+    central, on_clients = rule_series.scrape_exporters(size)
+    layouts = {
+        "central": central,
+        "central with faults": rule_series.with_faults(central),
+        "central with telemetry": [*central, *rule_series.make_telemetry(central, expressions)],
+        "on each client": on_clients,
     }
     table: dict[str, Sequence[Figures]] = {}
-    for name, scraped in fleets.items():
+    for name, scraped in layouts.items():
         with ExitStack() as stack:
-            measurements = {}
-            for suffix, groups in group_sets.items():
-                prometheus = stack.enter_context(rule_cost.running(program))
-                feed = rule_cost.fill(prometheus, scraped, _rules_of(groups))
-                measurements[name + suffix] = partial(rule_cost.measure, feed, groups)
-            table |= repeat(measurements, repeats)
+            histories = {}
+            for build, groups in group_sets.items():
+                histories[build] = rule_cost.History(stack.enter_context(rule_cost.running(program)), groups)
+                histories[build].fill(scraped)
+            measure = partial(_measure_layout, name, histories)
+            table |= repeat_together(partial(in_turn, measure, [other] if other else [], ["samples/min"]), repeats)
+            if dearest:
+                _print_dearest(name, histories[None].measure(), dearest)
     return table
 
 
-def _rules_of(groups: Sequence[rules.Group]) -> Sequence[rules.Rule]:
-    return [rule for group in groups for rule in group["rules"]]
+def _measure_layout(name: str, histories: Mapping[Build, rule_cost.History], build: Build) -> Rows:
+    reference_seconds = histories[build].measure_reference()
+    costs = histories[build].measure()
+    current = [cost for cost in costs if not cost.group["name"].startswith(DEPRECATED_PREFIX)]
+    return {
+        name: rule_cost.add_up(costs, reference_seconds),
+        f"{name}, no deprecated records": rule_cost.add_up(current, reference_seconds),
+    }
+
+
+def _print_dearest(layout: str, costs: Sequence[rule_cost.Cost], count: int) -> None:
+    by_samples = sorted(costs, key=lambda cost: cost.per_minute()["samples/min"], reverse=True)
+    table = {}
+    for rank, cost in enumerate(by_samples[:count], start=1):
+        name = cost.rule.get("record") or cost.rule["alert"]
+        table[f"{rank}. {name} in {cost.group['name']}"] = [cost.per_minute()]
+    print(to_markdown(f"Dearest rules, {layout}", table), end="\n\n", flush=True)
 
 
 def measure_panels(repeats: int, other: Path | None) -> Table:
@@ -258,7 +275,7 @@ def _build(text: str) -> Path:
 def _folder_with(pattern: str, text: str) -> Path:
     if not any(Path(text).glob(pattern)):
         raise argparse.ArgumentTypeError(f"must be a folder that contains {pattern} (got {text})")
-    return Path(text)
+    return Path(text).resolve()
 
 
 def _measure_agent_tables(arguments: argparse.Namespace) -> dict[str, Table]:
@@ -292,7 +309,9 @@ def _measure_rule_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     tables = {}
     for program in filter(_has, arguments.prometheus):
         title = f"Rules on Prometheus {rule_cost.major_version(program)}"
-        tables[title] = measure_rules(arguments.rule_clients, arguments.repeats, arguments.other_rules, program)
+        tables[title] = measure_rules(
+            arguments.rule_clients, arguments.repeats, arguments.other_rules, program, arguments.dearest_rules
+        )
     return tables
 
 
@@ -328,7 +347,8 @@ def main() -> None:
     parser.add_argument(
         "--allocations", type=int, nargs="+", default=[1000, 10000], help="numbers of allocations with service checks"
     )
-    parser.add_argument("--rule-clients", type=int, default=5000, help="size of the fleet for the table about rules")
+    parser.add_argument("--rule-clients", type=int, default=1000, help="size of the fleet for the table about rules")
+    parser.add_argument("--dearest-rules", type=int, default=0, help="number of rules to list for each layout")
     parser.add_argument(
         "--prometheus",
         nargs="+",

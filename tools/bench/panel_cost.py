@@ -29,9 +29,6 @@ RANGE_SECONDS = 3 * 3600
 REFERENCE: Json = {"targets": [{"expr": "sum(nomad_agent_ready)", "instant": False}]}
 """A graph that reads one series of each agent."""
 
-_WRITE_SECONDS = 1800
-"""Prometheus refuses a sample that is an hour older than its newest one, so the history is written in parts."""
-
 _COPIED_CLIENT = "c1"
 _COPIED_JOB = "cart"
 _JOB_LABELS = ("nomad_job", "exported_job")
@@ -88,8 +85,8 @@ def fill(prometheus: Prometheus, demo: Sequence[Series], files: Sequence[Path], 
     """Store the series of the large fleet that the dashboards in ``files`` read, up to the Unix time ``end``."""
     names = {name for file in files for name in re.findall(r"[\w:]+", file.read_text())}
     fleet = [series for series in enlarge(demo) if series.labels["__name__"] in names]
-    for begin in range(end - RANGE_SECONDS, end, _WRITE_SECONDS):
-        prometheus.write(fleet, begin + int(INTERVAL), begin + _WRITE_SECONDS)
+    step = int(INTERVAL)
+    prometheus.write(fleet, range(end - RANGE_SECONDS + step, end + 1, step))
 
 
 def panels_by_title(files: Sequence[Path]) -> dict[str, Json]:

@@ -1,111 +1,99 @@
-"""What all rules cost a real Prometheus in one minute, beside one plain query over the same clients."""
+"""What each rule costs a real Prometheus that has run for a day."""
 
 from __future__ import annotations
 
-import json
-import re
 import shutil
 import socket
 import subprocess
 import time
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from datetime import datetime
 from pathlib import Path
-from statistics import mean, median
+from statistics import mean
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
 import requests
 
-from nomad_exporter.config.parsers import duration
 from tests.support.waiting import eventually
+from tools.bench import rule_ranges
 from tools.bench.builds import Figures
 from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, cpu_seconds
 from tools.bench.remote_write import HEADERS, Series, encode_request
 from tools.rules import Group, Rule
 
-HISTORY_SECONDS = 3600 - 15
-"""The age of the oldest samples. Prometheus refuses a sample that is an hour older than its newest one."""
+HISTORY_SECONDS = 86400
+"""The age of the oldest samples."""
 
-FUTURE_SECONDS = 570
-"""How far ahead the samples are written, so that Prometheus does nothing but evaluate rules while it is measured.
+LOOKBACK_SECONDS = 300
+"""How far Prometheus looks back for the newest sample of a series."""
 
-Prometheus 3 refuses a sample that is more than ten minutes ahead.
-"""
+SAMPLE_AGE_SECONDS = 5
+"""The age of the newest samples. With 0, samples would lie on both ends of a range, and Prometheus 2 reads both."""
 
-EVALUATIONS = 6
-"""The evaluations of one measurement. A single one would include a garbage collection only by chance."""
+MIN_CPU_SECONDS = 2.0
+"""The least CPU time of one measurement. A shorter one would include a garbage collection only by chance."""
 
 REFERENCE = "count(last_over_time(nomad_agent_live[3m]))"
 """A query that reads one series of each agent."""
 
 REFERENCE_QUERIES = 50
 
-_SERIES_PER_REQUEST = 2000
-_LOG_POLL_SECONDS = 0.01
+_EMPTY_QUERY = "vector(0)"
+"""A query that costs nothing but its HTTP request, which the evaluation of a rule does not need."""
+
+_SAMPLES_PER_REQUEST = 500_000
 
 _MINUTE = 60.0
-
-_FIRST_RULE = {"record": "bench:begin", "expr": "vector(0)"}
-_END_OF_GROUP = {"record": "bench:end_of_group", "expr": "vector(0) > 0"}
-_LAST_RULE = {"record": "bench:end", "expr": "vector(1)"}
-"""Their lines in the query log mark where an evaluation begins, and where a group and the evaluation end."""
-
-
-class _Cost(NamedTuple):
-    seconds: float
-    samples: float
 
 
 @dataclass(frozen=True)
 class Prometheus:
-    """A Prometheus that scrapes nothing, and has its files in ``folder``."""
+    """A Prometheus that scrapes nothing and has no rules."""
 
     process: subprocess.Popen[bytes]
     url: str
-    folder: Path
 
     def get(self, path: str, **parameters: str | int) -> Any:
         """Return the data of a successful response of its API."""
-        response = requests.get(f"{self.url}/api/v1/{path}", params=parameters, timeout=MAX_READY_SECONDS)
+        # Compression would add to the CPU time of a query.
+        headers = {"Accept-Encoding": "identity"}
+        response = requests.get(f"{self.url}/api/v1/{path}", parameters, headers=headers, timeout=MAX_READY_SECONDS)
         if not response.ok:
             raise RuntimeError(f"Prometheus refused {parameters}: {response.text}")
         return response.json()["data"]
 
-    def write(self, all_series: Sequence[Series], begin: int, end: int) -> None:
-        """Store a sample of each series every ``INTERVAL`` between two Unix times, of which ``end`` is included."""
-        times = range(begin, end + 1, int(INTERVAL))
-        for start in range(0, len(all_series), _SERIES_PER_REQUEST):
-            body = encode_request(all_series[start : start + _SERIES_PER_REQUEST], times)
+    def write(self, all_series: Sequence[Series], times: range) -> None:
+        """Store a sample of each series at each of these Unix times."""
+        size = _SAMPLES_PER_REQUEST // len(times)
+        for start in range(0, len(all_series), size):
+            body = encode_request(all_series[start : start + size], times)
             response = requests.post(f"{self.url}/api/v1/write", body, headers=HEADERS, timeout=MAX_READY_SECONDS)
             if not response.ok:
                 raise RuntimeError(f"Prometheus refused samples: {response.text}")
 
 
-@dataclass
-class Feed:
-    """The scraped series in a Prometheus, which has their samples up to the Unix time ``until``."""
+class Cost(NamedTuple):
+    """What one evaluation of a rule costs."""
 
-    prometheus: Prometheus
-    series: Sequence[Series]
-    until: int
+    group: Group
+    rule: Rule
+    samples: int
+    cpu_seconds: float
+    recorded_series: int
 
-    def write_ahead(self) -> None:
-        """Add the samples up to ``FUTURE_SECONDS`` from now."""
-        step = int(INTERVAL)
-        times = range(self.until + step, int(time.time()) + FUTURE_SECONDS, step)
-        if times:
-            self.prometheus.write(self.series, times[0], times[-1])
-            self.until = times[-1]
+    def evaluations_per_minute(self, default_interval: float = INTERVAL) -> float:
+        """Return how often the rule is due, if ``default_interval`` is Prometheus' ``evaluation_interval``."""
+        return _MINUTE / _interval_of(self.group, default_interval)
 
-
-def metric_prefixes(rules: Sequence[Rule]) -> tuple[str, ...]:
-    """Return the start of the name of each scraped metric that the rules or the reference can read."""
-    expressions = " ".join([REFERENCE, *(rule["expr"] for rule in rules)])
-    label_lists = r"\b(by|without|on|ignoring|group_left|group_right) *\([^)]*\)"
-    return tuple(set(re.findall(r"\b(?:nomad_\w+_\w*|up\b)", re.sub(label_lists, "", expressions))))
+    def per_minute(self) -> Figures:
+        """Return the cost of the rule in one minute."""
+        return {
+            "samples/min": self.samples * self.evaluations_per_minute(),
+            "CPU s/min": self.cpu_seconds * self.evaluations_per_minute(),
+        }
 
 
 @contextmanager
@@ -115,24 +103,20 @@ def running(program: str = "prometheus") -> Iterator[Prometheus]:
         address = f"127.0.0.1:{unused.getsockname()[1]}"
     with TemporaryDirectory() as name:
         folder = Path(name)
-        config = {
-            # Evaluations follow each other without a pause.
-            "global": {"evaluation_interval": "1s", "query_log_file": "queries.log"},
-            "rule_files": ["*.rules.yml"],
-        }
-        (folder / "prometheus.yml").write_text(json.dumps(config))
+        (folder / "prometheus.yml").touch()
         command = [
             str(Path(shutil.which(program) or program).absolute()),
             "--config.file=prometheus.yml",
             "--storage.tsdb.path=data",
+            # Prometheus then accepts samples that are two days older than its newest, and compacts nothing.
+            "--storage.tsdb.min-block-duration=4d",
             f"--web.listen-address={address}",
-            "--web.enable-lifecycle",
             "--web.enable-remote-write-receiver",
             "--log.level=error",
         ]
         with subprocess.Popen(command, cwd=folder) as process:
             try:
-                prometheus = Prometheus(process, f"http://{address}", folder)
+                prometheus = Prometheus(process, f"http://{address}")
                 eventually(lambda: _is_ready(prometheus))
                 yield prometheus
             finally:
@@ -153,140 +137,104 @@ def _is_ready(prometheus: Prometheus) -> bool:
         return False
 
 
-def fill(prometheus: Prometheus, scraped: Sequence[Series], rules: Sequence[Rule]) -> Feed:
-    """Store the series that the rules read, scraped and recorded ones, as if Prometheus had run for an hour."""
-    prefixes = metric_prefixes(rules)
-    used = [series for series in scraped if series.labels["__name__"].startswith(prefixes)]
-    now = int(time.time())
-    prometheus.write(used, now - HISTORY_SECONDS, now)
-    for rule in rules:
-        if "record" in rule:
-            prometheus.write(_results(prometheus, rule, now), now - HISTORY_SECONDS, now)
-    return Feed(prometheus, used, now)
+class History:
+    """The series that rules read and record, in a Prometheus that has run for a day.
 
-
-def _results(prometheus: Prometheus, rule: Rule, at: int) -> list[Series]:
-    """Return the series that a recording rule would record at a Unix time."""
-    rows = prometheus.get("query", query=rule["expr"], time=at)["result"]
-    added = {**rule.get("labels", {}), "__name__": rule["record"]}
-    return [Series({**row["metric"], **added}, float(row["value"][1])) for row in rows]
-
-
-def measure_reference(prometheus: Prometheus) -> float:
-    """Return the CPU seconds of one ``REFERENCE``. Prometheus must not evaluate rules yet."""
-    before = cpu_seconds(prometheus.process.pid)
-    for _ in range(REFERENCE_QUERIES):
-        prometheus.get("query", query=REFERENCE)
-    return (cpu_seconds(prometheus.process.pid) - before) / REFERENCE_QUERIES
-
-
-def measure(feed: Feed, groups: Sequence[Group]) -> Figures:
-    """Return the cost of the rules in one minute. Prometheus evaluates no rules before and after."""
-    feed.write_ahead()
-    prometheus = feed.prometheus
-    reference_seconds = measure_reference(prometheus)
-    # In one group, each evaluation of all rules has a beginning and an end.
-    rules = [rule for group in groups for rule in (*group["rules"], _END_OF_GROUP)]
-    _load_groups(prometheus, [{"name": "all", "rules": [_FIRST_RULE, *rules, _LAST_RULE]}])
-    costs = _measure_groups(prometheus)
-    recorded = _count_recorded(prometheus, groups)
-    _load_groups(prometheus, [])
-
-    usual = _in_one_minute(groups, costs, INTERVAL)
-    return {
-        "CPU s/min": usual.seconds,
-        "of one query": usual.seconds / reference_seconds,
-        "samples/min": usual.samples,
-        "CPU s/min at 1m": _in_one_minute(groups, costs, _MINUTE).seconds,
-        "recorded series": recorded,
-    }
-
-
-def _count_recorded(prometheus: Prometheus, groups: Sequence[Group]) -> int:
-    """Return the number of series that the recording rules have now."""
-    names = "|".join(rule["record"] for group in groups for rule in group["rules"] if "record" in rule)
-    [row] = prometheus.get("query", query=f'count({{__name__=~"{names}", __name__!=""}}) or vector(0)')["result"]
-    return int(row["value"][1])
-
-
-def _load_groups(prometheus: Prometheus, groups: Sequence[object]) -> None:
-    (prometheus.folder / "all.rules.yml").write_text(json.dumps({"groups": groups}))
-    requests.post(f"{prometheus.url}/-/reload", timeout=MAX_READY_SECONDS).raise_for_status()
-
-
-def _in_one_minute(groups: Sequence[Group], costs: Sequence[_Cost], default_interval: float) -> _Cost:
-    """Return the sum of the costs, if each group is evaluated at its own interval, or else at ``default_interval``."""
-    seconds = 0.0
-    samples = 0.0
-    for group, cost in zip(groups, costs, strict=True):
-        interval = duration(group["interval"]) if "interval" in group else default_interval
-        seconds += cost.seconds * _MINUTE / interval
-        samples += cost.samples * _MINUTE / interval
-    return _Cost(seconds, samples)
-
-
-def _measure_groups(prometheus: Prometheus) -> list[_Cost]:
-    """Return the cost of one evaluation of each group, over the next ``EVALUATIONS`` whole evaluations.
-
-    The CPU time is known only for the whole process, so each group gets a share by the time that it takes.
+    A metric gets only the samples that the longest range over it can reach, which changes no result of a rule.
     """
-    evaluations = _follow_evaluations(prometheus.folder / "queries.log")
-    next(evaluations)  # This one has already begun.
-    before = cpu_seconds(prometheus.process.pid)
-    measured = [next(evaluations) for _ in range(EVALUATIONS)]
-    used = (cpu_seconds(prometheus.process.pid) - before) / EVALUATIONS
-    _check_rules(prometheus)
 
-    typical = [
-        _Cost(median(cost.seconds for cost in costs), mean(cost.samples for cost in costs))
-        for costs in zip(*measured, strict=True)
-    ]
-    total = sum(cost.seconds for cost in typical)
-    return [_Cost(used * cost.seconds / total, cost.samples) for cost in typical]
+    def __init__(self, prometheus: Prometheus, groups: Sequence[Group]) -> None:
+        self._prometheus = prometheus
+        self._rules = [(group, rule) for group in groups for rule in group["rules"]]
+        expressions = [REFERENCE, *(rule["expr"] for _, rule in self._rules)]
+        self._selectors = [selector for each in expressions for selector in rule_ranges.find_selectors(each)]
+        self._now = int(time.time())
+        self._recorded: dict[int, set[frozenset[tuple[str, str]]]] = {}
+        """The labels of the stored series of each recording rule, by the index of the rule."""
+
+    def fill(self, scraped: Sequence[Series]) -> None:
+        """Store the history of the scraped series, and then that of each record."""
+        self._write(scraped, INTERVAL)
+        for index in rule_ranges.order_records([rule for _, rule in self._rules]):
+            group, rule = self._rules[index]
+            results = self._as_recorded(rule, self._query(rule["expr"]))
+            self._write(results, _interval_of(group, INTERVAL))
+            self._recorded[index] = _label_sets(results)
+
+    def _as_recorded(self, rule: Rule, response: Mapping[str, Any]) -> list[Series]:
+        """Return the series that a recording rule makes of its result. A value that is the time keeps running."""
+        added = {**rule.get("labels", {}), "__name__": rule["record"]}
+        results = []
+        for row in response["result"]:
+            value = float(row["value"][1])
+            is_time = abs(value - self._now) <= INTERVAL
+            results.append(Series({**row["metric"], **added}, None if is_time else value))
+        return results
+
+    def _write(self, all_series: Sequence[Series], interval: float) -> None:
+        by_name = defaultdict(list)
+        for series in all_series:
+            by_name[series.labels["__name__"]].append(series)
+        newest = self._now - SAMPLE_AGE_SECONDS
+        for name, longest in rule_ranges.longest_ranges(self._selectors, by_name).items():
+            count = int(min(longest + LOOKBACK_SECONDS, HISTORY_SECONDS) // interval)
+            step = int(interval)
+            self._prometheus.write(by_name[name], range(newest - count * step, newest + 1, step))
+
+    def _query(self, expression: str) -> Any:
+        return self._prometheus.get("query", query=expression, time=self._now, stats="all")
+
+    def _timed_query(self, expression: str) -> tuple[Any, float]:
+        """Return the response to a query, and the CPU seconds that Prometheus has taken for it."""
+        before = cpu_seconds(self._prometheus.process.pid)
+        response = self._query(expression)
+        return response, cpu_seconds(self._prometheus.process.pid) - before
+
+    def _mean_seconds(self, expression: str) -> float:
+        return mean(self._timed_query(expression)[1] for _ in range(REFERENCE_QUERIES))
+
+    def measure_reference(self) -> float:
+        """Return the CPU seconds of one ``REFERENCE``."""
+        return self._mean_seconds(REFERENCE) - self._mean_seconds(_EMPTY_QUERY)
+
+    def measure(self) -> list[Cost]:
+        """Return the cost of each rule. Raises RuntimeError if a record's history does not fit its result."""
+        request_seconds = self._mean_seconds(_EMPTY_QUERY)
+        evaluations: list[list[Cost]] = []
+        while sum(cost.cpu_seconds for costs in evaluations for cost in costs) < MIN_CPU_SECONDS:
+            evaluations.append([self._evaluate(index) for index in range(len(self._rules))])
+        means = []
+        for costs in zip(*evaluations, strict=True):
+            seconds = mean(cost.cpu_seconds for cost in costs) - request_seconds
+            means.append(costs[0]._replace(cpu_seconds=max(seconds, 0.0)))
+        return means
+
+    def _evaluate(self, index: int) -> Cost:
+        group, rule = self._rules[index]
+        response, seconds = self._timed_query(rule["expr"])
+        recorded = self._recorded.get(index, set())
+        # Records that read each other can have other results once all of them have a history.
+        if "record" in rule and _label_sets(self._as_recorded(rule, response)) != recorded:
+            raise RuntimeError(f"the record {rule['record']} must have the same series in every evaluation")
+        samples = response["stats"]["samples"]["totalQueryableSamples"]
+        return Cost(group, rule, samples, seconds, len(recorded))
 
 
-def _follow_evaluations(query_log: Path) -> Iterator[list[_Cost]]:
-    """Yield how long each group has taken and how many samples it has read, each time an evaluation ends."""
-    costs: list[_Cost] = []
-    began = 0.0
-    samples = 0
-    for entry in _follow_log(query_log):
-        query = entry["params"]["query"]
-        # Prometheus 3 has renamed the key.
-        logged = datetime.fromisoformat(entry.get("ts") or entry["time"]).timestamp()
-        samples += entry["stats"]["samples"]["totalQueryableSamples"]
-        if query == _FIRST_RULE["expr"]:
-            began = logged
-        elif query == _END_OF_GROUP["expr"]:
-            costs.append(_Cost(logged - began, samples))
-            began = logged
-            samples = 0
-        elif query == _LAST_RULE["expr"]:
-            yield costs
-            costs = []
+def _label_sets(all_series: Sequence[Series]) -> set[frozenset[tuple[str, str]]]:
+    return {frozenset(series.labels.items()) for series in all_series}
 
 
-def _follow_log(query_log: Path) -> Iterator[Any]:
-    """Yield each entry that is added to the query log from now on."""
-    deadline = time.monotonic() + MAX_READY_SECONDS
-    line = ""
-    with query_log.open() as file:
-        file.read()
-        while time.monotonic() < deadline:
-            line += file.readline()
-            if not line.endswith("\n"):
-                time.sleep(_LOG_POLL_SECONDS)
-                continue
-            yield json.loads(line)
-            line = ""
-    raise RuntimeError(f"Prometheus has not evaluated the rules {EVALUATIONS} times in {MAX_READY_SECONDS:g} s")
+def _interval_of(group: Group, default: float) -> float:
+    return rule_ranges.seconds(group["interval"]) if "interval" in group else default
 
 
-def _check_rules(prometheus: Prometheus) -> None:
-    """Raise an error if a rule fails or the scraped series have ended, either of which would make the cost look low."""
-    (group,) = prometheus.get("rules")["groups"]
-    errors = {rule["name"]: rule.get("lastError") for rule in group["rules"] if rule["health"] != "ok"}
-    if errors:
-        raise RuntimeError(f"rules have failed: {errors}")
-    if not prometheus.get("query", query=f"count_over_time(nomad_exporter_build_info[{INTERVAL:g}s])")["result"]:
-        raise RuntimeError(f"a measurement must end within {FUTURE_SECONDS} s; lower --rule-clients")
+def add_up(costs: Sequence[Cost], reference_seconds: float) -> Figures:
+    """Return the cost of these rules in one minute. ``reference_seconds`` is the CPU time of one ``REFERENCE``."""
+    seconds = sum(cost.per_minute()["CPU s/min"] for cost in costs)
+    return {
+        "samples/min": sum(cost.per_minute()["samples/min"] for cost in costs),
+        "CPU s/min": seconds,
+        "of one query": seconds / reference_seconds,
+        "CPU s/min at 1m": sum(cost.cpu_seconds * cost.evaluations_per_minute(_MINUTE) for cost in costs),
+        "recorded series": sum(cost.recorded_series for cost in costs),
+    }

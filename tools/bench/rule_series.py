@@ -1,28 +1,28 @@
-"""The series that Prometheus stores about a fleet: those of a real exporter, and Nomad's own telemetry."""
+"""The series that Prometheus stores about a fleet: those of real exporters, and Nomad's own telemetry."""
 
 from __future__ import annotations
 
-import json
 import re
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from pathlib import Path
-from tempfile import TemporaryDirectory
+from typing import NamedTuple
 
 from prometheus_client.samples import Sample
 
 from nomad_exporter.problems.metrics import DUE, JUDGED
+from tests.simulation.machines import client_setup
+from tests.simulation.watched import WatchedCluster, WatchedExporter, discovering, listing, machines
 from tests.support import telemetry
-from tests.support.exporter import POLL_ONCE, Exporter, running
-from tools.bench import fleet
+from tools.bench import rule_ranges
 from tools.bench.nodes import node_id, node_name
-from tools.bench.polling import MAX_READY_SECONDS
-from tools.bench.region import Region
 from tools.bench.remote_write import Series
 
-_EXPORTER_TARGET = {"job": "nomad", "instance": "localhost:9441"}
+SERVERS = 3
 
-_RETRY_SECONDS = 5.0
+_SETTLING_MINUTES = 2
+"""An exporter judges no alert right after its start."""
+
+_IS_LEADER = "nomad_agent_leader"
 
 LOST_CLIENTS = 50
 STRANDED_JOBS = 100
@@ -36,31 +36,53 @@ _VALUES_OF_LOST_CLIENT: Sequence[tuple[Mapping[str, str], float]] = (
 """The series that change if a client dies, by some of their labels, with their new value."""
 
 
-def scrape_exporter(server: str, client: str, size: int) -> Sequence[Series]:
-    """Return the series of an exporter that has discovered a recorded server and ``size`` recorded clients."""
-    with fleet.running(client) as port, TemporaryDirectory() as folder:
-        region = Region(server, port, size)
-        config = Path(folder, "discover.yml")
-        config.write_text(json.dumps({"discover": [{"address": region.url}]}))
-        with region.running(), running("--config.file", str(config), *POLL_ONCE) as exporter:
-            page = _scrape_when_ready(exporter, size)
+class Layouts(NamedTuple):
+    """The series about one healthy cluster, in each of two ways to monitor it."""
+
+    central: Sequence[Series]
+    """Those of one exporter that discovers all agents and reads the jobs."""
+    on_clients: Sequence[Series]
+    """Those of one exporter on each client, all in one scrape job."""
+
+
+def scrape_exporters(size: int) -> Layouts:
+    """Return the series of real exporters about a simulated cluster with ``size`` clients.
+
+    Only the first client has a running exporter. The other clients get copies of its series.
+    """
+    clients = [client_setup(node_name(number), _client_host(number), False) for number in range(size)]
+    with WatchedCluster([*machines(SERVERS, 0), *clients]) as watched:
+        central = watched.start_exporter(discovering(allow=["10.0.0.0/8"]), "localhost:9441")
+        on_client = watched.start_exporter(listing(clients[:1]), f"{node_name(0)}:9441")
+        watched.watch(_SETTLING_MINUTES)
+        of_first_client = _scrape(on_client)
+        copies = [_for_client(series, node_name(number)) for number in range(size) for series in of_first_client]
+        return Layouts(_scrape(central), copies)
+
+
+def _client_host(number: int) -> str:
+    return f"10.100.{number // 250}.{number % 250 + 1}"
+
+
+def _scrape(exporter: WatchedExporter) -> list[Series]:
+    """Return the series of an exporter, in which each timestamp is the current time."""
+    page = exporter.get_page("/metrics") or ""
+    if f"\n{JUDGED.name}" not in page or f"\n{DUE.name}" in page:
+        raise RuntimeError(f"the exporter {exporter.instance} must have judged the alerts, and found none due")
     # The parser would add _total to the name of each counter.
     samples = telemetry.parse(re.sub(r"(?m)^#.*\n", "", page))
-    scraped = _as_scraped(samples, _EXPORTER_TARGET)
-    return [Series(each.labels, None) if each.labels["__name__"] == JUDGED.name else each for each in scraped]
+    scraped = _as_scraped(samples, {"job": "nomad", "instance": exporter.instance})
+    return [Series(each.labels, None) if _is_timestamp(each) else each for each in scraped]
 
 
-def _scrape_when_ready(exporter: Exporter, size: int) -> str:
-    """Return the first ``/metrics`` response with judged alerts, and with all clients ready and described."""
-    deadline = time.monotonic() + MAX_READY_SECONDS
-    while time.monotonic() < deadline:
-        time.sleep(_RETRY_SECONDS)
-        page = exporter.get("/metrics").text
-        ready = re.findall(r'\nnomad_agent_ready\{agent="worker-.*\} 1', page)
-        described = re.findall(r'\nnomad_agent_info\{agent="worker-.*version="\d', page)
-        if len(ready) == len(described) == size and f"\n{JUDGED.name}" in page:
-            return page
-    raise RuntimeError(f"the exporter has not found {size} ready clients: {exporter.log[-5:]}")
+def _is_timestamp(series: Series) -> bool:
+    return series.labels["__name__"].endswith("_timestamp_seconds")
+
+
+def _for_client(series: Series, name: str) -> Series:
+    """Return a series of the first client's exporter as the exporter of the client ``name`` would serve it."""
+    first = node_name(0)
+    return Series({label: value.replace(first, name) for label, value in series.labels.items()}, series.value)
 
 
 def with_faults(exported: Sequence[Series]) -> Sequence[Series]:
@@ -111,13 +133,16 @@ def _due(alert: Mapping[str, str]) -> Series:
     return Series({**alert, "__name__": DUE.name, "severity": "warning", "scope": scope}, None)
 
 
-def make_telemetry(exported: Sequence[Series], prefixes: tuple[str, ...]) -> Sequence[Series]:
-    """Return recorded telemetry for each agent in ``exported``, of the metrics that start with one of ``prefixes``."""
-    recorded = {
-        role: [sample for sample in telemetry.recorded(f"workloads/{name}") if sample.name.startswith(prefixes)]
-        for role, name in {"server": "leader", "client": "client"}.items()
-    }
+def make_telemetry(exported: Sequence[Series], expressions: Sequence[str]) -> Sequence[Series]:
+    """Return recorded telemetry for each agent in ``exported``, of the metrics that the PromQL expressions read."""
+    selectors = [selector for each in expressions for selector in rule_ranges.find_selectors(each)]
+    recorded = {}
+    for role in ("leader", "follower", "client"):
+        samples = telemetry.recorded(f"workloads/{role}")
+        read = rule_ranges.longest_ranges(selectors, [sample.name for sample in samples])
+        recorded[role] = [sample for sample in samples if sample.name in read]
     agents = [series.labels for series in exported if series.labels["__name__"] == "nomad_agent_info"]
+    [leader] = [each.labels["agent"] for each in exported if each.labels["__name__"] == _IS_LEADER and each.value]
     result: list[Series] = []
     for number, agent in enumerate(agents):
         target = {
@@ -125,7 +150,10 @@ def make_telemetry(exported: Sequence[Series], prefixes: tuple[str, ...]) -> Seq
             "instance": f"{agent['agent']}:4646",
             **{label: agent[label] for label in ("agent", "nomad_cluster", "nomad_region")},
         }
-        samples = [_with_own_ids(sample, number) for sample in recorded[agent["role"]]]
+        role = agent["role"]
+        if role == "server":
+            role = "leader" if agent["agent"] == leader else "follower"
+        samples = [_with_own_ids(sample, number) for sample in recorded[role]]
         result += _as_scraped(samples, target)
     return result
 
