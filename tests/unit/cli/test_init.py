@@ -632,12 +632,15 @@ def test_printed_steps_are_those_of_the_walkthrough(init, nomad, monkeypatch, no
     nomad.replies = replies("global", agent_self=agent_self)
     monkeypatch.setenv("NOMAD_ADDR", f"{scheme}://10.0.0.1:4646")
     _, (_, commands_of_step_2), *later_steps = walkthrough_steps(*notes)
+    _, content, _, alerts_file = commands_of_step_2[-2]
+    Path(alerts_file).write_text(content)
     _, _, directory, *flags = commands_of_step_2[-1]
 
     output = init(*flags, directory=directory)
 
     assert printed_steps(output) == later_steps
     assert len(later_steps) == 7
+    assert not any("name: nomad-deprecated" in text for text in written().values())
 
 
 def test_steps_name_no_page_of_the_manual_because_pip_installs_none(init):
