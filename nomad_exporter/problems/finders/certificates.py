@@ -16,7 +16,7 @@ from nomad_exporter.problems.finders.access import problem_of_expiry
 from nomad_exporter.problems.finders.agents import about_agent
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.situation.expiry import Renewal, find_renewals, has_unseen_certificate
+from nomad_exporter.problems.situation.expiry import Renewal, by_urgency, find_renewals, has_unseen_certificate
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import Severity
 
@@ -81,7 +81,7 @@ def _problems_of_region(region: RegionKey, agents: Sequence[Evaluation], situati
                 yield replace(problem, name=snapshot.agent.name, about=about_agent(snapshot))
 
     if dependents:
-        first = min(dependents, key=_by_urgency)
+        first = min(dependents, key=by_urgency)
         yield _problem_of_ca(region, first, dependents[first], now)
 
     yield from _problem_of_exporter(region, agents, {renewal.certificate for renewal in dependents}, situation)
@@ -128,11 +128,7 @@ def _problem_of_exporter(
                 subject = f'the CA "{renewal.certificate.name}" of {use}' if renewal.is_ca else use
                 problems[renewal] = _expiry(Kind.EXPORTER_CERTIFICATE_EXPIRING, region, subject, renewal, remedy, now)
     if problems:
-        yield problems[min(problems, key=_by_urgency)]
-
-
-def _by_urgency(renewal: Renewal) -> tuple[bool, float]:
-    return not renewal.is_urgent, renewal.certificate.expires
+        yield problems[min(problems, key=by_urgency)]
 
 
 def _expiry(kind: Kind, region: RegionKey, subject: str, renewal: Renewal, remedy: Remedy, now: Instant) -> Problem:

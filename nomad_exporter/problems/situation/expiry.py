@@ -46,45 +46,48 @@ class Renewal(NamedTuple):
 
 
 def find_renewals(chain: Chain, now: Instant) -> tuple[Renewal, ...]:
-    """Return what needs renewal in a chain: its first certificate, the CA that expires first, both or nothing."""
+    """Return what needs renewal in a chain: its first certificate, its most urgent CA, both or nothing."""
     if not chain:
         return ()
-    of_leaf = _renewal_of_leaf(chain[0], now)
-    of_ca = _renewal_of_ca(chain, now)
-    if of_ca and of_ca.certificate.expires <= chain[0].expires:
+    leaf, *cas = chain
+    of_leaf = _renewal_of_leaf(leaf, now)
+    of_cas = [_renewal_of_ca(ca, leaf, now) for ca in cas]
+    of_ca = min(filter(None, of_cas), key=by_urgency, default=None)
+    if of_ca and of_ca.certificate.expires <= leaf.expires:
         return (of_ca,)  # A new certificate from the same CA would not help.
     return tuple(renewal for renewal in (of_leaf, of_ca) if renewal)
 
 
+def by_urgency(renewal: Renewal) -> tuple[bool, float]:
+    """Return a sort key that puts urgent renewals first, and among equals the certificate that expires first."""
+    return not renewal.is_urgent, renewal.certificate.expires
+
+
 def _renewal_of_leaf(leaf: Certificate, now: Instant) -> Renewal | None:
-    due_seconds, urgent_seconds = RENEWAL_SECONDS, URGENT_SECONDS
     if leaf.lifetime < SHORT_LIFETIME:
-        due_seconds, urgent_seconds = RENEWAL_SHARE * leaf.lifetime, URGENT_SHARE * leaf.lifetime
+        return _overdue_renewal(leaf, now, is_ca=False)
     seconds_left = leaf.expires - now.wall
-    if seconds_left >= due_seconds:
+    if seconds_left >= RENEWAL_SECONDS:
         return None
-    return Renewal(leaf, is_ca=False, is_urgent=seconds_left < urgent_seconds)
+    return Renewal(leaf, is_ca=False, is_urgent=seconds_left < URGENT_SECONDS)
 
 
-def _renewal_of_ca(chain: Chain, now: Instant) -> Renewal | None:
-    leaf, *cas = chain
-    if not cas:
-        return None
-    *intermediates, root = cas
-    watched = [ca for ca in intermediates if not _is_renewed_with(leaf, ca)]
-    first = min([*watched, root], key=lambda ca: ca.expires)
-    seconds_left = first.expires - now.wall
+def _renewal_of_ca(ca: Certificate, leaf: Certificate, now: Instant) -> Renewal | None:
+    # A program that rotates a short-lived CA in time issues no certificate that outlasts the CA.
+    if ca.lifetime < SHORT_LIFETIME and leaf.expires <= ca.expires:
+        return _overdue_renewal(ca, now, is_ca=True)
+    seconds_left = ca.expires - now.wall
     if seconds_left >= CA_RENEWAL_SECONDS:
         return None
-    return Renewal(first, is_ca=True, is_urgent=seconds_left < URGENT_SECONDS)
+    return Renewal(ca, is_ca=True, is_urgent=seconds_left < URGENT_SECONDS)
 
 
-def _is_renewed_with(leaf: Certificate, intermediate: Certificate) -> bool:
-    """Return whether an intermediate CA is short-lived, and lasts at least as long as ``leaf``.
-
-    Such a CA is replaced together with the leaf, so the warning about the leaf is enough.
-    """
-    return intermediate.lifetime < SHORT_LIFETIME and leaf.expires <= intermediate.expires
+def _overdue_renewal(short_lived: Certificate, now: Instant, *, is_ca: bool) -> Renewal | None:
+    """Return the renewal of a short-lived certificate if a program should have renewed the certificate by now."""
+    seconds_left = short_lived.expires - now.wall
+    if seconds_left >= RENEWAL_SHARE * short_lived.lifetime:
+        return None
+    return Renewal(short_lived, is_ca=is_ca, is_urgent=seconds_left < URGENT_SHARE * short_lived.lifetime)
 
 
 def has_unseen_certificate(snapshot: Snapshot) -> bool:

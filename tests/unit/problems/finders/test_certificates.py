@@ -68,7 +68,11 @@ def summaries(fleet, **fields):
         pytest.param([LEAF, certificate(29)], ["warning"], id="CA in its last 30 days"),
         pytest.param([LEAF, certificate(0.9, lifetime=1), NEW_CA], ["critical"], id="CA that ends before its leaf"),
         pytest.param([certificate(1, 1), certificate(5, 7), NEW_CA], [], id="CA that is renewed with its leaf"),
-        pytest.param([certificate(1, 1), certificate(5, 7)], ["warning"], id="short-lived root"),
+        pytest.param([certificate(1, 1), certificate(5, 7)], [], id="weekly CA without a known root"),
+        pytest.param([certificate(0.03, 0.04), certificate(0.15, 1)], [], id="daily root, rotated in time"),
+        pytest.param([certificate(1, 1), certificate(1, 30)], ["warning"], id="monthly root, overdue"),
+        pytest.param([certificate(0.5, 0.5), certificate(0.5, 30)], ["critical"], id="monthly root, long overdue"),
+        pytest.param([certificate(1, 1), certificate(20)], ["warning"], id="yearly root of a daily certificate"),
     ],
 )
 def test_severity_follows_the_time_that_is_left(side, kind, chain, severities):
