@@ -111,7 +111,7 @@ class ServerContext(ssl.SSLContext):
     allowed_sans: frozenset[str] = frozenset()
     """A client certificate must have one of these subject alternative names. If empty, any name is allowed."""
     chain: Chain = ()
-    """The certificates that the server presents."""
+    """The server's certificate, and the CA that has issued it if the certificate's file has that CA."""
 
     def wrap_bio(self, incoming: ssl.MemoryBIO, outgoing: ssl.MemoryBIO, *args: Any, **kwargs: Any) -> ssl.SSLObject:
         connection = super().wrap_bio(incoming, outgoing, *args, **kwargs)
@@ -155,7 +155,9 @@ def _load_certificate(context: ServerContext, tls: ServerTls) -> None:
             check_key(key_file)
         with _blaming("cert"):
             load_key_pair(context, cert_file, key_file)
-        context.chain = read_chain(cert_file.read_bytes())
+        # A client stops at the first CA that it trusts, and the server cannot know which CA that is. Bundles of public
+        # CAs often end with a cross-signature from an older root, which may expire without any effect.
+        context.chain = read_chain(cert_file.read_bytes())[:2]
 
 
 def _verify_clients(context: ServerContext, tls: ServerTls) -> None:

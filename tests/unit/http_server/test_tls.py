@@ -12,6 +12,8 @@ from pathlib import Path
 import pytest
 import trustme
 
+from nomad_exporter.http_server.tls import ServerTls, build_context
+from tests.support.certificates import ca_until, new_year, years_of
 from tests.support.hostile_clients import read_status
 from tests.support.server import SHORT_TIMEOUT, RunningServer, body, running_server
 from tests.support.waiting import PATIENCE
@@ -152,3 +154,16 @@ def test_handshake_that_does_not_end_is_aborted(tmp_path: Path) -> None:
         configure(tmp_path, "")
         with socket.create_connection(("127.0.0.1", server.port), timeout=PATIENCE) as client:
             assert read_status(client) == 0
+
+
+def test_watched_chain_has_the_issuer_but_no_cross_signature_of_the_root() -> None:
+    root = ca_until(2060, name="Root")
+    cross_signature = ca_until(2020, name="Root", parent=ca_until(2020, name="Old root"), key_of=root)
+    issuer = ca_until(2040, name="Issuer", parent=root)
+    leaf = issuer.issue_cert("localhost", not_after=new_year(2050))
+    pems = (leaf.cert_chain_pems[0], issuer.cert_pem, cross_signature.cert_pem)
+    bundle = b"".join(pem.bytes() for pem in pems)
+
+    context = build_context(ServerTls(cert=bundle.decode(), key=leaf.private_key_pem.bytes().decode()))
+
+    assert years_of(context.chain) == [2050, 2040]
