@@ -22,7 +22,11 @@ from nomad_exporter.http_server.transport import BatchingTransport
 from nomad_exporter.http_server.uvicorn import KEEP_ALIVE_SECONDS, http_protocols
 
 MAX_UNREAD = 16
-"""The maximum number of large responses that wait for their clients to read them. Each can have megabytes."""
+"""The maximum number of large responses that wait for their clients to read them. Each can have megabytes.
+
+With TLS, uvloop can report a response as sent although the client has not read it. Such responses are limited only by
+the number of connections and by ``KEEP_ALIVE_SECONDS``.
+"""
 
 LINGER_SECONDS = 1.0
 """How long the rest of a refused request is read and discarded.
@@ -121,10 +125,11 @@ class Connection(asyncio.Protocol):
         self._is_stopping = True
         if not self.is_idle:
             return
-        if self.is_established and self._transport.get_write_buffer_size():
+        if self.is_established:
+            # With TLS, uvloop can report an empty write buffer while a response is unsent, so never abort here.
             self._transport.close()
         else:
-            self.abort()  # An orderly end of TLS would wait for the client.
+            self.abort()
 
     # Called by the event loop.
 

@@ -235,7 +235,7 @@ INTERNAL_LIMITS = (
         "the connection is closed, unless at most 64 KiB are left",
     ),
     Limit(
-        "large responses that wait for HTTP clients to read them",
+        "large responses that wait for HTTP clients to read them, without TLS",
         str(protocol.MAX_UNREAD),
         "the connection that has waited longest is closed",
     ),

@@ -69,6 +69,20 @@ def test_connection_is_freed_at_once_after_a_reset():
     assert asyncio.run(is_freed())
 
 
+def test_stop_discards_no_response_that_tls_has_not_reported_as_unsent():
+    async def stopped_transport():
+        connection, transport = connect()
+        transport.get_write_buffer_size.return_value = 0
+        connection.data_received(REQUEST)
+        await run_what_is_due()
+        connection.stop()
+        return transport
+
+    transport = asyncio.run(stopped_transport())
+
+    assert (transport.close.called, transport.abort.called) == (True, False)
+
+
 def test_stop_answers_all_pending_requests_and_asks_for_no_body():
     async def stop_after(requests):
         connection, transport = connect()
