@@ -214,11 +214,15 @@ class Exporter:
     def reload(self) -> None:
         """Load the configuration again and apply it. If it is wrong, log that, change nothing and raise ReloadError.
 
+        Any other exception also counts as a failed reload, but can leave a part of the configuration applied.
         An agent with unchanged settings keeps its connections, its scheduled polls and its snapshot.
         """
         self._notify(reloading(self._clock()))
         try:
             self._reload()
+        except Exception:
+            self.record_reload("configuration", is_successful=False)
+            raise
         finally:
             self._report_ready()
 
@@ -227,7 +231,6 @@ class Exporter:
             config = self._load_config()
             reject_unsafe_reload(self._loaded_config, config)
         except (ConfigError, DocumentError) as error:
-            self.record_reload("configuration", is_successful=False)
             _log.error("reload failed, keeping the current configuration", error=error)
             raise ReloadError(str(error)) from None
         log_warnings(config.warnings)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import sys
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
@@ -71,6 +72,17 @@ def test_failed_reload_by_signal_is_one_log_line(error: Exception, records: list
     (record,) = records
     assert (record.levelname, record.getMessage()) == ("ERROR", RELOAD_FAILED_IN_LOG)
     assert {key: str(value) for key, value in vars(record)["fields"].items()} == {"error": str(error)}
+
+
+def test_reload_that_stops_halfway_is_recorded_as_failed(monkeypatch: pytest.MonkeyPatch) -> None:
+    with_jobs = build_config(settings(jobs=True), (AGENT,))
+    exporter = Exporter(CONFIG, lambda: with_jobs)
+    monkeypatch.setitem(sys.modules, "nomad_exporter.app.job_subjects", None)  # As after an upgrade without a restart.
+
+    with pytest.raises(ImportError):
+        exporter.reload()
+
+    assert "nomad_exporter_config_last_reload_successful 0" in metrics(exporter)
 
 
 def test_reload_is_logged_and_recorded(records: list[logging.LogRecord]) -> None:
