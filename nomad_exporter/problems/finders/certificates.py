@@ -54,8 +54,9 @@ _UNSEEN = (
 )
 
 _USE_HTTPS = Remedy(
-    "Monitor the files of the certificates and of the CA in another way. Or set http = true in the agents' tls block, "
-    "and give the exporter an address with https://."
+    "Monitor the certificates and the CA in another way. The telemetry of Nomad 1.11.3 and later has the gauges "
+    "nomad_agent_tls_cert_expiration_seconds and nomad_agent_tls_ca_expiration_seconds. Or set http = true in the "
+    "agents' tls block, and give the exporter an address with https://."
 )
 
 

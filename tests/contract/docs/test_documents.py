@@ -165,7 +165,8 @@ def options() -> set[str]:
 @each_document
 def test_metrics_exist(document: str) -> None:
     own = re.findall(r"^# TYPE (\S+)", SelfMetrics().page(Format.TEXT).decode(), re.MULTILINE)
-    known = {family.name for family in FAMILIES} | set(own)
+    of_nomad = {"nomad_agent_tls_ca_expiration_seconds", "nomad_agent_tls_cert_expiration_seconds"}
+    known = {family.name for family in FAMILIES} | set(own) | of_nomad
     named = set(re.findall(r"\bnomad_(?:agent|cluster|exporter)_[a-z0-9_]+", TEXTS[document]))
     prefixes = {name for name in named if name.endswith("_")}
 

@@ -159,6 +159,14 @@ def test_page_says_that_a_certificate_cannot_be_seen(rpc, http, scheme, is_unsee
     assert ("Agent's certificate for RPC" in agent_facts(c1, None, AT)) is is_unseen
 
 
+def test_remedy_for_unseen_certificates_names_the_gauges_of_nomad():
+    c1 = with_tls(client(), rpc=True, http=False, scheme="http")
+
+    [notice] = problems_of_certificates(situation_of({**cluster(3), "c1": c1}))
+
+    assert "nomad_agent_tls_cert_expiration_seconds and nomad_agent_tls_ca_expiration_seconds" in notice.remedy.advice
+
+
 def test_facts_of_an_agent_name_its_first_ca_to_expire():
     facts = agent_facts(having(client(), peer=(certificate(3), NEW_CA, OLD_CA)), None, AT)
 
