@@ -210,8 +210,8 @@ def test_ended_alert_neither_reassures_nor_repeats_its_summary(alertmanager: Ale
         "Job shop/web in prod/eu: “job down” is no longer reported.",
         "Status: http://e/?region=eu&cluster=prod&namespace=shop&job=web",
         "",
-        "An alert ends when its fault is no longer seen, when another alert replaces it, or after a day without any "
-        "exporter.",
+        "An alert ends when its fault is no longer seen, when another alert replaces it, or after three hours without "
+        "any exporter. An alert about a lost exporter or its agent ends after a day.",
     ]
 
 
