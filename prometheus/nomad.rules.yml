@@ -360,7 +360,8 @@ groups:
           description: >-
             Either two clusters have this name, or the cluster was bootstrapped twice. Stop no server before you know which
             leader has your Nomad jobs.
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'` on each leader.
+            First look: `nomad operator api -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' '/v1/status/peers?stale'` on each leader,
+            which lists its Raft peers.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTwoLeaders'
 
       # Every exporter must see the conflict, because an exporter that sees only some of the servers may be wrong.
@@ -386,7 +387,8 @@ groups:
             voters, so the exporter cannot tell whether a server may stop.
           description: >-
             Two clusters may have this name, or a server may belong to another cluster. Stop no server before that is clear.
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'` on each server.
+            First look: `nomad operator api -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' '/v1/status/peers?stale'` on each server,
+            which lists its Raft peers.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadConflictingViews'
 
       - alert: NomadLeaderFlapping
@@ -406,7 +408,7 @@ groups:
             times in half an hour.
           description: >-
             A server or its network may be too slow for Raft. Restart no server, because that can cause another election.
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`,
+            First look: `nomad server members -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`,
             then the disk and the CPU of the leader.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderFlapping'
 
@@ -431,7 +433,7 @@ groups:
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
             {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Bring the missing server back before you
             restart any other server.
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+            First look: `nomad server members -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoFailureTolerance'
 
       # Autopilot removes a dead server within a minute. After that, all remaining voters are healthy.
@@ -453,7 +455,8 @@ groups:
             {{ with printf `max(sum without (health) (nomad_cluster_voters{job=%q, nomad_cluster=%q, nomad_region=%q}))` $labels.job $labels.nomad_cluster $labels.nomad_region | query }}({{ . | first | value }}) {{ end }}than its bootstrap_expect.
           description: >-
             A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server.
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+            First look: `nomad server members -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+            If it lists all your servers as alive, one of them is a non-voter.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadVotersMissing'
 
       - alert: NomadServerFailed

@@ -198,7 +198,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         "it is normal for longer: new servers of a newer version (or ap_version tag) wait as non-voters until there "
         "are enough of them.",
         "Wait 15 seconds, or for the end of an upgrade migration. If the reason persists, check whether the server is "
-        "a peer (nomad operator raft list-peers), then the leader's log.",
+        "a peer (nomad operator api /v1/status/peers), then the leader's log.",
     ),
     VerdictReason.LEADER_CONTACT_LOST: ReasonRow(
         _READY,
@@ -234,8 +234,8 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         "If a server has just returned or was just elected, ask again in 15 seconds. "
         "If the servers belong to several Nomad clusters, give each cluster its own name. To do that, set the key "
         "cluster in each agent's entry in --config.file. If they belong to one cluster, compare the peers on each "
-        "server (nomad operator raft list-peers -stale). If the peers differ, the cluster may have split in two: stop "
-        "no server until the servers agree.",
+        "server (nomad operator api '/v1/status/peers?stale'). If the peers differ, the cluster may have split in two: "
+        "stop no server until the servers agree.",
     ),
     VerdictReason.QUORUM_LOST: ReasonRow(
         _QUORUM,

@@ -31,41 +31,32 @@ ELECTIONS_PER_RESTARTED = 2
 SLOW_SECONDS = 180.0
 """For how long the last answer of a server counts while its polls time out."""
 
-_MEMBERS = "server members"
-_PEERS = "operator raft list-peers"
-
-_REMEDIES = {
+_ADVICE = {
     Kind.LEADER_FLAPPING: (
         "A server or its network may be too slow for Raft. Restart no server, because that can cause another "
-        "election. Check the disk and the CPU of the leader.",
-        _PEERS,
+        "election. Check the disk and the CPU of the leader."
     ),
     Kind.VOTERS_MISSING: (
-        "A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server.",
-        _PEERS,
+        "A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server. "
+        "If all your servers are alive, one of them is a non-voter."
     ),
     Kind.SERVERS_FAILED: (
-        "Start the server, or open port 4648 to it. If it is gone for good, remove it with nomad server force-leave.",
-        _MEMBERS,
+        "Start the server, or open port 4648 to it. If it is gone for good, remove it with nomad server force-leave."
     ),
     Kind.GOSSIP_DIVERGES: (
         "The servers may not reach each other on port 4648, or may have different gossip keys. Ask each server for "
-        "its members.",
-        _MEMBERS,
+        "its members."
     ),
     Kind.GOSSIP_UNHEALTHY: (
         "The server may report healthy servers as failed. Check the load of its machine, and whether it loses UDP "
-        "packets.",
-        _MEMBERS,
+        "packets."
     ),
-    Kind.REGION_LOST: ("The servers of that region may be down, or port 4648 may be closed to them.", _MEMBERS),
+    Kind.REGION_LOST: "The servers of that region may be down, or port 4648 may be closed to them.",
     Kind.GOSSIP_UNENCRYPTED: (
         "Add the gossip key as encrypt to the block server, which needs a restart. Ask /health/quorum before you "
-        "restart a server.",
-        _MEMBERS,
+        "restart a server."
     ),
 }
-"""The advice for each kind, and the command of Nomad with which to begin."""
 
 
 def problems_of_servers(situation: Situation) -> Iterator[Problem]:
@@ -164,7 +155,6 @@ def _recent_answer(state: SourceState[A], now: Instant) -> A | None:
 def _problem(
     kind: Kind, region: RegionKey, message: str, server: Snapshot | None = None, missing: Sequence[str] = ()
 ) -> Problem:
-    advice, subcommand = _REMEDIES[kind]
     return Problem(
         kind=kind,
         region=region,
@@ -172,5 +162,5 @@ def _problem(
         about=about_agent(server) if server else About(missing=tuple(missing)),
         message=message,
         details=message,
-        remedy=Remedy(advice, nomad_command(subcommand, region=region.name)),
+        remedy=Remedy(_ADVICE[kind], nomad_command("server members", region=region.name)),
     )

@@ -154,3 +154,7 @@ def test_every_command_about_a_region_names_that_region():
         _, *commands = alert["annotations"]["description"].split("`nomad ")
         for command in commands:
             assert command.startswith(about_no_region) or quoted_region in command, alert["alert"]
+
+
+def test_no_alert_needs_a_management_token_to_list_the_peers():
+    assert [alert["alert"] for alert in load_alerts() if "list-peers" in alert["annotations"]["description"]] == []
