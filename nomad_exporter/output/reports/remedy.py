@@ -9,6 +9,8 @@ from dataclasses import KW_ONLY, dataclass
 from nomad_exporter.base.text import printable
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
 
+_SEE_STATUS_PAGE = "The status page has the command for the affected allocation."
+
 
 @dataclass(frozen=True, slots=True)
 class Remedy:
@@ -21,6 +23,15 @@ class Remedy:
     _: KW_ONLY
     is_action: bool = False
     """Whether the command carries out the last sentence of the advice. Otherwise it only shows something."""
+
+    stable_command: str = ""
+    """Replaces the command in a label if the command names an allocation that changes while the fault lasts."""
+
+    def for_label(self) -> Remedy:
+        """Return the remedy for a label of a metric, where each new text begins a new series."""
+        if not self.stable_command:
+            return self
+        return Remedy(f"{self.advice} {_SEE_STATUS_PAGE}", self.stable_command)
 
     def __str__(self) -> str:
         if not self.command:

@@ -12,7 +12,7 @@ from nomad_exporter.cluster.jobs.judge.errors import ERRORS, describe_error
 from nomad_exporter.cluster.jobs.read.client_symptoms import SEVERAL_JOBS
 from nomad_exporter.cluster.jobs.read.troubles import REGISTRY_ERRORS, VAULT_ERRORS, TaskError, Trouble
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.output.reports.remedy import NO_REMEDY, Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import MAX_NAME_LENGTH, Problem, ProblemKey
 
@@ -91,12 +91,13 @@ def _problem(region: RegionKey, kind: Kind, affected_jobs: Sequence[_AffectedJob
     example = min(
         (affected.problem for affected in affected_jobs if affected.error is newest.error), key=lambda each: each.name
     )
+    of_example = example.remedy or NO_REMEDY
     return Problem(
         kind=kind,
         region=region,
         message=f"At the last attempt of {format_list(names)}, {reasons}.",
         details=f"{reasons} at their last attempt.",
-        remedy=Remedy(ERRORS[newest.error].advice, example.remedy.command if example.remedy else ""),
+        remedy=Remedy(ERRORS[newest.error].advice, of_example.command, stable_command=of_example.stable_command),
         is_confirmed=False,  # A confirmed effect confirms it.
         is_excused=all(affected.problem.is_excused for affected in affected_jobs),
     )

@@ -37,6 +37,7 @@ def _problem(client: FailingClient) -> Problem:
     key, origin = fault.example
     options = {"namespace": key.namespace}
     command = nomad_command("alloc status", origin.allocation_id[:SHORT_ID], region=region.name, options=options)
+    stable_command = nomad_command("node status", origin.node_id[:SHORT_ID], region=region.name)
     return Problem(
         kind=Kind.NODE_FAILING,
         region=region,
@@ -44,6 +45,6 @@ def _problem(client: FailingClient) -> Problem:
         about=About(node=node, affected_jobs=frozenset(fault.jobs)),
         message=f"Allocations do not start: {row.text}. {evidence}",
         details=f"{row.text}. {evidence}",
-        remedy=Remedy(exclusion_advice(node, region.name, row.advice), command),
+        remedy=Remedy(exclusion_advice(node, region.name, row.advice), command, stable_command=stable_command),
         is_confirmed=True if fault.is_lasting else None,
     )

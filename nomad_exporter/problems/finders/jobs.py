@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.verdict import in_brackets
-from nomad_exporter.cluster.jobs.judge.brief import tell_briefly
+from nomad_exporter.cluster.jobs.judge.brief import remedy_with_stable_command, tell_briefly
 from nomad_exporter.cluster.jobs.judge.patience import is_confirmed
 from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap, RegionJobs
 from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
@@ -219,7 +219,7 @@ def _job_problem(kind: Kind, region: RegionKey, judged: JudgedJob, since: Since,
         since=since,
         message=f"{message} This is a critical job." if judged.is_critical else message,
         details=tell_briefly(judged),
-        remedy=judged.verdict.remedy_in(region.name),
+        remedy=remedy_with_stable_command(judged, region.name),
         is_confirmed=is_certain,
         is_excused=_may_be_normal_work(judged),
     )

@@ -55,7 +55,7 @@ def to_findings(problems: Sequence[Problem]) -> list[Finding]:
             problem,
             fault=fault_of(problem),
             summary=_summarize(problem, affected_jobs.get(problem.key, ())),
-            remedy=remedy_of(problem),
+            remedy=_remedy_for_label(problem),
         )
         for problem in audible
         if problem.is_confirmed or not _is_routine(problem)
@@ -86,6 +86,11 @@ def remedy_of(problem: Problem) -> Remedy | None:
     if judged and fault_of(problem) is Fault.SERVERS:
         return problem.root_cause.remedy  # The job sees only that its client is lost.
     return problem.remedy
+
+
+def _remedy_for_label(problem: Problem) -> Remedy | None:
+    remedy = remedy_of(problem)
+    return remedy.for_label() if remedy else None
 
 
 def _summarize(problem: Problem, jobs: Sequence[Problem]) -> str:

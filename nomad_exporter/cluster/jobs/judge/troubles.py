@@ -37,6 +37,8 @@ DEFAULT_START_PATIENCE = DEFAULT_HEALTHY_DEADLINE
 NEW_VERSION_SECONDS = 600.0
 """If a task begins to fail within so many seconds of a new version, the message mentions that version."""
 
+RESTART_DELAYED = "the restart policy delays the next start"
+
 
 def troubles_of(job: Job, groups: Iterable[Group]) -> list[Trouble]:
     """Return the troubles of these groups, except those that were over before the job's last change."""
@@ -75,7 +77,7 @@ def mention_restart(trouble: Trouble) -> str:
     """Say until when Nomad has postponed the restart of a task, if it has."""
     if not trouble.postponed_until:
         return ""
-    return f"the restart policy delays the next start until {format_time(trouble.postponed_until)}"
+    return f"{RESTART_DELAYED} until {format_time(trouble.postponed_until)}"
 
 
 def failed_starts(job: Job, now: float) -> list[Trouble]:

@@ -313,6 +313,7 @@ def _with_failures(
         registry=task.streak.registry,
         origin=task.streak.origin,
         is_vital=is_vital(task),
+        is_rescheduled=allocation.is_rescheduled,
         began=began,
         last_failure=min(last_failure, allocation.changed),  # The client's clock may be ahead.
         loop_until=loop_until,

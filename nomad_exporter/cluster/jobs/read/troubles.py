@@ -165,6 +165,8 @@ class Trouble(Struct, frozen=True, kw_only=True, gc=False):
     is_canary: bool = False
     is_vital: bool = True
     """False if the allocation works without the task, as it does without a poststart task."""
+    is_rescheduled: bool = False
+    """Whether a task has failed, and Nomad has already replaced a failed allocation in this place."""
     began: float = 0.0
     """When the first known sign of the trouble appeared."""
     last_change: float = 0.0
@@ -182,6 +184,9 @@ class Trouble(Struct, frozen=True, kw_only=True, gc=False):
 
     def with_placement(self, placement: Trouble) -> Trouble:
         return replace(self, placement=placement)
+
+    def with_node_name(self, node_name: str) -> Trouble:
+        return replace(self, origin=replace(self.origin, node_name=node_name))
 
     @property
     def to_repair(self) -> Trouble:

@@ -61,7 +61,8 @@ def test_shared_fault_is_confirmed_with_its_first_job_and_names_the_reason_and_t
         "Jobs that are down because of this: default/b, default/a."
     )
     assert vault.remedy.advice.startswith("Unseal Vault")
-    assert vault.remedy.command.startswith("nomad alloc status")
+    assert vault.remedy.command == "nomad job status -region=global -namespace=default a"
+    assert vault.problem.remedy.command.startswith("nomad alloc status")
     told = {(each.problem.name, each.fault, each.problem.alert_severity) for each in stack.record.findings}
     assert told == {("", "vault", "warning"), ("default/a", "vault", "warning"), ("default/b", "vault", "critical")}
     assert all(each.problem.is_confirmed for each in stack.record.findings)

@@ -134,6 +134,7 @@ def test_client_is_named_with_its_disk_although_the_jobs_have_recovered_elsewher
         "Jobs that are down because of this: default/c."
     )
     assert str(client.remedy).startswith(EXCLUDE)
+    assert client.remedy.command.startswith("nomad node status")
     assert {each.name: each.status.text for each in find_machines(stack.situation)} == {
         "c1": "failing",
         "good": "ready",

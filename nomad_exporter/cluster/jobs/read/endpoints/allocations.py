@@ -101,6 +101,8 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     """Why the client could not take the allocation at all."""
     changed: float
     tasks: tuple[Task, ...]
+    is_rescheduled: bool = False
+    """Whether the allocation replaces a failed allocation of the same version."""
     unhealthy_predecessor: Allocation | None = None
     """The newest earlier allocation in the same place that did not become healthy. It can explain a rollback."""
     blocker: Blocker | None = None
@@ -258,7 +260,11 @@ def _current(chain: Sequence[_EntryWithTasks], context: _Context) -> Iterator[Al
         if allocation.is_live or entry is last:
             own_blocker = blocker if entry.is_untouched else None
             yield replace(
-                allocation, unhealthy_predecessor=unhealthy, blocker=own_blocker, client_symptoms=client_symptoms
+                allocation,
+                is_rescheduled=bool(inherited),
+                unhealthy_predecessor=unhealthy,
+                blocker=own_blocker,
+                client_symptoms=client_symptoms,
             )
         free_since = max(free_since, allocation.changed if entry.has_ended else math.inf)
         blocker = _as_blocker(allocation) or blocker
