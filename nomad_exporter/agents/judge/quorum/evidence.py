@@ -6,14 +6,14 @@ Many functions here have three results: True for proven healthy, False for prove
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from enum import StrEnum
 
 from nomad_exporter.agents.judge.quorum.count import Evidence, EvidenceSource, quorum_size
 from nomad_exporter.agents.judge.quorum.lookup import ServerLookup
 from nomad_exporter.agents.judge.quorum.view import View
 from nomad_exporter.agents.judge.thresholds import Thresholds
-from nomad_exporter.nomad.models import RaftServer, server_key
+from nomad_exporter.nomad.models import RaftServer, member_keys, server_key
 
 MISSING_EVIDENCE: Mapping[EvidenceSource, str] = {
     EvidenceSource.GOSSIP: "no server reports its members",
@@ -165,12 +165,28 @@ def find_lost(
         if gossip_loss:
             lost_in_gossip[voter] = gossip_loss
 
+    if not lookup.witnesses:
+        # A server without a leader may itself be cut off. So its gossip counts only to explain the missing leader.
+        lost = lost_by_polls | _find_given_up(authoritative, lookup)
+        return lost_by_polls if _leaves_quorum(authoritative, lost) else lost
+    # The gossip comes from servers that reach their leader, so a quorum exists. Gossip that denies this is old.
     lost = lost_by_polls | lost_in_gossip
+    return lost if _leaves_quorum(authoritative, lost) else lost_by_polls
+
+
+def _leaves_quorum(authoritative: View, lost: Collection[RaftServer]) -> bool:
     total = len(set(authoritative.voters))
-    if total - len(lost) < quorum_size(total):
-        # The gossip comes from servers that reach their leader, so a quorum exists. Gossip that denies this is old.
-        return lost_by_polls
-    return lost
+    return total - len(lost) >= quorum_size(total)
+
+
+def _find_given_up(leaderless: View, lookup: ServerLookup) -> dict[RaftServer, Loss]:
+    """Return the voters without a view that have failed or left according to a server that has no leader."""
+    if leaderless.is_unproven:
+        return {}
+    members = [member for member in leaderless.members if member.status in ("failed", "left")]
+    given_up = {key for member in members for key in member_keys(member)}
+    voters = [voter for voter in leaderless.voters if server_key(voter) in given_up and not lookup.views_of(voter)]
+    return dict.fromkeys(voters, Loss.UNRESPONSIVE)
 
 
 def _find_loss_by_polls(

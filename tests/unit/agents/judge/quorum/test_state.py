@@ -62,6 +62,22 @@ def test_gossip_without_a_quorum_is_outdated_while_leader_is_reached() -> None:
     assert tolerance({"s1": server}) is None
 
 
+def test_gossip_of_a_server_without_a_leader_shows_a_lost_quorum() -> None:
+    server = leaderless(polled_server(1, self_answer(1, raft(1, 2, 3)), gossip(1, failed=[2, 3])))
+
+    assert reasons({"s1": server})["s1"] is VerdictReason.QUORUM_LOST
+
+
+def test_gossip_of_a_server_without_a_leader_does_not_outweigh_an_answer() -> None:
+    server = leaderless(polled_server(1, self_answer(1, raft(1, 2, 3)), gossip(1, failed=[2, 3])))
+
+    assert lost({"s1": server, "s2": leaderless(cluster(3)["s2"])}) == {}
+
+
+def test_server_that_has_yet_to_join_gossip_shows_no_lost_quorum() -> None:
+    assert lost({"s1": leaderless(polled_server(1, self_answer(1, raft(1, 2, 3)), gossip(1)))}) == {}
+
+
 @pytest.mark.parametrize(
     ("reason", "is_lost"),
     [
