@@ -7,13 +7,13 @@
 # Most other alerts are reported early, with pending="true", so that the `for` keeps counting through its restart.
 #   nomad_alert_due_timestamp_seconds     when it last saw that an alert is due or pending, or 0 if the alert has ended
 #   nomad_alert_judged_timestamp_seconds  when it could last tell which alerts of a name are due
-# The first record compares these two times, and most alerts only select from its result. The rules add what one
+# Two records compare these times, and most alerts only select from their result. The rules add what one
 # exporter cannot know: that its partner sees no fault, that it is gone, and what the exporters on other nodes see.
 #
 # Ranges:
 #   [3m]  How long a sample counts, so that one failed scrape changes nothing. Scrape at least once a minute.
 #   [3h]  How long an alert is held if its exporter is gone, and no other exporter can tell.
-#   [1d]  How long an exporter that has vanished is missed.
+#   [1d]  How long an exporter that has vanished is missed, and a region is remembered.
 #
 # When you change a rule:
 # - Keep an alert in one group with the alerts that it inhibits. The result of another group can be one interval old.
@@ -21,10 +21,38 @@
 # - Let `for` be at most 2m or at least 10m. After its restart, Prometheus restores only the longer waits, and
 #   Alertmanager resolves an alert that is not sent again within four minutes.
 # - Mimir accepts at most 20 rules in a group by default.
+# - A long range reads every sample, even if the rest of the expression is empty. So read a series that a healthy
+#   exporter has through the groups nomad-judgements and nomad-history.
 #
 # The records nomad_internal:* can change in any release.
 # In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
 groups:
+  - name: nomad-judgements
+    interval: 15s
+    rules:
+      # The judgements that can end an alert. The other rules look back three hours in these few series.
+      - record: nomad_internal:judgements:timestamp
+        expr: |
+          last_over_time(nomad_alert_judged_timestamp_seconds{scope!="all", topic!=""}[3m])
+          and on (job, nomad_cluster, alert, scope) nomad_internal:alerts_last_due:timestamp
+
+      # For each exporter with an alert, when it has judged all that it monitors now. The other exporters of the scrape
+      # job stand in for it if its cluster was removed, or if its only agent never answered and is no longer monitored.
+      - record: nomad_internal:judged_all:timestamp
+        expr: |
+          max by (cluster, job, instance, topic) (last_over_time(nomad_alert_judged_timestamp_seconds{scope="all"}[3m]))
+            and on (cluster, job, instance, topic) nomad_internal:alerts_last_due:timestamp
+          or group by (cluster, job, instance, topic) (
+            (
+              nomad_internal:alerts_last_due:timestamp and on (job, nomad_cluster) nomad_internal:removed_cluster:info
+              or last_over_time(nomad_alert_due_timestamp_seconds{scope=~"agent .*", member=""}[3h])
+                and on (job, nomad_cluster) nomad_agent_live
+                unless on (job, nomad_cluster, agent) nomad_agent_live
+            )
+            unless on (job, instance) up
+          )
+          * on (cluster, job, topic) group_left () max by (cluster, job, topic) (nomad_alert_judged_timestamp_seconds{scope="all"})
+
   - name: nomad-servers
     interval: 15s
     rules:
@@ -35,11 +63,17 @@ groups:
         expr: |
           last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) > 0
           # A successor or a partner has judged such alerts since.
-          unless last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
-            max by (job, nomad_cluster, alert, scope) (last_over_time(nomad_alert_judged_timestamp_seconds[3h]))
+          unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
+            max by (job, nomad_cluster, alert, scope) (last_over_time(nomad_internal:judgements:timestamp[3h]))
           # The exporter has restarted with another configuration, and has judged all that it monitors now.
-          unless last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
-            max by (cluster, job, instance, topic) (last_over_time(nomad_alert_judged_timestamp_seconds{scope="all"}[3h]))
+          unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
+            max by (cluster, job, instance, topic) (last_over_time(nomad_internal:judged_all:timestamp[3h]))
+          # A warning whose exporter is gone has been pending for no longer than a reboot.
+          unless (
+            last_over_time(nomad_alert_due_timestamp_seconds{pending="true", severity="warning"}[3h])
+              < 240 + min_over_time(nomad_alert_due_timestamp_seconds{pending="true"}[3h])
+            unless last_over_time(nomad_alert_due_timestamp_seconds{pending="true"}[3m])
+          )
           # An exporter that keeps calling an alert due is believed, even if its clock is behind.
           or delta(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3m]) > 0
 
@@ -47,11 +81,11 @@ groups:
       # for only three minutes, so without this record, such an alert would begin during the outage.
       - record: nomad_internal:disputed_alerts:info
         expr: |
-          max by (job, nomad_cluster, nomad_region, alert, scope) (last_over_time(nomad_alert_due_timestamp_seconds[3h]) > 0)
+          max by (job, nomad_cluster, nomad_region, alert, scope) (nomad_internal:alerts_last_due:timestamp)
           < on (job, nomad_cluster, alert, scope) group_left () 90 + max by (job, nomad_cluster, alert, scope) (
-            last_over_time(nomad_alert_judged_timestamp_seconds{scope=~"region.+"}[3h])
-            unless last_over_time(nomad_alert_judged_timestamp_seconds[3h]) <= on (job, instance, nomad_cluster, alert, scope) group_left ()
-              max by (job, instance, nomad_cluster, alert, scope) (last_over_time(nomad_alert_due_timestamp_seconds[3h]))
+            last_over_time(nomad_internal:judgements:timestamp{scope=~"region.+"}[3h])
+            unless last_over_time(nomad_internal:judgements:timestamp[3h]) <= on (job, instance, nomad_cluster, alert, scope) group_left ()
+              max by (job, instance, nomad_cluster, alert, scope) (nomad_internal:alerts_last_due:timestamp)
           )
           unless on (job, nomad_cluster, nomad_region, alert) last_over_time(nomad_alert_due_timestamp_seconds[2m]) > 0
           unless on (job, nomad_cluster, alert) last_over_time(nomad_alert_judged_timestamp_seconds{scope=~"region.+"}[2m])
@@ -67,9 +101,11 @@ groups:
               max by (job, nomad_cluster, nomad_region) (max_over_time(nomad_cluster_servers{state!="not_live"}[75s])) == 0
             or nomad_internal:vanished_agent:info{nomad_fault="servers"} unless on (job, nomad_cluster, nomad_region) (
               last_over_time(nomad_cluster_has_leader[3m])
-              or last_over_time(nomad_internal:only_agent:timestamp{nomad_fault="servers"}[1d])
+              or nomad_internal:only_agent_last_seen:timestamp{nomad_fault="servers"}
                 unless on (job, nomad_cluster, member) nomad_internal:vanished_agent:info
             )
+            or nomad_internal:unknown_servers_silent:timestamp
+            or last_over_time(nomad_internal:unknown_servers_silent:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
           unless on (job, nomad_cluster, nomad_region) (
             (last_over_time(nomad_cluster_has_leader[3m]) == 1 or max_over_time(nomad_cluster_has_leader[30s]) == 1)
@@ -198,7 +234,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The exporter gets no answer from any agent of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}, so the
+            The exporter gets no answer from any agent of {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }}, so the
             state of Nomad is unknown. Polls fail because of an expired or rejected certificate, credentials, DNS, a proxy
             or an internal error.
           description: >-
@@ -217,7 +253,7 @@ groups:
               or on (job, nomad_cluster, agent) nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive"}
                 # So does NomadNodeDown, if the exporter is on a client.
                 unless on (job, instance) (
-                  last_over_time(nomad_internal:only_agent:timestamp{role="client"}[3h])
+                  nomad_internal:only_agent_last_seen:timestamp{role="client"}
                   and on (nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
                 )
             )
@@ -247,7 +283,7 @@ groups:
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
             {{ if and (eq $labels.nomad_fault "servers") (ne (. | first | label "cause") "ended") }}Server {{ end }}{{ . | first | label "summary" }}
             {{- else -}}
-            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
+            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }} does
             not respond to any exporter{{ if eq $labels.nomad_fault "servers" }}: no other server may stop{{ end }}.
             {{- end }}
           description: >-
@@ -581,19 +617,26 @@ groups:
           bottomk by (job, nomad_cluster, nomad_region, alert, severity, subject) (1,
             min without (topic, scope, instance, namespace, pod, container, service, endpoint, node, cluster, region) (
               clamp_min(min_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]), time() - 170 * 60)
-              and last_over_time(nomad_alert_due_timestamp_seconds[3h]) > 0
+              and last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) > 0
               # A judgement without a topic says when one job was last well. Older labels belong to an earlier fault.
-              unless last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (job, nomad_cluster, alert, scope, subject) group_left ()
+              unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) + 90 < on (job, nomad_cluster, alert, scope, subject) group_left ()
                 max by (job, nomad_cluster, alert, scope, subject) (last_over_time(nomad_alert_judged_timestamp_seconds{topic=""}[3h]))
+              # The clock of that judgement may have been ahead.
+              or time() + 0 * (delta(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[2m]) > 0)
             )
           )
-          # This is the comparison of the first record.
+          # These are the comparisons of nomad_internal:cluster_alerts:due.
           and on (job, nomad_cluster, nomad_region, alert, severity, subject) (
-            last_over_time(nomad_alert_due_timestamp_seconds[3h]) > 0
-            unless last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
-              max by (job, nomad_cluster, alert, scope) (last_over_time(nomad_alert_judged_timestamp_seconds{topic=~"nodes|jobs"}[3h]))
-            unless last_over_time(nomad_alert_due_timestamp_seconds[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
-              max by (cluster, job, instance, topic) (last_over_time(nomad_alert_judged_timestamp_seconds{scope="all"}[3h]))
+            last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) > 0
+            unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
+              max by (job, nomad_cluster, alert, scope) (last_over_time(nomad_internal:judgements:timestamp{topic=~"nodes|jobs"}[3h]))
+            unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
+              max by (cluster, job, instance, topic) (last_over_time(nomad_internal:judged_all:timestamp[3h]))
+            unless (
+              last_over_time(nomad_alert_due_timestamp_seconds{pending="true", severity="warning"}[3h])
+                < 240 + min_over_time(nomad_alert_due_timestamp_seconds{pending="true"}[3h])
+              unless last_over_time(nomad_alert_due_timestamp_seconds{pending="true"}[3m])
+            )
             or delta(nomad_alert_due_timestamp_seconds[2m]) > 0
           )
 
@@ -1043,10 +1086,10 @@ groups:
           summary: >-
             {{ if eq $labels.reason "connection_limit" -}}
             The exporter's address has reached http_max_conns_per_client in
-            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}, so its requests fail.
+            {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }}, so its requests fail.
             {{- else -}}
             Polls of {{ $value }} {{ if eq $value 1.0 }}agent{{ else }}agents{{ end }} of
-            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} fail with the reason {{ $labels.reason }}.
+            {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }} fail with the reason {{ $labels.reason }}.
             {{- end }}
           description: >-
             The exporter lacks some of the data that it needs, and has no evidence that these agents are dead. Do not restart
@@ -1089,7 +1132,7 @@ groups:
             $labels.job $labels.nomad_cluster (or $labels.nomad_region "unknown") $labels.agent | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            The certificate of {{ or $labels.member $labels.agent "a CA" }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
+            The certificate of {{ or $labels.member $labels.agent "a CA" }} of {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
             {{- end }}
           description: &renew_certificate >-
             {{ with printf `nomad_problem_start_timestamp_seconds{kind="certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}`
@@ -1125,7 +1168,7 @@ groups:
             $labels.job $labels.nomad_cluster (or $labels.nomad_region "unknown") | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            The exporter's certificate for {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
+            The exporter's certificate for {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
             {{- end }}
           description: &replace_exporter_certificate >-
             {{ with printf `nomad_problem_start_timestamp_seconds{kind="exporter_certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q}`
@@ -1295,18 +1338,22 @@ groups:
       - record: nomad_internal:vanished_agent:info
         expr: |
           # Another exporter of the cluster has outlived this one. After a gap, the offset lets all be scraped again.
-          topk by (job, nomad_cluster, agent, member) (1, last_over_time(nomad_internal:only_agent:timestamp[1d])) - 90
+          topk by (job, nomad_cluster, agent, member) (1, nomad_internal:only_agent_last_seen:timestamp) - 90
           < on (job, nomad_cluster) group_left ()
-            max by (job, nomad_cluster) (last_over_time(nomad_internal:exporter_clusters:timestamp[1d] offset 1m))
+            max by (job, nomad_cluster) (nomad_internal:cluster_last_seen:timestamp offset 1m)
           unless on (job, instance) last_over_time(nomad_exporter_build_info[3m])
           unless on (job, nomad_cluster, agent, member) last_over_time(nomad_agent_info[3m])
+          # The agent or its cluster has another name now. Unlike clients, no two servers have one name in Nomad.
+          unless nomad_internal:only_agent_last_seen:timestamp < on (job, nomad_cluster, member) group_left ()
+            max by (job, nomad_cluster, member) (nomad_internal:only_agent_last_seen:timestamp{nomad_fault="servers"})
+          unless on (job, nomad_cluster) nomad_internal:removed_cluster:info
           unless on (nomad_cluster, nomad_region, member) last_over_time(nomad_internal:only_agent_node_down:bool[1d])
 
       # Whether each such client was ready in the last five minutes, if no exporter lists the nodes. A vanished
       # client counts while Prometheus still tries to scrape its exporter. Otherwise it may have been drained.
       - record: nomad_internal:only_client_ready:bool
         expr: |
-          group by (job, instance, nomad_cluster, nomad_region) (last_over_time(nomad_internal:only_agent:timestamp{role="client"}[1d] offset 3m))
+          group by (job, instance, nomad_cluster, nomad_region) (nomad_internal:only_agent_last_seen:timestamp{role="client"} offset 3m)
           * on (job, instance) group_left () max by (job, instance) (max_over_time(nomad_agent_ready[5m]) or max_over_time(up[5m]) == 0)
           unless on (nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
 
@@ -1339,7 +1386,31 @@ groups:
 
       # This exists only while all exporters are away. An alert keeps a comparison that is newer than this time.
       - record: nomad_internal:exporters_away:timestamp
-        expr: last_over_time(nomad_internal:can_compare:timestamp[3h]) - 60 unless nomad_internal:can_compare:timestamp
+        expr: |
+          last_over_time(nomad_internal:can_compare:timestamp[3h]) - 60 unless nomad_internal:can_compare:timestamp
+          unless on (job, nomad_cluster) nomad_internal:removed_cluster:info
+
+      # An exporter that has started during an outage does not know that its silent agents are servers. The offset lets
+      # it poll all agents. What an exporter has said against an outage counts for longer than its silent agents do.
+      - record: nomad_internal:unknown_servers_silent:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:region_has_leader:last and on (job, nomad_cluster)
+              last_over_time(nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s)
+            # Discovery finds no agent at all.
+            or nomad_internal:region_has_leader:last == 0
+              and on (job, nomad_cluster) nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="critical"}
+            # Prometheus knows no region either. A single agent is more likely a client, or a wrong address.
+            or count by (job, nomad_cluster, nomad_region) (group by (job, nomad_cluster, nomad_region, agent) (
+              last_over_time(nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s)
+            )) > 1
+              unless on (job, nomad_cluster) (nomad_internal:region_has_leader:last or max_over_time(nomad_cluster_clients{state="ready"}[3m]) > 0)
+          )
+          unless on (job, nomad_cluster, nomad_region) max_over_time(nomad_cluster_has_leader[3m]) == 1
+          # An exporter has known a server of the region for long enough to raise an alert itself.
+          unless on (job, nomad_cluster, nomad_region) (
+            last_over_time(nomad_cluster_servers[3m]) and on (job, nomad_cluster, nomad_region) nomad_cluster_servers offset 3m
+          )
 
       # The exporter on a server sees an outage, while another exporter sees a leader.
       - record: nomad_internal:isolated_server:timestamp
@@ -1514,18 +1585,40 @@ groups:
             nomad_cluster_state or nomad_cluster_servers or nomad_cluster_clients or nomad_exporter_discovery_agents
           )
 
-      # A scrape job of the last day has no exporter, or one of its clusters has none. A cluster is not missed if an
-      # exporter that had it still runs, because the cluster was then removed from the configuration.
+      # The clusters of the last day that have left the configuration, or have another name now.
+      - record: nomad_internal:removed_cluster:info
+        expr: |
+          group by (job, nomad_cluster) (
+            topk by (job, nomad_cluster) (1, nomad_internal:cluster_last_seen:timestamp)
+            and (
+              # Another cluster of its last exporter is still monitored.
+              nomad_internal:cluster_last_seen:timestamp and ignoring (nomad_cluster) (
+                nomad_internal:cluster_last_seen:timestamp
+                and on (job, nomad_cluster) last_over_time(nomad_internal:exporter_clusters:timestamp[2m])
+              )
+              # A newer name has appeared since the cluster was last seen, or in a rollout of up to 15 minutes before.
+              or nomad_internal:cluster_last_seen:timestamp - 900
+                < on (job) group_left () max by (job) (nomad_internal:cluster_first_seen:timestamp)
+                and on (job, nomad_cluster) nomad_internal:cluster_first_seen:timestamp + 60
+                  < on (job) group_left () max by (job) (nomad_internal:cluster_first_seen:timestamp)
+            )
+            # This range is shorter than in the rules that would miss the cluster.
+            unless on (job, nomad_cluster) last_over_time(nomad_internal:exporter_clusters:timestamp[2m])
+            # Prometheus still tries to scrape its last exporter.
+            unless on (job, instance) max_over_time(up[3m]) == 0
+          )
+
+      # A scrape job of the last day has no exporter, or one of its clusters has none. If the same target is in another
+      # scrape job now, the scrape job was renamed.
       - alert: NomadExporterDown
         expr: |
-          group by (job) (last_over_time(nomad_exporter_build_info[1d]))
+          group by (job) (nomad_internal:exporter_seen:info)
           unless on (job) last_over_time(nomad_exporter_build_info[3m])
-          or group by (job, nomad_cluster) (last_over_time(nomad_internal:exporter_clusters:timestamp[1d]))
+          unless on (job) (nomad_internal:cluster_last_seen:timestamp and ignoring (job) last_over_time(nomad_internal:exporter_clusters:timestamp[3m]))
+          or group by (job, nomad_cluster) (nomad_internal:cluster_last_seen:timestamp)
             and on (job) last_over_time(nomad_exporter_build_info[3m])
-            unless on (job, nomad_cluster) (
-              last_over_time(nomad_internal:exporter_clusters:timestamp[1d])
-              and ignoring (nomad_cluster) last_over_time(nomad_internal:exporter_clusters:timestamp[3m])
-            )
+            unless on (job, nomad_cluster) last_over_time(nomad_internal:exporter_clusters:timestamp[3m])
+            unless on (job, nomad_cluster) nomad_internal:removed_cluster:info
         for: 2m
         labels:
           severity: critical
@@ -1536,6 +1629,10 @@ groups:
           description: >-
             Until an exporter is back, no other alert about its agents or jobs can begin or end.
             First look: `systemctl status nomad-exporter` on the exporter's machine.
+            If you have removed or renamed {{ if $labels.nomad_cluster }}this cluster{{ else }}this scrape job{{ end }}, the alert ends after a day. To silence it, run
+            `amtool silence add --alertmanager.url=http://localhost:9093 --duration=1d --comment=removed alertname=NomadExporterDown
+            '{{ printf "job=%q" $labels.job | reReplaceAll `'` `'\''` }}'
+            '{{ printf "nomad_cluster=%q" $labels.nomad_cluster | reReplaceAll `'` `'\''` }}'`.
           # The exporter serves the runbooks. Without it, the link shows why Prometheus' scrapes fail.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}/runbooks#NomadExporterDown{{ else }}{{ $externalURL }}/targets{{ end }}'
           exporter_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}'
@@ -1545,7 +1642,7 @@ groups:
       - alert: NomadExporterDown
         expr: |
           max by (job, instance) (last_over_time(up[3m])) == 0
-          and on (job, instance) last_over_time(nomad_exporter_build_info[1d])
+          and on (job, instance) nomad_internal:exporter_seen:info
           unless on (job, instance) nomad:exporter_missed:info
         for: 10m
         labels:
@@ -1573,11 +1670,12 @@ groups:
       # drops the two metrics of alerts.
       - record: nomad_internal:exporter_without_alerts:info
         expr: |
-          group by (job, instance) (
-            nomad_problem_start_timestamp_seconds{kind="problems_unknown"}
-            or nomad_exporter_build_info{version=~"0[.][0-5][.].*"}
-            or nomad_exporter_build_info and on (job, instance) nomad_problem_start_timestamp_seconds{confirmed="true"} offset 10m
-              unless on (job, instance) (last_over_time(nomad_alert_judged_timestamp_seconds[15m]) or last_over_time(nomad_alert_due_timestamp_seconds[15m]))
+          group by (job, instance, cause) (
+            label_replace(nomad_problem_start_timestamp_seconds{kind="problems_unknown"}, "cause", "stalled", "", "")
+            or on (job, instance) label_replace(nomad_exporter_build_info{version=~"0[.][0-5][.].*"}, "cause", "too_old", "", "")
+            # Even in a healthy cluster, an exporter serves judgements two minutes after its start.
+            or on (job, instance) label_replace(nomad_exporter_build_info and nomad_exporter_build_info offset 5m, "cause", "no_metrics", "", "")
+              unless on (job, instance) (last_over_time(nomad_alert_judged_timestamp_seconds[6m]) or last_over_time(nomad_alert_due_timestamp_seconds[6m]))
           )
 
       # No exporter of the scrape job can raise another alert.
@@ -1591,29 +1689,40 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
+            {{ if printf `nomad_internal:exporter_without_alerts:info{job=%q, cause!="stalled"}` $labels.job | query -}}
+            Prometheus gets no metrics nomad_alert_* from the scrape job {{ $labels.job }}, so most alerts about Nomad cannot fire.
+            {{- else -}}
             The exporters of the scrape job {{ $labels.job }} serve metrics, but poll no agent or judge no alert, so the
             state of Nomad is unknown.
-          description: >-
-            Restart the exporters, not Nomad. The rules also need version 0.6.0, and the metrics nomad_alert_*.
-            First look: `journalctl -u nomad-exporter -e` on an exporter's machine.
+            {{- end }}
+          description: &repair_exporter >-
+            {{ $exporters := printf `job=%q` $labels.job -}}
+            {{ with $labels.instance }}{{ $exporters = printf `%s, instance=%q` $exporters . }}{{ end -}}
+            {{ if printf `nomad_internal:exporter_without_alerts:info{%s, cause="too_old"}` $exporters | query -}}
+            These rules need version 0.6.0 or later, so upgrade the exporter. First look: `nomad-exporter --version`.
+            {{- else if printf `nomad_internal:exporter_without_alerts:info{%s, cause="no_metrics"}` $exporters | query -}}
+            If Prometheus keeps only listed metrics, add nomad_alert_.* to that list. An exporter that keeps restarting lacks these metrics, too.
+            First look: `curl -s localhost:9441/metrics | grep -c ^nomad_alert_` on the exporter's machine.
+            {{- else -}}
+            Some of what the exporter says is out of date. Restart the exporter, not Nomad.
+            First look: `journalctl -u nomad-exporter -e` on its machine.
+            {{- end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterStalled'
 
       # The polls of a few agents can stall while those of the other agents go on.
       - alert: NomadExporterStalled
-        expr: nomad:exporter_agents_stalled:count or on (job, instance) 0 * nomad_internal:exporter_without_alerts:info
+        expr: |
+          nomad:exporter_agents_stalled:count
+          or on (job, instance) 0 * group without (cause) (nomad_internal:exporter_without_alerts:info)
         for: 2m
         labels:
           severity: warning
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The exporter {{ $labels.instance }} of the scrape job {{ $labels.job }} no longer
-            {{ if gt $value 0.0 }}polls {{ $value }} of its agents{{ else }}finds problems{{ end }}.
-          description: >-
-            Some of what the exporter says is out of date. Restart the exporter, not Nomad.
-            The rules also need version 0.6.0, and the metrics nomad_alert_*.
-           
-            First look: `journalctl -u nomad-exporter -e` on its machine.
+            The exporter {{ $labels.instance }} of the scrape job {{ $labels.job }}
+            {{ if gt $value 0.0 }}no longer polls {{ $value }} of its agents{{ else }}cannot raise alerts{{ end }}.
+          description: *repair_exporter
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterStalled'
 
       # A critical alert needs all exporters to see the fault, so an exporter with a wrong view must not go unnoticed.
@@ -1681,6 +1790,34 @@ groups:
               last_over_time(nomad_agent_info[3m]) or on (job, instance, nomad_cluster, agent) last_over_time(nomad_agent_live[3m])
             )
           )
+
+  # What Prometheus has seen in the last hours. These ranges are long, so they are read only once a minute.
+  - name: nomad-history
+    interval: 1m
+    rules:
+      # For each exporter and name, the newest alert that this exporter has not ended.
+      - record: nomad_internal:alerts_last_due:timestamp
+        expr: |
+          max by (cluster, job, instance, nomad_cluster, nomad_region, alert, topic, scope) (
+            last_over_time(nomad_alert_due_timestamp_seconds[3h]) > 0
+          )
+
+      - record: nomad_internal:exporter_seen:info
+        expr: group by (job, instance) (last_over_time(nomad_exporter_build_info[1d]))
+
+      # For each exporter and each of its clusters.
+      - record: nomad_internal:cluster_last_seen:timestamp
+        expr: last_over_time(nomad_internal:exporter_clusters:timestamp[1d])
+
+      - record: nomad_internal:cluster_first_seen:timestamp
+        expr: min by (job, nomad_cluster) (min_over_time(nomad_internal:exporter_clusters:timestamp[1d]))
+
+      - record: nomad_internal:only_agent_last_seen:timestamp
+        expr: last_over_time(nomad_internal:only_agent:timestamp[1d])
+
+      # The regions whose servers were monitored: 0 if some exporter has last seen no leader there, and otherwise 1.
+      - record: nomad_internal:region_has_leader:last
+        expr: min by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_has_leader{nomad_region!="unknown"}[1d]))
 
   # DEPRECATED. No alert and no dashboard reads anything from here to the end of the file. The records stay for your own
   # rules and queries. If you do not use them, set `deprecatedRecords: false` in --alerts-file or in the chart.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import shlex
 from collections.abc import Mapping
 from unittest.mock import patch
 
@@ -13,7 +14,7 @@ from nomad_exporter import __version__
 from nomad_exporter.app.exporter import ReloadError
 from nomad_exporter.problems.record.recorder import Recorder
 from nomad_sim.api.acl import MANAGEMENT, Acl
-from tests.simulation.faults import killed, stalled
+from tests.simulation.faults import stalled
 from tests.simulation.lasting import LISTED, S2, SECURED, SERVERS, START, alerts_of, healthy, observe
 from tests.simulation.scrapes import Scrapes
 from tests.simulation.watched import WatchedCluster, discovering
@@ -83,6 +84,54 @@ def test_loss_of_all_exporters_of_two_clusters_is_one_page():
     assert_lasting((exporter() + exporter("e2:9441", "staging")).until(START), ALL_DOWN)
 
 
+# Planned changes. Until ``CHANGE``, the exporter e1 monitors the cluster prod.
+
+CHANGE = START + 2
+
+
+def with_clusters(instance: str, *clusters: str) -> Scrapes:
+    return sum((exporter(instance, cluster) for cluster in clusters), Scrapes())
+
+
+@pytest.mark.parametrize("instance", ["e1:9441", "new:9441"])
+@pytest.mark.parametrize(
+    ("before", "after"), [(["prod"], ["live"]), (["prod", "staging"], ["staging"])], ids=["renamed", "removed"]
+)
+def test_cluster_that_has_left_the_configuration_is_not_missed(before, after, instance):
+    earlier = with_clusters("e1:9441", *before).until(CHANGE)
+
+    assert_lasting(earlier + with_clusters(instance, *after).since(CHANGE + 1), {})
+
+
+def test_new_pod_for_another_cluster_does_not_replace_a_vanished_exporter():
+    staging = exporter("e2:9441", "staging").until(CHANGE) + exporter("new:9441", "staging").since(CHANGE + 1)
+
+    assert set(alerts_of(exporter().until(CHANGE) + staging)) == set(LAST_OF_PROD)
+
+
+def test_new_cluster_does_not_replace_an_exporter_whose_scrapes_fail():
+    assert_lasting(exporter().failing(AFTER_START) + exporter("new:9441", "lab").since(START + 1), LAST_OF_PROD | DOWN)
+
+
+def test_renamed_scrape_job_is_not_missed():
+    assert_lasting(exporter().until(CHANGE) + exporter().since(CHANGE + 1).labelled(job="renamed"), {})
+
+
+@pytest.mark.parametrize("cluster", ["", "prod"])
+def test_page_gives_the_silence_for_a_change_that_looks_like_a_loss(cluster):
+    other = exporter("e2:9441", "staging") if cluster else Scrapes()
+    scrapes = (exporter().until(START) + other).labelled(job="it's nomad")
+
+    [(_, texts)] = scrapes.texts(["NomadExporterDown"], END)
+
+    command = shlex.split(texts["description"].split("`")[-2])
+    assert command[:3] == ["amtool", "silence", "add"]
+    assert command[-3:] == ["alertname=NomadExporterDown", 'job="it\'s nomad"', f'nomad_cluster="{cluster}"']
+
+
+# Exporters that cannot alert.
+
+
 @pytest.mark.ci
 def test_stalled_exporter_pages_unless_its_partner_works():
     scrapes = observe(LISTED, END - START, stalled(*SERVERS))
@@ -115,11 +164,28 @@ def test_exporter_that_is_too_old_for_the_rules_pages_unless_its_partner_is_new(
     assert_lasting(old + exporter("e2:9441"), warning)
 
 
-@pytest.mark.full
-def test_prometheus_that_drops_the_metrics_of_alerts_pages_once_there_is_a_problem():
-    scrapes = observe(LISTED, 18, killed(S2)).without("nomad_alert_")
+def test_prometheus_that_drops_the_metrics_of_alerts_pages_while_the_cluster_is_healthy():
+    scrapes = exporter().since(START).without("nomad_alert_")
 
-    assert set(alerts_of(scrapes)) == {"NomadExporterStalled critical", "NomadExporterStalled e1:9441"}
+    assert_lasting(scrapes, {"NomadExporterStalled critical": 7, "NomadExporterStalled e1:9441": 7})
+
+
+@pytest.mark.parametrize(("version", "advice"), [(__version__, "add nomad_alert_.*"), ("0.5.0", "upgrade")])
+def test_exporter_without_the_metrics_of_alerts_gets_the_advice_for_its_cause(version, advice):
+    scrapes = exporter().without("nomad_alert_").renamed("version", __version__, version)
+
+    descriptions = [texts["description"] for _, texts in scrapes.texts(["NomadExporterStalled"], END)]
+
+    assert [(advice in text, "Restart" in text) for text in descriptions] == [(True, False)] * 2
+
+
+def test_upgrade_from_a_release_without_the_metrics_of_alerts_pages_nobody():
+    old = exporter().until(7).without("nomad_alert_").renamed("version", __version__, "0.5.0")
+    starting = exporter().until(10).since(8).without("nomad_alert_")
+
+    alerts = alerts_of(old + starting + exporter().since(11))
+
+    assert {span.last for span in alerts.values()} == {7}
 
 
 @pytest.mark.ci

@@ -30,6 +30,7 @@ def exporter(instance: str, expression: str, selected: int) -> Series:
     return {
         f"up{{{target}}}": [(1, END)],
         f"nomad_exporter_build_info{{{target}}}": [(1, END)],
+        f'nomad_alert_judged_timestamp_seconds{{{target},topic="agents",scope="all"}}': [(1, END)],
         f'nomad_exporter_discovery_clients{{{labels},selected="true"}}': [(selected, END)],
         f'nomad_exporter_discovery_clients{{{labels},selected="false"}}': [(CLIENTS - selected, END)],
     }

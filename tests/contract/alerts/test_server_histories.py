@@ -278,6 +278,33 @@ def test_total_loss_pages_although_the_exporter_has_never_seen_a_server():
     assert "NomadNoLeader servers critical" in alerts
 
 
+@pytest.mark.parametrize(("servers", "expected"), [(3, {"NomadQuorumLost"}), (1, set())])
+def test_silent_agents_without_a_role_or_a_past_page_if_they_are_several(servers, expected):
+    setups = machines(servers, clients=0)
+
+    scrapes = observe(Site(setups, listing(setups)), 5, killed(*SERVERS[:servers]), start=0)
+
+    assert pages(scrapes) == expected
+    assert all("default/" not in texts["summary"] for _, texts in scrapes.texts(["NomadAgentNotLive"], 5))
+
+
+def test_agent_that_never_responded_does_not_turn_the_loss_of_the_exporter_into_a_lost_quorum():
+    scrapes = observe(LISTED, 6, killed(S3), start=0)
+
+    assert {alert for alert in alerts_of(scrapes, 15) if "critical" in alert} == {"NomadExporterDown critical"}
+
+
+def test_client_that_does_not_return_after_a_reboot_pages_nobody():
+    with WatchedCluster(machines(servers=1, clients=1)) as watched:
+        on_server, on_client = (watched.start_exporter(listing([each]), each.name) for each in watched.setups)
+        watched.watch(START)
+        watched.cluster.kill("c1")
+        on_client.start()
+        watched.watch(7)
+
+    assert pages(on_client.scrapes) == pages(on_client.scrapes + on_server.scrapes) == set()
+
+
 @full
 def test_seed_that_never_responded_pages():
     assert alerts_of(observe(DISCOVERED, 4, killed(S1), start=0))["NomadDiscoveryFailing unknown critical"].first <= 3
@@ -358,6 +385,10 @@ def test_alert_that_begins_just_after_the_loss_of_its_exporter_is_held():
     scrapes = observe(LISTED, 9, killed(S3))
 
     assert alerts_of(scrapes, 20)["NomadServerFailed s3.global servers"].last == 20
+
+
+def test_server_that_was_away_for_a_minute_raises_nothing_after_the_loss_of_its_exporter():
+    assert set(alerts_of(observe(LISTED, 2, killed(S3)), 30)) == {"NomadExporterDown critical"}
 
 
 def test_election_that_an_exporter_has_seen_just_before_its_restart_pages_nobody(watched, exporter):
