@@ -186,7 +186,7 @@ soak: $(INSTALLED)
 	$(BIN)/python -m tools.soak --minutes 10 --agents 500
 
 # Random histories of the whole exporter against the simulator, for MINUTES=10, from the history number SEED on.
-# REPLAY=NUMBER instead shrinks one history, and prints it with the exporter's log.
+# REPLAY=NUMBER instead shrinks one history, and prints it with the exporter's log. ARGS may be --jobs or --alerts.
 simulate: $(INSTALLED)
 	@$(BIN)/python -m tools.simulate $(MINUTES:%=--minutes %) $(SEED:%=--seed %) $(REPLAY:%=--replay %) $(ARGS)
 

@@ -2,7 +2,7 @@
 
 ``python -m tools.simulate --minutes 60 --seed 1000`` plays the histories from number 1000 on, and prints a summary.
 ``python -m tools.simulate --replay 1234`` shrinks one history, and prints its steps with the exporter's log.
-With ``--jobs``, the histories are those about jobs.
+With ``--jobs`` or ``--alerts``, the histories are those about jobs or about alerts.
 """
 
 from __future__ import annotations
@@ -19,6 +19,8 @@ from tests.simulation.agreement.generate import generate as generate_about_jobs
 from tests.simulation.agreement.play import JobsPlay
 from tests.simulation.generate import generate
 from tests.simulation.history import History
+from tests.simulation.paging.generate import generate as generate_about_alerts
+from tests.simulation.paging.play import PagingPlay
 from tests.simulation.play import Play
 from tests.simulation.shrink import shrink
 
@@ -29,12 +31,13 @@ class Kind(NamedTuple):
     """A kind of histories: how they are generated and played, and the argument of make that selects them."""
 
     generate: Callable[[int], History]
-    play: type[Play | JobsPlay]
+    play: type[Play | JobsPlay | PagingPlay]
     argument: str
 
 
 ABOUT_AGENTS = Kind(generate, Play, "")
 ABOUT_JOBS = Kind(generate_about_jobs, JobsPlay, " ARGS=--jobs")
+ABOUT_ALERTS = Kind(generate_about_alerts, PagingPlay, " ARGS=--alerts")
 
 
 class _Narrator(logging.Handler):
@@ -116,9 +119,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--seed", type=int, default=int(time.time()), help="first history (default: by the clock)")
     parser.add_argument("--max-failures", type=int, default=1, help="failures that end the search (default: 1)")
     parser.add_argument("--replay", type=int, metavar="NUMBER", help="history to shrink and to print in detail")
-    parser.add_argument("--jobs", action="store_true", help="play histories about jobs instead of agents")
+    parser.add_argument("--jobs", dest="kind", action="store_const", const=ABOUT_JOBS, help="histories about jobs")
+    parser.add_argument(
+        "--alerts", dest="kind", action="store_const", const=ABOUT_ALERTS, help="histories about alerts"
+    )
     options = parser.parse_args(arguments)
-    kind = ABOUT_JOBS if options.jobs else ABOUT_AGENTS
+    kind = options.kind or ABOUT_AGENTS
     _EXPORTER_LOG.addHandler(logging.NullHandler())
     if options.replay is None:
         return 1 if search(options.seed, options.minutes, options.max_failures, kind) else 0

@@ -50,11 +50,11 @@ jobs:
           persist-credentials: false
       - run: make test PROFILE=ci ARGS="tests/contract tests/unit"
 
-  # New random histories against the simulator, about agents and about jobs.
+  # New random histories against the simulator, about agents, jobs and alerts.
   simulate:
     if: ${{ !inputs.skip-searches }}
     runs-on: ubuntu-latest
-    timeout-minutes: 40
+    timeout-minutes: 90
     container:
       image: python:3.11-bookworm
       options: --privileged
@@ -65,6 +65,11 @@ jobs:
       - run: make simulate
       - if: ${{ !cancelled() }}
         run: make simulate ARGS=--jobs
+      - if: ${{ !cancelled() }}
+        run: |
+          apt-get update --quiet
+          apt-get install --quiet --yes --no-install-recommends prometheus
+          make simulate ARGS=--alerts
 
   # Incidents on real Nomad: the oldest release line whose jobs the exporter reads, and the newest.
   nomad:

@@ -16,6 +16,14 @@ The seed is the server s1, the servers s1 and s2, the client c1, or a load balan
 server, the exporter has the name s1 and discovers only servers. Its seed is s1, or the client on the same machine.
 """
 
+PagingLayout = Literal[
+    "one agent", "listed", "listed with roles", "server seed", "pair", "listed pair", "sidecars", "beside server"
+]
+"""The layouts of the histories about alerts. A sidecar monitors only its own server.
+
+In these histories, each server has an exporter ``beside`` it.
+"""
+
 
 class Step(NamedTuple):
     """One of the ``actions``, the agent that it is done to, and the seconds that pass after it.
@@ -37,7 +45,7 @@ class Step(NamedTuple):
 class History:
     """A healthy cluster with an exporter, and the steps that follow. The defaults are the simplest values."""
 
-    layout: Layout = "listed"
+    layout: Layout | PagingLayout = "listed"
     servers: int = 3
     clients: int = 0
     has_acl: bool = False

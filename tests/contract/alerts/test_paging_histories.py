@@ -1,0 +1,84 @@
+"""The promises about pages hold in a fixed set of histories. ``make simulate ARGS=--alerts`` searches further."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.history import History, Step
+from tests.simulation.paging import play
+from tests.simulation.paging.actions import ON_ALL, ON_SERVER
+from tests.simulation.paging.generate import CHANGES, LONG_WAIT, THEMES, generate
+from tests.simulation.paging.play import PagingPlay
+from tests.support.rule_tests import for_tests
+from tools.rules import RULES
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
+]
+
+REBOOT = History(layout="one agent", steps=(Step("reboot_without_nomad", wait=600),))
+
+REGRESSIONS = {
+    "wrong address of the only agent": History(
+        layout="one agent", steps=(Step("break_address", wait=400), Step("correct_address"))
+    ),
+    "sidecars that die with most servers": History(layout="sidecars", steps=(Step("lose_most_machines", wait=400),)),
+    "job that fails again after a fast clock": History(
+        layout="server seed",
+        servers=1,
+        clients=1,
+        steps=(
+            Step("move_to_fast_clock", wait=130),
+            Step("crash_job", wait=130),
+            Step("repair_job", wait=250),
+            Step("move_to_right_clock", wait=130),
+            Step("crash_job", wait=400),
+        ),
+    ),
+}
+"""Histories that once broke a promise."""
+
+RARE_REGRESSIONS = {
+    "new names for the agents of sidecars, and then for their cluster": History(
+        layout="sidecars", steps=(Step("rename_agents", wait=400), Step("rename_cluster_in_place", wait=400))
+    ),
+    "new name in an outage": History(
+        servers=5,
+        steps=(Step("kill_majority", wait=130), Step("roll_pods", wait=400), Step("rename_cluster", wait=400)),
+    ),
+    "listed servers that stay dead for hours after a new Pod": History(
+        steps=(Step("kill_all", wait=130), Step("roll_pods", wait=LONG_WAIT))
+    ),
+    "discovered servers that stay dead for hours after a new Pod": History(
+        layout="server seed", steps=(Step("kill_all", wait=130), Step("roll_pods", wait=LONG_WAIT))
+    ),
+}
+
+CASES = [
+    pytest.param(REBOOT, id="reboot after which Nomad does not start"),
+    *(pytest.param(history, id=name, marks=pytest.mark.ci) for name, history in REGRESSIONS.items()),
+    *(pytest.param(history, id=name, marks=pytest.mark.full) for name, history in RARE_REGRESSIONS.items()),
+    *(pytest.param(generate(number), id=f"random {number}", marks=pytest.mark.full) for number in range(1, 10)),
+]
+
+
+def test_every_action_is_generated():
+    assert {action for theme in (CHANGES, *THEMES) for action in theme} == ON_ALL.keys() | ON_SERVER.keys()
+
+
+@pytest.mark.parametrize("history", CASES)
+def test_promises_hold(history):
+    violation = PagingPlay(history).run().violation
+
+    assert violation is None
+
+
+@pytest.mark.ci
+def test_rules_that_forget_the_servers_break_a_promise(monkeypatch):
+    forgetful = RULES.read_text().replace('kind="agent_silent", member=""', 'kind="none"')
+    monkeypatch.setattr(play, "shipped_rules", lambda _: [for_tests(forgetful)])
+
+    violation = PagingPlay(REBOOT).run().violation
+
+    assert violation.invariant == "outage without a page"

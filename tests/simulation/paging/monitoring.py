@@ -1,0 +1,146 @@
+"""A cluster with its exporters in one of the recommended layouts, and what was true in each minute."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+from itertools import count
+
+from nomad_sim.setup import Setup
+from tests.simulation.history import History
+from tests.simulation.scrapes import Scrapes
+from tests.simulation.watched import Document, WatchedCluster, WatchedExporter, discovering, listing, machines
+
+ON_SERVERS = ("one agent", "sidecars", "beside server")
+"""The layouts in which each server has an exporter on its machine."""
+
+_STEP_SECONDS = 15
+"""How often the truth is noted. An election is shorter."""
+
+
+class Fact(Enum):
+    """What can be true at a moment."""
+
+    QUORUM = auto()
+    NO_QUORUM = auto()
+    NO_EXPORTER = auto()
+    WRONG_ADDRESS = auto()
+    DEAD_SEED = auto()
+    WRONG_CLOCK = auto()
+    DROPPED_METRICS = auto()
+    BROKEN_JOB = auto()
+    NEW_NAME = auto()
+    """No exporter has seen a quorum under the present name of the cluster."""
+
+
+@dataclass(frozen=True)
+class Settings:
+    """What an exporter gets at its next start."""
+
+    cluster: str = "default"
+    agent_prefix: str = ""
+    has_wrong_address: bool = False
+    clock_ahead: float = 0.0
+
+
+class Monitoring:
+    """Each exporter has a *place*: the name of its server in the layouts ``ON_SERVERS``, and otherwise a number."""
+
+    def __init__(self, history: History) -> None:
+        self.layout = history.layout
+        has_one_agent = self.layout == "one agent"
+        setups = machines(1, 0) if has_one_agent else machines(history.servers, history.clients)
+        self.watched = WatchedCluster(setups)
+        self.cluster = self.watched.cluster
+        self.cluster.world.rng.seed(history.chance)
+        self.servers = {setup.name: setup for setup in setups if setup.server}
+        self.has_jobs = self.layout in ("server seed", "pair") and history.clients > 0
+        self.settings = Settings()
+        self.lasting: set[Fact] = set()
+        """The faults that only a step begins and ends."""
+        self.facts: defaultdict[int, list[set[Fact]]] = defaultdict(list)
+        """The facts of each moment, by the minute of the next scrape."""
+        self.seconds = 0
+        self.exporters: list[WatchedExporter] = []
+        self.running: dict[str, WatchedExporter] = {}
+        self._addresses = (f"pod-{number}:9441" for number in count(1))
+        self._names_with_quorum: set[str] = set()
+        for place in self.places:
+            self.start_pod(place)
+
+    @property
+    def places(self) -> Sequence[str]:
+        if self.layout in ON_SERVERS:
+            return list(self.servers)
+        return ["1", "2"] if self.layout in ("pair", "listed pair") else ["1"]
+
+    @property
+    def scrapes(self) -> Scrapes:
+        """What Prometheus has stored."""
+        scrapes = sum((exporter.scrapes for exporter in self.exporters), Scrapes())
+        filtered = {minute for minute, moments in self.facts.items() if Fact.DROPPED_METRICS in moments[-1]}
+        kept = Scrapes(scrape for scrape in scrapes if scrape.minute not in filtered)
+        return kept + Scrapes(scrape for scrape in scrapes if scrape.minute in filtered).without("nomad_alert_")
+
+    def start_pod(self, place: str) -> None:
+        """Start an exporter at a new address. Any earlier exporter of that place keeps running."""
+        exporter = self.watched.start_exporter(self._config(place), next(self._addresses))
+        exporter.clock_ahead = self.settings.clock_ahead
+        self.exporters.append(exporter)
+        self.running[place] = exporter
+
+    def restart(self, place: str) -> None:
+        """Start the exporter of a place again, at the same address."""
+        self.running[place].config = self._config(place)
+        self.running[place].start()
+
+    def remove_pod(self, place: str) -> None:
+        """Stop any exporter of a place, and remove its target."""
+        if place in self.running:
+            self.running.pop(place).stop(is_target=False)
+
+    def pass_time(self, seconds: float) -> None:
+        """Let the cluster and the exporters run."""
+        for _ in range(round(seconds)):
+            self.watched.watch(1 / 60)
+            self.seconds += 1
+            if self.seconds % _STEP_SECONDS == 0:
+                self.facts[(self.seconds + 59) // 60].append(self._find_facts())
+
+    def _find_facts(self) -> set[Fact]:
+        has_quorum = self.watched.datacenter.leader() is not None
+        if has_quorum and self.running and not self.settings.has_wrong_address:
+            self._names_with_quorum.add(self.settings.cluster)
+        is_true = {
+            Fact.QUORUM: has_quorum,
+            Fact.NO_QUORUM: not has_quorum,
+            Fact.NO_EXPORTER: not self.running,
+            Fact.WRONG_ADDRESS: self.settings.has_wrong_address,
+            Fact.DEAD_SEED: not self.cluster.world.agents["s1.global"].is_running,
+            Fact.WRONG_CLOCK: any(exporter.clock_ahead for exporter in self.running.values()),
+            Fact.NEW_NAME: self.settings.cluster not in self._names_with_quorum,
+        }
+        return self.lasting | {fact for fact in is_true if is_true[fact]}
+
+    def _config(self, place: str) -> Document:
+        cluster = self.settings.cluster
+        if self.layout in ("server seed", "pair"):
+            return discovering(has_jobs=self.has_jobs, cluster=cluster, **self._seed("s1"))
+        if self.layout == "beside server":
+            return discovering(has_jobs=False, cluster=cluster, servers_only=True, **self._seed(place))
+        if self.layout == "listed with roles":
+            return listing(map(self._as_configured, self.servers.values()), cluster=cluster, role="server")
+        setups = [self.servers[place]] if self.layout in ON_SERVERS else self.watched.setups
+        return listing(map(self._as_configured, setups), cluster=cluster)
+
+    def _seed(self, server: str) -> Document:
+        setup = self._as_configured(self.servers[server])
+        return {"address": f"http://{setup.host}:{setup.http}"}
+
+    def _as_configured(self, setup: Setup) -> Setup:
+        if self.settings.has_wrong_address:
+            # By default, an agent is named after its address.
+            return replace(setup, name=f"wrong-{setup.name}", http=setup.http + 1000)
+        return replace(setup, name=self.settings.agent_prefix + setup.name)

@@ -1,0 +1,58 @@
+"""Play a history about alerts: take its steps, end the faults, and check the alerts of each minute."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from tests.simulation.history import History
+from tests.simulation.invariants.violation import Violation
+from tests.simulation.paging.actions import end_all_faults, take_step
+from tests.simulation.paging.monitoring import Monitoring
+from tests.simulation.paging.promises import ALL_CLEAR_MINUTES, Minute, check_promises
+from tests.simulation.play import Outcome
+from tests.simulation.scrapes import describe, spans
+from tests.support.rule_tests import shipped_rules
+from tools.rules import JOB_RULES, RULES
+
+WARM_UP_SECONDS = 200
+"""How long Prometheus scrapes the healthy cluster before the first step."""
+
+
+class PagingPlay:
+    """One run of a history. ``report`` receives a line for each step, and at the end for each alert."""
+
+    def __init__(self, history: History, report: Callable[[str], object] = lambda _: None) -> None:
+        self._history = history
+        self._report = report
+        self._monitoring = Monitoring(history)
+
+    @property
+    def seconds(self) -> float:
+        """The simulated time since the history began."""
+        return self._monitoring.seconds
+
+    def run(self) -> Outcome:
+        """Return the outcome of the history. It has recovered if no alert fires at the end."""
+        with self._monitoring.watched:
+            self._take_steps()
+        last = self._monitoring.watched.minute
+        timeline = self._monitoring.scrapes.alerts(last, shipped_rules([RULES, JOB_RULES]))
+        for span in spans(timeline):
+            self._report(f"  minute {span.first} to {span.last}: {describe(span.labels)}")
+        try:
+            for number in range(1, last + 1):
+                check_promises(Minute(number, self._history, self._monitoring.facts, timeline))
+        except Violation as violation:
+            return Outcome(self.seconds, violation, has_recovered=False)
+        return Outcome(self.seconds, None, has_recovered=last not in timeline)
+
+    def _take_steps(self) -> None:
+        monitoring = self._monitoring
+        monitoring.pass_time(WARM_UP_SECONDS)
+        for step in self._history.steps:
+            self._report(str(step))
+            take_step(monitoring, step)
+            monitoring.pass_time(step.wait)
+        self._report("all faults end")
+        end_all_faults(monitoring)
+        monitoring.pass_time(60 * ALL_CLEAR_MINUTES + -monitoring.seconds % 60)

@@ -1,0 +1,148 @@
+"""The promises of prometheus/README.md, each with its exceptions. A promise is checked for one minute at a time."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+from tests.simulation.history import History
+from tests.simulation.invariants.violation import Violation
+from tests.simulation.paging.actions import CLOCK_ERROR_MINUTES
+from tests.simulation.paging.monitoring import Fact
+from tests.simulation.prometheus import Timeline
+from tests.simulation.scrapes import describe
+
+PAGE_MINUTES = 6
+"""The documented five minutes until a critical alert, and one more for a scrape every minute."""
+
+MISSING_METRICS_MINUTES = 10
+"""The time until the rules report that Prometheus drops the metrics of alerts."""
+
+ALL_CLEAR_MINUTES = 8
+"""The time after a repair in which a new exporter ends the alerts of its predecessors."""
+
+
+@dataclass(frozen=True)
+class Minute:
+    """One evaluation of the rules, and all that came before."""
+
+    number: int
+    history: History
+    facts: Mapping[int, Sequence[set[Fact]]]
+    timeline: Timeline
+
+    def firing(self, minutes_ago: int = 0, **labels: str) -> set[str]:
+        """Return the alerts that have these labels."""
+        alerts = self.timeline.get(self.number - minutes_ago, ())
+        return {describe(alert) for alert in alerts if labels.items() <= alert.items()}
+
+    def moments(self, minutes: int) -> list[set[Fact]]:
+        """Return the facts of each moment in the last minutes. Nothing is true before the history."""
+        recent = range(self.number - minutes + 1, self.number + 1)
+        return [moment for minute in recent for moment in self.facts.get(minute) or [set()]]
+
+    def always(self, fact: Fact, minutes: int) -> bool:
+        return all(fact in moment for moment in self.moments(minutes))
+
+    def ever(self, fact: Fact, minutes: int) -> bool:
+        return any(fact in moment for moment in self.moments(minutes))
+
+    def had_outage(self, minutes: int) -> bool:
+        """Return whether a quorum was missing for longer than an election."""
+        return any(Fact.NO_QUORUM in first & second for first, second in pairwise(self.moments(minutes)))
+
+    @property
+    def may_be_cleared_late(self) -> bool:
+        """Whether an exporter's clock was ahead. Its alerts then last until the right clocks have caught up."""
+        return self.ever(Fact.WRONG_CLOCK, CLOCK_ERROR_MINUTES + ALL_CLEAR_MINUTES)
+
+
+def find_missing_page(minute: Minute) -> str:
+    """Promise 1: while a region has no quorum, a critical alert fires."""
+    if not minute.always(Fact.NO_QUORUM, PAGE_MINUTES) or minute.firing(severity="critical"):
+        return ""
+    if minute.ever(Fact.DROPPED_METRICS, MISSING_METRICS_MINUTES):
+        return ""  # Promise 3 covers that.
+    has_ended = any(minute.firing(ago, alertname="NomadExporterDown") for ago in range(1, PAGE_MINUTES))
+    if has_ended:
+        return ""  # The exporter is back, and has yet to judge.
+    if minute.history.layout == "one agent" and minute.ever(Fact.NEW_NAME, 1):
+        return ""  # Neither the exporter nor Prometheus knows that the only agent is a server.
+    return "no critical alert fires"
+
+
+def find_false_all_clear(minute: Minute) -> str:
+    """Promise 1: ``NomadQuorumLost`` does not end before the repair, unless another name or fault takes over."""
+    ended = minute.firing(1, alertname="NomadQuorumLost") - minute.firing(alertname="NomadQuorumLost")
+    if not ended or not minute.always(Fact.NO_QUORUM, PAGE_MINUTES):
+        return ""
+    if minute.ever(Fact.NEW_NAME, 1) or minute.always(Fact.NO_EXPORTER, PAGE_MINUTES):
+        return ""
+    if minute.ever(Fact.DROPPED_METRICS, 1):
+        return ""
+    return f"{', '.join(ended)} has ended"
+
+
+def find_needless_page(minute: Minute) -> str:
+    """Promise 2: planned changes page nobody, and neither does the loss of a minority of the servers."""
+    pages = minute.firing(severity="critical")
+    if minute.ever(Fact.DEAD_SEED, ALL_CLEAR_MINUTES):
+        pages -= minute.firing(alertname="NomadDiscoveryFailing")  # A new exporter then monitors nothing.
+    if not pages or minute.had_outage(ALL_CLEAR_MINUTES):
+        return ""
+    if minute.ever(Fact.WRONG_ADDRESS, ALL_CLEAR_MINUTES) or minute.ever(Fact.DROPPED_METRICS, ALL_CLEAR_MINUTES):
+        return ""
+    lacking = [moment for moment in minute.moments(ALL_CLEAR_MINUTES) if Fact.NO_EXPORTER in moment]
+    if len(lacking) > 8:
+        return ""  # No exporter has run for more than two minutes.
+    if minute.may_be_cleared_late and pages <= minute.firing(1):
+        return ""
+    return f"{', '.join(sorted(pages))} fires"
+
+
+def find_unnoticed_filter(minute: Minute) -> str:
+    """Promise 3: a Prometheus that drops the metrics of alerts says so."""
+    if not minute.always(Fact.DROPPED_METRICS, MISSING_METRICS_MINUTES):
+        return ""
+    if minute.ever(Fact.NO_EXPORTER, MISSING_METRICS_MINUTES) or minute.firing(alertname="NomadExporterStalled"):
+        return ""
+    return "NomadExporterStalled does not fire"
+
+
+def find_hidden_job(minute: Minute) -> str:
+    """Promise 3: a wrong clock hides no later fault."""
+    if not minute.always(Fact.BROKEN_JOB, PAGE_MINUTES) or not minute.always(Fact.QUORUM, PAGE_MINUTES):
+        return ""
+    if any(minute.ever(fact, PAGE_MINUTES) for fact in (Fact.NO_EXPORTER, Fact.WRONG_ADDRESS, Fact.DROPPED_METRICS)):
+        return ""
+    if minute.firing(nomad_job="payments") or minute.firing(severity="critical"):
+        return ""
+    return "the job has no alert"
+
+
+def find_leftover(minute: Minute) -> str:
+    """At the end of a history, all is repaired, and no alert is left. Only elections count for half an hour."""
+    left = minute.firing() - minute.firing(alertname="NomadLeaderFlapping")
+    if minute.number < max(minute.facts) or minute.may_be_cleared_late or not left:
+        return ""
+    return f"{', '.join(sorted(left))} still fires"
+
+
+PROMISES: Mapping[str, Callable[[Minute], str]] = {
+    "outage without a page": find_missing_page,
+    "false all-clear": find_false_all_clear,
+    "page without an outage": find_needless_page,
+    "unnoticed filter": find_unnoticed_filter,
+    "hidden fault": find_hidden_job,
+    "alert after the repair": find_leftover,
+}
+"""Each function returns the evidence against its promise, or an empty text."""
+
+
+def check_promises(minute: Minute) -> None:
+    """Raise Violation if the alerts of a minute break a promise."""
+    for name, find_evidence in PROMISES.items():
+        evidence = find_evidence(minute)
+        if evidence:
+            raise Violation(name, f"{evidence} in minute {minute.number}")
