@@ -1674,8 +1674,9 @@ groups:
             label_replace(nomad_problem_start_timestamp_seconds{kind="problems_unknown"}, "cause", "stalled", "", "")
             or on (job, instance) label_replace(nomad_exporter_build_info{version=~"0[.][0-5][.].*"}, "cause", "too_old", "", "")
             # Even in a healthy cluster, an exporter serves judgements two minutes after its start.
-            or on (job, instance) label_replace(nomad_exporter_build_info and nomad_exporter_build_info offset 5m, "cause", "no_metrics", "", "")
-              unless on (job, instance) (last_over_time(nomad_alert_judged_timestamp_seconds[6m]) or last_over_time(nomad_alert_due_timestamp_seconds[6m]))
+            or on (job, instance) label_replace(nomad_exporter_build_info, "cause", "no_metrics", "", "")
+              and on (job) nomad_exporter_build_info{version!~"0[.][0-5][.].*"} offset 5m
+              unless on (job) (last_over_time(nomad_alert_judged_timestamp_seconds[6m]) or last_over_time(nomad_alert_due_timestamp_seconds[6m]))
           )
 
       # No exporter of the scrape job can raise another alert.
