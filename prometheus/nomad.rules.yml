@@ -30,14 +30,16 @@ groups:
   - name: nomad-judgements
     interval: 15s
     rules:
-      # The judgements that can end an alert. The other rules look back three hours in these few series.
+      # The judgements that can end an alert. The other rules look back three hours in these few series, and read only
+      # the present value of all others.
       - record: nomad_internal:judgements:timestamp
         expr: |
           last_over_time(nomad_alert_judged_timestamp_seconds{scope!="all", topic!=""}[3m])
           and on (job, nomad_cluster, alert, scope) nomad_internal:alerts_last_due:timestamp
 
-      # For each exporter with an alert, when it has judged all that it monitors now. The other exporters of the scrape
-      # job stand in for it if its cluster was removed, or if its only agent never answered and is no longer monitored.
+      # When an exporter that has an alert has last judged all that it monitors. If the exporter is no longer a target,
+      # the time of another exporter counts in two cases: the alert's cluster was removed, or the address of its only
+      # agent was corrected.
       - record: nomad_internal:judged_all:timestamp
         expr: |
           max by (cluster, job, instance, topic) (last_over_time(nomad_alert_judged_timestamp_seconds{scope="all"}[3m]))
@@ -64,11 +66,15 @@ groups:
           last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) > 0
           # A successor or a partner has judged such alerts since.
           unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
-            max by (job, nomad_cluster, alert, scope) (last_over_time(nomad_internal:judgements:timestamp[3h]))
+            max by (job, nomad_cluster, alert, scope) (
+              nomad_alert_judged_timestamp_seconds{topic=~"servers|agents"} or last_over_time(nomad_internal:judgements:timestamp[3h])
+            )
           # The exporter has restarted with another configuration, and has judged all that it monitors now.
           unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
-            max by (cluster, job, instance, topic) (last_over_time(nomad_internal:judged_all:timestamp[3h]))
-          # A warning whose exporter is gone has been pending for no longer than a reboot.
+            max by (cluster, job, instance, topic) (
+              nomad_alert_judged_timestamp_seconds{scope="all"} or last_over_time(nomad_internal:judged_all:timestamp[3h])
+            )
+          # The warning had been pending for less than four minutes when its exporter vanished.
           unless (
             last_over_time(nomad_alert_due_timestamp_seconds{pending="true", severity="warning"}[3h])
               < 240 + min_over_time(nomad_alert_due_timestamp_seconds{pending="true"}[3h])
@@ -621,7 +627,7 @@ groups:
               # A judgement without a topic says when one job was last well. Older labels belong to an earlier fault.
               unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) + 90 < on (job, nomad_cluster, alert, scope, subject) group_left ()
                 max by (job, nomad_cluster, alert, scope, subject) (last_over_time(nomad_alert_judged_timestamp_seconds{topic=""}[3h]))
-              # The clock of that judgement may have been ahead.
+              # The exporter that has made this judgement may have had a clock that was ahead.
               or time() + 0 * (delta(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[2m]) > 0)
             )
           )
@@ -629,9 +635,14 @@ groups:
           and on (job, nomad_cluster, nomad_region, alert, severity, subject) (
             last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) > 0
             unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
-              max by (job, nomad_cluster, alert, scope) (last_over_time(nomad_internal:judgements:timestamp{topic=~"nodes|jobs"}[3h]))
+              max by (job, nomad_cluster, alert, scope) (
+                nomad_alert_judged_timestamp_seconds{topic=~"nodes|jobs"}
+                or last_over_time(nomad_internal:judgements:timestamp{topic=~"nodes|jobs"}[3h])
+              )
             unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
-              max by (cluster, job, instance, topic) (last_over_time(nomad_internal:judged_all:timestamp[3h]))
+              max by (cluster, job, instance, topic) (
+                nomad_alert_judged_timestamp_seconds{scope="all"} or last_over_time(nomad_internal:judged_all:timestamp[3h])
+              )
             unless (
               last_over_time(nomad_alert_due_timestamp_seconds{pending="true", severity="warning"}[3h])
                 < 240 + min_over_time(nomad_alert_due_timestamp_seconds{pending="true"}[3h])
@@ -1391,20 +1402,26 @@ groups:
           unless on (job, nomad_cluster) nomad_internal:removed_cluster:info
 
       # An exporter that has started during an outage does not know that its silent agents are servers. The offset lets
-      # it poll all agents. What an exporter has said against an outage counts for longer than its silent agents do.
+      # it poll all agents first. If the exporter vanishes, its silent agents expire before the last sign of a leader.
       - record: nomad_internal:unknown_servers_silent:timestamp
         expr: |
           time() * group by (job, nomad_cluster, nomad_region) (
-            nomad_internal:region_has_leader:last and on (job, nomad_cluster)
+            nomad_internal:server_seen:info and on (job, nomad_cluster, agent)
               last_over_time(nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s)
-            # Discovery finds no agent at all.
+            # Prometheus does not know the agents either. One such agent may be a client, but several need a server.
+            or on (job, nomad_cluster) count by (job, nomad_cluster, nomad_region) (
+              group by (job, nomad_cluster, nomad_region, agent) (
+                last_over_time(nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s)
+              )
+            ) > 1
+              unless on (job, nomad_cluster) (
+                last_over_time(nomad_cluster_servers[3m])
+                or max_over_time(nomad_cluster_clients{state="ready"}[3m]) > 0
+                or nomad_internal:cluster_alerts:due{alert="NomadQuorumLost"}
+              )
+            # Discovery finds no agent at all, and the predecessor has last seen no leader.
             or nomad_internal:region_has_leader:last == 0
               and on (job, nomad_cluster) nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="critical"}
-            # Prometheus knows no region either. A single agent is more likely a client, or a wrong address.
-            or count by (job, nomad_cluster, nomad_region) (group by (job, nomad_cluster, nomad_region, agent) (
-              last_over_time(nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s)
-            )) > 1
-              unless on (job, nomad_cluster) (nomad_internal:region_has_leader:last or max_over_time(nomad_cluster_clients{state="ready"}[3m]) > 0)
           )
           unless on (job, nomad_cluster, nomad_region) max_over_time(nomad_cluster_has_leader[3m]) == 1
           # An exporter has known a server of the region for long enough to raise an alert itself.
@@ -1585,28 +1602,41 @@ groups:
             nomad_cluster_state or nomad_cluster_servers or nomad_cluster_clients or nomad_exporter_discovery_agents
           )
 
-      # The clusters of the last day that have left the configuration, or have another name now.
+      # The clusters that a new exporter has left out or renamed. The new exporter may come up to ten minutes after the
+      # last old one has gone, or up to a quarter of an hour before, as in a rollout.
+      - record: nomad_internal:cluster_left_out:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster) (
+            topk by (job, nomad_cluster) (1, nomad_internal:cluster_last_seen:timestamp) > time() - 600
+            and (
+              # Another cluster of the old exporter has a new exporter.
+              nomad_internal:cluster_last_seen:timestamp and ignoring (nomad_cluster) (
+                nomad_internal:cluster_first_seen:timestamp + 60 < on (job, nomad_cluster) group_left ()
+                  max by (job, nomad_cluster) (nomad_internal:cluster_first_seen:timestamp > time() - 1200)
+                and on (job, nomad_cluster) nomad_internal:exporter_clusters:timestamp
+              )
+              # The scrape job has a new name of a cluster.
+              or nomad_internal:cluster_last_seen:timestamp and on (job, nomad_cluster)
+                min by (job, nomad_cluster) (nomad_internal:cluster_first_seen:timestamp) + 60 < on (job) group_left ()
+                  max by (job) (min by (job, nomad_cluster) (nomad_internal:cluster_first_seen:timestamp) > time() - 1200)
+            )
+            # Two minutes, so that the result is there before other rules miss the cluster after three.
+            unless on (job, nomad_cluster) last_over_time(nomad_internal:exporter_clusters:timestamp[2m])
+            # Prometheus still tries to scrape the old exporter.
+            unless on (job, instance) up == 0
+          )
+
+      # The clusters of the last day that have left the configuration.
       - record: nomad_internal:removed_cluster:info
         expr: |
           group by (job, nomad_cluster) (
-            topk by (job, nomad_cluster) (1, nomad_internal:cluster_last_seen:timestamp)
-            and (
-              # Another cluster of its last exporter is still monitored.
-              nomad_internal:cluster_last_seen:timestamp and ignoring (nomad_cluster) (
-                nomad_internal:cluster_last_seen:timestamp
-                and on (job, nomad_cluster) last_over_time(nomad_internal:exporter_clusters:timestamp[2m])
-              )
-              # A newer name has appeared since the cluster was last seen, or in a rollout of up to 15 minutes before.
-              or nomad_internal:cluster_last_seen:timestamp - 900
-                < on (job) group_left () max by (job) (nomad_internal:cluster_first_seen:timestamp)
-                and on (job, nomad_cluster) nomad_internal:cluster_first_seen:timestamp + 60
-                  < on (job) group_left () max by (job) (nomad_internal:cluster_first_seen:timestamp)
-            )
-            # This range is shorter than in the rules that would miss the cluster.
-            unless on (job, nomad_cluster) last_over_time(nomad_internal:exporter_clusters:timestamp[2m])
-            # Prometheus still tries to scrape its last exporter.
-            unless on (job, instance) max_over_time(up[3m]) == 0
+            last_over_time(nomad_internal:cluster_left_out:timestamp[1d])
+              > on (job, nomad_cluster) max by (job, nomad_cluster) (nomad_internal:cluster_last_seen:timestamp)
+            # The cluster's last exporter has run on without it.
+            or topk by (job, nomad_cluster) (1, nomad_internal:cluster_last_seen:timestamp) + 30
+              < ignoring (nomad_cluster) group_left () max without (nomad_cluster) (nomad_internal:cluster_last_seen:timestamp)
           )
+          unless on (job, nomad_cluster) last_over_time(nomad_internal:exporter_clusters:timestamp[2m])
 
       # A scrape job of the last day has no exporter, or one of its clusters has none. If the same target is in another
       # scrape job now, the scrape job was renamed.
@@ -1629,7 +1659,7 @@ groups:
           description: >-
             Until an exporter is back, no other alert about its agents or jobs can begin or end.
             First look: `systemctl status nomad-exporter` on the exporter's machine.
-            If you have removed or renamed {{ if $labels.nomad_cluster }}this cluster{{ else }}this scrape job{{ end }}, the alert ends after a day. To silence it, run
+            If you have removed or renamed {{ if $labels.nomad_cluster }}this cluster{{ else }}this scrape job{{ end }} on purpose, the alert ends after a day. To silence it, run
             `amtool silence add --alertmanager.url=http://localhost:9093 --duration=1d --comment=removed alertname=NomadExporterDown
             '{{ printf "job=%q" $labels.job | reReplaceAll `'` `'\''` }}'
             '{{ printf "nomad_cluster=%q" $labels.nomad_cluster | reReplaceAll `'` `'\''` }}'`.
@@ -1806,15 +1836,18 @@ groups:
       - record: nomad_internal:exporter_seen:info
         expr: group by (job, instance) (last_over_time(nomad_exporter_build_info[1d]))
 
-      # For each exporter and each of its clusters.
+      # This record and the next have a series for each exporter and each of its clusters.
       - record: nomad_internal:cluster_last_seen:timestamp
         expr: last_over_time(nomad_internal:exporter_clusters:timestamp[1d])
 
       - record: nomad_internal:cluster_first_seen:timestamp
-        expr: min by (job, nomad_cluster) (min_over_time(nomad_internal:exporter_clusters:timestamp[1d]))
+        expr: min_over_time(nomad_internal:exporter_clusters:timestamp[1d])
 
       - record: nomad_internal:only_agent_last_seen:timestamp
         expr: last_over_time(nomad_internal:only_agent:timestamp[1d])
+
+      - record: nomad_internal:server_seen:info
+        expr: group by (job, nomad_cluster, nomad_region, agent) (last_over_time(nomad_agent_info{role=~"server.*"}[1d]))
 
       # The regions whose servers were monitored: 0 if some exporter has last seen no leader there, and otherwise 1.
       - record: nomad_internal:region_has_leader:last

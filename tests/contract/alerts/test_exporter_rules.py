@@ -113,6 +113,21 @@ def test_new_cluster_does_not_replace_an_exporter_whose_scrapes_fail():
     assert_lasting(exporter().failing(AFTER_START) + exporter("new:9441", "lab").since(START + 1), LAST_OF_PROD | DOWN)
 
 
+def test_much_later_cluster_does_not_replace_a_vanished_exporter():
+    def lasting(instance: str, cluster: str) -> Scrapes:
+        return healthy(LISTED, 20).labelled(instance=instance).renamed("nomad_cluster", "default", cluster)
+
+    scrapes = exporter().until(START) + lasting("e2:9441", "staging") + lasting("new:9441", "lab").since(END)
+
+    assert_lasting(scrapes, LAST_OF_PROD, until=20)
+
+
+def test_exporter_that_shares_one_cluster_does_not_replace_a_vanished_exporter():
+    scrapes = with_clusters("e1:9441", "prod", "staging").until(START) + exporter("e2:9441", "staging")
+
+    assert_lasting(scrapes, LAST_OF_PROD)
+
+
 def test_renamed_scrape_job_is_not_missed():
     assert_lasting(exporter().until(CHANGE) + exporter().since(CHANGE + 1).labelled(job="renamed"), {})
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import replace
@@ -292,6 +293,25 @@ def test_agent_that_never_responded_does_not_turn_the_loss_of_the_exporter_into_
     scrapes = observe(LISTED, 6, killed(S3), start=0)
 
     assert {alert for alert in alerts_of(scrapes, 15) if "critical" in alert} == {"NomadExporterDown critical"}
+
+
+def test_rules_that_were_just_loaded_raise_nothing_that_is_over():
+    setups = machines(servers=3, clients=2)
+    with WatchedCluster(setups) as watched:
+        exporter = watched.start_exporter(listing(setups))
+        with killed(S2, S3)(watched):
+            watched.watch(START)
+            exporter.stop()
+        with killed("c1", "c2")(watched):
+            watched.watch(1)
+            exporter.start("new:9441")
+            watched.watch(4)
+    groups = json.loads(for_tests(RULES.read_text()))["groups"]
+    before_first_minute = json.dumps({"groups": [group for group in groups if group["name"] != "nomad-history"]})
+
+    alerts = exporter.scrapes.alerts(rules=[before_first_minute])[watched.minute]
+
+    assert [describe(alert) for alert in alerts if alert.get("nomad_fault") == "servers"] == []
 
 
 def test_client_that_does_not_return_after_a_reboot_pages_nobody():

@@ -32,7 +32,7 @@ class Fact(Enum):
     DROPPED_METRICS = auto()
     BROKEN_JOB = auto()
     NEW_NAME = auto()
-    """No exporter has seen a quorum under the present name of the cluster."""
+    """No exporter has seen a quorum under the present names of the cluster and its agents."""
 
 
 @dataclass(frozen=True)
@@ -66,7 +66,7 @@ class Monitoring:
         self.exporters: list[WatchedExporter] = []
         self.running: dict[str, WatchedExporter] = {}
         self._addresses = (f"pod-{number}:9441" for number in count(1))
-        self._names_with_quorum: set[str] = set()
+        self._names_with_quorum: set[tuple[str, str]] = set()
         for place in self.places:
             self.start_pod(place)
 
@@ -111,8 +111,9 @@ class Monitoring:
 
     def _find_facts(self) -> set[Fact]:
         has_quorum = self.watched.datacenter.leader() is not None
+        names = (self.settings.cluster, self.settings.agent_prefix)
         if has_quorum and self.running and not self.settings.has_wrong_address:
-            self._names_with_quorum.add(self.settings.cluster)
+            self._names_with_quorum.add(names)
         is_true = {
             Fact.QUORUM: has_quorum,
             Fact.NO_QUORUM: not has_quorum,
@@ -120,7 +121,7 @@ class Monitoring:
             Fact.WRONG_ADDRESS: self.settings.has_wrong_address,
             Fact.DEAD_SEED: not self.cluster.world.agents["s1.global"].is_running,
             Fact.WRONG_CLOCK: any(exporter.clock_ahead for exporter in self.running.values()),
-            Fact.NEW_NAME: self.settings.cluster not in self._names_with_quorum,
+            Fact.NEW_NAME: self.settings.has_wrong_address or names not in self._names_with_quorum,
         }
         return self.lasting | {fact for fact in is_true if is_true[fact]}
 
