@@ -1408,6 +1408,8 @@ groups:
           time() * group by (job, nomad_cluster, nomad_region) (
             nomad_internal:server_seen:info and on (job, nomad_cluster, agent)
               last_over_time(nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s)
+              # The configuration names their role, but not their region.
+              unless on (job, nomad_cluster) last_over_time(nomad_cluster_servers{nomad_region="unknown"}[3m])
             # Prometheus does not know the agents either. One such agent may be a client, but several need a server.
             or on (job, nomad_cluster) count by (job, nomad_cluster, nomad_region) (
               group by (job, nomad_cluster, nomad_region, agent) (
@@ -1704,16 +1706,17 @@ groups:
             label_replace(nomad_problem_start_timestamp_seconds{kind="problems_unknown"}, "cause", "stalled", "", "")
             or on (job, instance) label_replace(nomad_exporter_build_info{version=~"0[.][0-5][.].*"}, "cause", "too_old", "", "")
             # Even in a healthy cluster, an exporter serves judgements two minutes after its start.
-            or on (job, instance) label_replace(nomad_exporter_build_info, "cause", "no_metrics", "", "")
-              and on (job) nomad_exporter_build_info{version!~"0[.][0-5][.].*"} offset 5m
-              unless on (job) (last_over_time(nomad_alert_judged_timestamp_seconds[6m]) or last_over_time(nomad_alert_due_timestamp_seconds[6m]))
+            or on (job, instance) label_replace(last_over_time(nomad_exporter_build_info[3m]), "cause", "no_metrics", "", "")
+              and on (job) last_over_time(nomad_exporter_build_info{version!~"0[.][0-5][.].*"}[3m] offset 5m)
+              unless on (job) (last_over_time(nomad_alert_judged_timestamp_seconds[8m]) or last_over_time(nomad_alert_due_timestamp_seconds[8m]))
           )
 
       # No exporter of the scrape job can raise another alert.
       - alert: NomadExporterStalled
         expr: |
           sum by (job) (nomad:exporter_agents_stalled:count) >= count by (job) (last_over_time(nomad_agent_live[3m]))
-          or count by (job) (nomad_internal:exporter_without_alerts:info) >= count by (job) (nomad_exporter_build_info)
+          or count by (job) (nomad_internal:exporter_without_alerts:info)
+            unless on (job) (nomad_exporter_build_info unless on (job, instance) nomad_internal:exporter_without_alerts:info)
         for: 2m
         labels:
           severity: critical

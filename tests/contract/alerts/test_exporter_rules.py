@@ -186,7 +186,7 @@ def test_prometheus_that_drops_the_metrics_of_alerts_pages_while_the_cluster_is_
 
 
 def test_new_pod_does_not_end_the_page_about_dropped_metrics():
-    scrapes = (exporter().until(10) + exporter("new:9441").since(11)).without("nomad_alert_")
+    scrapes = (exporter().until(8) + exporter("new:9441").since(11)).without("nomad_alert_")
 
     assert alerts_of(scrapes)["NomadExporterStalled critical"].last == END
 

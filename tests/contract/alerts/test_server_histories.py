@@ -289,6 +289,17 @@ def test_silent_agents_without_a_role_or_a_past_page_if_they_are_several(servers
     assert all("default/" not in texts["summary"] for _, texts in scrapes.texts(["NomadAgentNotLive"], 5))
 
 
+@full
+def test_servers_with_a_role_but_no_region_are_one_lost_quorum_after_a_reboot(watched):
+    exporter = watched.start_exporter(listing(LISTED.setups, role="server"))
+    watched.watch(START)
+    with killed(*SERVERS)(watched):
+        exporter.start()
+        watched.watch(7)
+
+    assert len([alert for alert in alerts_of(exporter.scrapes) if "NomadQuorumLost" in alert]) == 1
+
+
 def test_agent_that_never_responded_does_not_turn_the_loss_of_the_exporter_into_a_lost_quorum():
     scrapes = observe(LISTED, 6, killed(S3), start=0)
 

@@ -120,12 +120,14 @@ def _change(monitoring: Monitoring, deploy: Callable[[Monitoring], None], **sett
     deploy(monitoring)
 
 
-def rename_cluster(monitoring: Monitoring) -> None:
-    _change(monitoring, roll_pods, cluster=f"prod-{monitoring.seconds}")
+def rename_cluster(monitoring: Monitoring, deploy: Callable[[Monitoring], None] = roll_pods) -> None:
+    if not monitoring.running:
+        monitoring.lasting.add(Fact.RENAMED_WHILE_LOST)
+    _change(monitoring, deploy, cluster=f"prod-{monitoring.seconds}")
 
 
 def rename_cluster_in_place(monitoring: Monitoring) -> None:
-    _change(monitoring, restart_exporters, cluster=f"prod-{monitoring.seconds}")
+    rename_cluster(monitoring, restart_exporters)
 
 
 def rename_agents(monitoring: Monitoring) -> None:

@@ -16,7 +16,7 @@ from tests.simulation.watched import Document, WatchedCluster, WatchedExporter, 
 ON_SERVERS = ("one agent", "sidecars", "beside server")
 """The layouts in which each server has an exporter on its machine."""
 
-_STEP_SECONDS = 15
+MOMENT_SECONDS = 15
 """How often the truth is noted. An election is shorter."""
 
 
@@ -31,6 +31,9 @@ class Fact(Enum):
     WRONG_CLOCK = auto()
     DROPPED_METRICS = auto()
     BROKEN_JOB = auto()
+    RENAMED_WHILE_LOST = auto()
+    """The cluster got another name while no exporter ran."""
+
     NEW_NAME = auto()
     """No exporter has seen a quorum under the present names of the cluster and its agents."""
 
@@ -106,7 +109,7 @@ class Monitoring:
         for _ in range(round(seconds)):
             self.watched.watch(1 / 60)
             self.seconds += 1
-            if self.seconds % _STEP_SECONDS == 0:
+            if self.seconds % MOMENT_SECONDS == 0:
                 self.facts[(self.seconds + 59) // 60].append(self._find_facts())
 
     def _find_facts(self) -> set[Fact]:

@@ -9,15 +9,18 @@ from itertools import pairwise
 from tests.simulation.history import History
 from tests.simulation.invariants.violation import Violation
 from tests.simulation.paging.actions import CLOCK_ERROR_MINUTES
-from tests.simulation.paging.monitoring import Fact
+from tests.simulation.paging.monitoring import MOMENT_SECONDS, Fact
 from tests.simulation.prometheus import Timeline
 from tests.simulation.scrapes import describe
 
 PAGE_MINUTES = 6
 """The documented five minutes until a critical alert, and one more for a scrape every minute."""
 
-MISSING_METRICS_MINUTES = 10
+MISSING_METRICS_MINUTES = 11
 """The time until the rules report that Prometheus drops the metrics of alerts."""
+
+ABSENCE_SECONDS = 180
+"""How long all exporters may be away without a critical alert."""
 
 ALL_CLEAR_MINUTES = 8
 """The time after a repair in which a new exporter ends the alerts of its predecessors."""
@@ -48,9 +51,19 @@ class Minute:
     def ever(self, fact: Fact, minutes: int) -> bool:
         return any(fact in moment for moment in self.moments(minutes))
 
+    def seconds_with(self, fact: Fact, minutes: int) -> int:
+        return MOMENT_SECONDS * sum(fact in moment for moment in self.moments(minutes))
+
     def had_outage(self, minutes: int) -> bool:
         """Return whether a quorum was missing for longer than an election."""
         return any(Fact.NO_QUORUM in first & second for first, second in pairwise(self.moments(minutes)))
+
+    @property
+    def unexcused(self) -> set[str]:
+        """The alerts that fire, except for a lost exporter whose cluster has returned under another name."""
+        if self.ever(Fact.RENAMED_WHILE_LOST, 1):
+            return self.firing() - self.firing(alertname="NomadExporterDown")
+        return self.firing()
 
     @property
     def may_be_cleared_late(self) -> bool:
@@ -77,25 +90,26 @@ def find_false_all_clear(minute: Minute) -> str:
     ended = minute.firing(1, alertname="NomadQuorumLost") - minute.firing(alertname="NomadQuorumLost")
     if not ended or not minute.always(Fact.NO_QUORUM, PAGE_MINUTES):
         return ""
-    if minute.ever(Fact.NEW_NAME, 1) or minute.always(Fact.NO_EXPORTER, PAGE_MINUTES):
-        return ""
-    if minute.ever(Fact.DROPPED_METRICS, 1):
-        return ""
+    if minute.ever(Fact.NEW_NAME, 1):
+        return ""  # The alert has other labels now.
+    if minute.always(Fact.NO_EXPORTER, PAGE_MINUTES) or minute.ever(Fact.DROPPED_METRICS, 1):
+        return ""  # An alert about the exporter takes over.
+    if minute.history.layout == "listed with roles" and minute.firing(alertname="NomadQuorumLost"):
+        return ""  # A new exporter has raised the same alert for the region unknown.
     return f"{', '.join(ended)} has ended"
 
 
 def find_needless_page(minute: Minute) -> str:
     """Promise 2: planned changes page nobody, and neither does the loss of a minority of the servers."""
-    pages = minute.firing(severity="critical")
+    pages = minute.firing(severity="critical") & minute.unexcused
     if minute.ever(Fact.DEAD_SEED, ALL_CLEAR_MINUTES):
         pages -= minute.firing(alertname="NomadDiscoveryFailing")  # A new exporter then monitors nothing.
     if not pages or minute.had_outage(ALL_CLEAR_MINUTES):
         return ""
     if minute.ever(Fact.WRONG_ADDRESS, ALL_CLEAR_MINUTES) or minute.ever(Fact.DROPPED_METRICS, ALL_CLEAR_MINUTES):
+        return ""  # These are faults, and no planned changes.
+    if minute.seconds_with(Fact.NO_EXPORTER, ALL_CLEAR_MINUTES) > ABSENCE_SECONDS:
         return ""
-    lacking = [moment for moment in minute.moments(ALL_CLEAR_MINUTES) if Fact.NO_EXPORTER in moment]
-    if len(lacking) > 8:
-        return ""  # No exporter has run for more than two minutes.
     if minute.may_be_cleared_late and pages <= minute.firing(1):
         return ""
     return f"{', '.join(sorted(pages))} fires"
@@ -123,7 +137,7 @@ def find_hidden_job(minute: Minute) -> str:
 
 def find_leftover(minute: Minute) -> str:
     """At the end of a history, all is repaired, and no alert is left. Only elections count for half an hour."""
-    left = minute.firing() - minute.firing(alertname="NomadLeaderFlapping")
+    left = minute.unexcused - minute.firing(alertname="NomadLeaderFlapping")
     if minute.number < max(minute.facts) or minute.may_be_cleared_late or not left:
         return ""
     return f"{', '.join(sorted(left))} still fires"
