@@ -90,8 +90,8 @@ groups:
           max by (job, nomad_cluster, nomad_region, alert, scope) (nomad_internal:alerts_last_due:timestamp)
           < on (job, nomad_cluster, alert, scope) group_left () 90 + max by (job, nomad_cluster, alert, scope) (
             last_over_time(nomad_internal:judgements:timestamp{scope=~"region.+"}[3h])
-            unless last_over_time(nomad_internal:judgements:timestamp[3h]) <= on (job, instance, nomad_cluster, alert, scope) group_left ()
-              max by (job, instance, nomad_cluster, alert, scope) (nomad_internal:alerts_last_due:timestamp)
+            unless last_over_time(nomad_internal:judgements:timestamp[3h]) <= on (job, instance, nomad_cluster, alert) group_left ()
+              max by (job, instance, nomad_cluster, alert) (nomad_internal:alerts_last_due:timestamp)
           )
           unless on (job, nomad_cluster, nomad_region, alert) last_over_time(nomad_alert_due_timestamp_seconds[2m]) > 0
           unless on (job, nomad_cluster, alert) last_over_time(nomad_alert_judged_timestamp_seconds{scope=~"region.+"}[2m])

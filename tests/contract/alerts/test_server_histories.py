@@ -300,6 +300,19 @@ def test_servers_with_a_role_but_no_region_are_one_lost_quorum_after_a_reboot(wa
     assert len([alert for alert in alerts_of(exporter.scrapes) if "NomadQuorumLost" in alert]) == 1
 
 
+@full
+def test_second_restart_in_an_outage_does_not_end_the_alert_about_a_dead_server(watched, exporter):
+    with killed(S2, S3)(watched):
+        watched.watch(5)
+        exporter.start("new:9441")
+        watched.watch(6)
+        watched.cluster.kill(S1)
+        exporter.start()
+        watched.watch(6)
+
+    assert alerts_of(exporter.scrapes)[S3_IS_DEAD].last == watched.minute
+
+
 def test_agent_that_never_responded_does_not_turn_the_loss_of_the_exporter_into_a_lost_quorum():
     scrapes = observe(LISTED, 6, killed(S3), start=0)
 
