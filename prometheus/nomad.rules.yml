@@ -1613,13 +1613,13 @@ groups:
             and (
               # Another cluster of the old exporter has a new exporter.
               nomad_internal:cluster_last_seen:timestamp and ignoring (nomad_cluster) (
-                nomad_internal:cluster_first_seen:timestamp + 60 < on (job, nomad_cluster) group_left ()
+                nomad_internal:cluster_first_seen:timestamp < on (job, nomad_cluster) group_left ()
                   max by (job, nomad_cluster) (nomad_internal:cluster_first_seen:timestamp > time() - 1200)
                 and on (job, nomad_cluster) nomad_internal:exporter_clusters:timestamp
               )
               # The scrape job has a new name of a cluster.
               or nomad_internal:cluster_last_seen:timestamp and on (job, nomad_cluster)
-                min by (job, nomad_cluster) (nomad_internal:cluster_first_seen:timestamp) + 60 < on (job) group_left ()
+                min by (job, nomad_cluster) (nomad_internal:cluster_first_seen:timestamp) < on (job) group_left ()
                   max by (job) (min by (job, nomad_cluster) (nomad_internal:cluster_first_seen:timestamp) > time() - 1200)
             )
             # Two minutes, so that the result is there before other rules miss the cluster after three.

@@ -43,6 +43,7 @@ RARE_REGRESSIONS = {
     "new names for the agents of sidecars, and then for their cluster": History(
         layout="sidecars", steps=(Step("rename_agents", wait=400), Step("rename_cluster_in_place", wait=400))
     ),
+    "name that is corrected at once": History(steps=(Step("rename_cluster"), Step("rename_cluster"))),
     "new name in an outage": History(
         servers=5,
         steps=(Step("kill_majority", wait=130), Step("roll_pods", wait=400), Step("rename_cluster", wait=400)),

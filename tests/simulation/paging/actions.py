@@ -124,6 +124,7 @@ def rename_cluster(monitoring: Monitoring, deploy: Callable[[Monitoring], None] 
     if not monitoring.running:
         monitoring.lasting.add(Fact.RENAMED_WHILE_LOST)
     _change(monitoring, deploy, cluster=f"prod-{monitoring.seconds}")
+    monitoring.pass_time(60)  # If two names appear in one scrape, the rules cannot tell which is the newer.
 
 
 def rename_cluster_in_place(monitoring: Monitoring) -> None:
