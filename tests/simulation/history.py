@@ -19,9 +19,9 @@ server, the exporter has the name s1 and discovers only servers. Its seed is s1,
 PagingLayout = Literal[
     "one agent", "listed", "listed with roles", "server seed", "pair", "listed pair", "sidecars", "beside server"
 ]
-"""The layouts of the histories about alerts. A sidecar monitors only its own server.
+"""The layouts of the histories about alerts.
 
-In these histories, each server has an exporter ``beside`` it.
+With ``sidecars`` and ``beside server``, each server has an exporter. A sidecar monitors only its own server.
 """
 
 

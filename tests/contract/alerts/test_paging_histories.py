@@ -23,7 +23,6 @@ REGRESSIONS = {
     "wrong address of the only agent": History(
         layout="one agent", steps=(Step("break_address", wait=400), Step("correct_address"))
     ),
-    "sidecars that die with most servers": History(layout="sidecars", steps=(Step("lose_most_machines", wait=400),)),
     "job that fails again after a fast clock": History(
         layout="server seed",
         servers=1,

@@ -338,6 +338,19 @@ def test_rules_that_were_just_loaded_raise_nothing_that_is_over():
     assert [describe(alert) for alert in alerts if alert.get("nomad_fault") == "servers"] == []
 
 
+def test_sidecar_that_survives_most_servers_and_their_sidecars_raises_the_lost_quorum(watched):
+    survivor, *others = (watched.start_exporter(listing([each]), each.name) for each in watched.setups)
+    watched.watch(START)
+    for sidecar in others:
+        sidecar.stop(is_target=False)
+    with killed(S2, S3)(watched):
+        watched.watch(5)
+
+    alerts = alerts_of(sum((sidecar.scrapes for sidecar in others), survivor.scrapes))
+
+    assert alerts[QUORUM_LOST].first <= START + 4
+
+
 def test_client_that_does_not_return_after_a_reboot_pages_nobody():
     with WatchedCluster(machines(servers=1, clients=1)) as watched:
         on_server, on_client = (watched.start_exporter(listing([each]), each.name) for each in watched.setups)

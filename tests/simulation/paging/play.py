@@ -55,4 +55,5 @@ class PagingPlay:
             monitoring.pass_time(step.wait)
         self._report("all faults end")
         end_all_faults(monitoring)
-        monitoring.pass_time(60 * ALL_CLEAR_MINUTES + -monitoring.seconds % 60)
+        until_next_scrape = -monitoring.seconds % 60
+        monitoring.pass_time(until_next_scrape + 60 * ALL_CLEAR_MINUTES)
