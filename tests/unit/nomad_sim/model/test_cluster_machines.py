@@ -25,11 +25,14 @@ def voter_addresses(cluster: Cluster) -> dict[str, str]:
     return {peer.id: peer.address for peer in configuration.peers if configuration.is_voter(peer.id)}
 
 
-def test_moved_server_stays_a_voter_at_its_new_address() -> None:
+def test_moved_server_loses_its_vote_and_gets_it_back_at_its_new_address() -> None:
     cluster, old = cluster_with_dead_follower()
     cluster.start(old.member, replace(old, host="127.0.1.9"))
-    pass_time(cluster, 3)
 
+    pass_time(cluster, 3)
+    assert old.id not in voter_addresses(cluster)
+
+    pass_time(cluster, 40)
     assert voter_addresses(cluster)[old.id] == "127.0.1.9:4647"
 
 
