@@ -28,8 +28,9 @@ A monitored agent that has not answered as a server has no view. Two words descr
 
 Missing and doubtful answers count as follows:
 
-- A server that knows no leader is unknown, because an election may be in progress. What it reports about other servers
-  in gossip is ignored. A server is also unknown if agents with different IDs answer at its address in turn.
+- A server that knows no leader is unknown, because an election may be in progress. Its gossip counts only if no server
+  has a leader, and the gossip shows that the quorum is lost.
+- A server is also unknown if agents with different IDs answer at its address in turn.
 - A server that was away may have returned as a non-voter. It is unknown while its answer to ``self`` is outdated, as
   ``agents/outdated.py`` defines.
 - Autopilot's report is no longer valid if its last contact with a server has not changed after 5 seconds.

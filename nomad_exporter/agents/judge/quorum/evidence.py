@@ -10,10 +10,10 @@ from collections.abc import Collection, Mapping, Sequence
 from enum import StrEnum
 
 from nomad_exporter.agents.judge.quorum.count import Evidence, EvidenceSource, quorum_size
-from nomad_exporter.agents.judge.quorum.lookup import ServerLookup
+from nomad_exporter.agents.judge.quorum.lookup import ServerLookup, keys_of
 from nomad_exporter.agents.judge.quorum.view import View
 from nomad_exporter.agents.judge.thresholds import Thresholds
-from nomad_exporter.nomad.models import RaftServer, member_keys, server_key
+from nomad_exporter.nomad.models import RaftServer, server_key
 
 MISSING_EVIDENCE: Mapping[EvidenceSource, str] = {
     EvidenceSource.GOSSIP: "no server reports its members",
@@ -155,22 +155,23 @@ def find_lost(
     A voter that has a view is judged by the exporter's polls. Any other voter is also judged by gossip.
     """
     lost_by_polls = {}
-    lost_in_gossip = {}
-    may_be_new = authoritative.stable_since is None
     for voter in authoritative.voters:
         polled_loss = _find_loss_by_polls(voter, leader, lookup, thresholds)
         if polled_loss:
             lost_by_polls[voter] = polled_loss
-        gossip_loss = _find_loss_in_gossip(voter, lookup, may_be_new)
-        if gossip_loss:
-            lost_in_gossip[voter] = gossip_loss
 
     if not lookup.witnesses:
-        # A server without a leader may itself be cut off. So its gossip counts only to explain the missing leader.
+        # A server without a leader may itself be cut off. So believe its gossip only if that shows a lost quorum.
         lost = lost_by_polls | _find_given_up(authoritative, lookup)
         return lost_by_polls if _leaves_quorum(authoritative, lost) else lost
+
+    lost = dict(lost_by_polls)
+    may_be_new = authoritative.stable_since is None
+    for voter in authoritative.voters:
+        gossip_loss = _find_loss_in_gossip(voter, lookup, may_be_new)
+        if gossip_loss:
+            lost[voter] = gossip_loss
     # The gossip comes from servers that reach their leader, so a quorum exists. Gossip that denies this is old.
-    lost = lost_by_polls | lost_in_gossip
     return lost if _leaves_quorum(authoritative, lost) else lost_by_polls
 
 
@@ -183,8 +184,7 @@ def _find_given_up(leaderless: View, lookup: ServerLookup) -> dict[RaftServer, L
     """Return the voters without a view that have failed or left according to a server that has no leader."""
     if leaderless.is_unproven:
         return {}
-    members = [member for member in leaderless.members if member.status in ("failed", "left")]
-    given_up = {key for member in members for key in member_keys(member)}
+    given_up = keys_of(member for member in leaderless.members if member.status in ("failed", "left"))
     voters = [voter for voter in leaderless.voters if server_key(voter) in given_up and not lookup.views_of(voter)]
     return dict.fromkeys(voters, Loss.UNRESPONSIVE)
 

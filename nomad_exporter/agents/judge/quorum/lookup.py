@@ -83,8 +83,8 @@ def build_lookup(group: RaftGroup, has_unidentified: bool, unseen: Iterable[Unse
     for witness in witnesses:
         if witness.gossip:
             members = witness.gossip.members
-            alive.append(_keys_of(member for member in members if member.status == "alive"))
-            present.append(_keys_of(member for member in members if member.status != "left"))
+            alive.append(keys_of(member for member in members if member.status == "alive"))
+            present.append(keys_of(member for member in members if member.status != "left"))
         if witness.autopilot:
             healthy_ids, unhealthy_ids = _split_by_health(witness.autopilot)
             autopilot_healthy.append(healthy_ids)
@@ -134,7 +134,8 @@ def _own_keys(view: View) -> Sequence[ServerKey]:
     return member_keys(member)
 
 
-def _keys_of(members: Iterable[Member]) -> frozenset[ServerKey]:
+def keys_of(members: Iterable[Member]) -> frozenset[ServerKey]:
+    """Return all keys that can identify these members in a Raft configuration."""
     return frozenset(key for member in members for key in member_keys(member))
 
 
