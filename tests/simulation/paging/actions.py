@@ -140,7 +140,7 @@ def correct_address(monitoring: Monitoring) -> None:
 
 
 def upgrade(monitoring: Monitoring) -> None:
-    """Call all exporters so far an earlier release, and restart them."""
+    """Relabel all earlier scrapes with the version 0.6.0, and restart the exporters."""
     for exporter in monitoring.exporters:
         exporter.scrapes = exporter.scrapes.renamed("version", __version__, "0.6.0")
     restart_exporters(monitoring)

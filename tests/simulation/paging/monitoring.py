@@ -10,6 +10,7 @@ from itertools import count
 
 from nomad_sim.setup import Setup
 from tests.simulation.history import History
+from tests.simulation.machines import address_of
 from tests.simulation.scrapes import Scrapes
 from tests.simulation.watched import Document, WatchedCluster, WatchedExporter, discovering, listing, machines
 
@@ -23,7 +24,6 @@ MOMENT_SECONDS = 15
 class Fact(Enum):
     """What can be true at a moment."""
 
-    QUORUM = auto()
     NO_QUORUM = auto()
     NO_EXPORTER = auto()
     WRONG_ADDRESS = auto()
@@ -62,7 +62,7 @@ class Monitoring:
         self.has_jobs = self.layout in ("server seed", "pair") and history.clients > 0
         self.settings = Settings()
         self.lasting: set[Fact] = set()
-        """The faults that only a step begins and ends."""
+        """The facts that a step has set, because they cannot be read from the cluster or the exporters."""
         self.facts: defaultdict[int, list[set[Fact]]] = defaultdict(list)
         """The facts of each moment, by the minute of the next scrape."""
         self.seconds = 0
@@ -118,7 +118,6 @@ class Monitoring:
         if has_quorum and self.running and not self.settings.has_wrong_address:
             self._names_with_quorum.add(names)
         is_true = {
-            Fact.QUORUM: has_quorum,
             Fact.NO_QUORUM: not has_quorum,
             Fact.NO_EXPORTER: not self.running,
             Fact.WRONG_ADDRESS: self.settings.has_wrong_address,
@@ -141,7 +140,7 @@ class Monitoring:
 
     def _seed(self, server: str) -> Document:
         setup = self._as_configured(self.servers[server])
-        return {"address": f"http://{setup.host}:{setup.http}"}
+        return {"address": f"http://{address_of(setup)}"}
 
     def _as_configured(self, setup: Setup) -> Setup:
         if self.settings.has_wrong_address:

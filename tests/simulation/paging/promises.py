@@ -60,7 +60,7 @@ class Minute:
 
     @property
     def unexcused(self) -> set[str]:
-        """The alerts that fire, except for a lost exporter whose cluster has returned under another name."""
+        """The alerts that fire, without ``NomadExporterDown`` if the cluster was renamed while no exporter ran."""
         if self.ever(Fact.RENAMED_WHILE_LOST, 1):
             return self.firing() - self.firing(alertname="NomadExporterDown")
         return self.firing()
@@ -126,7 +126,7 @@ def find_unnoticed_filter(minute: Minute) -> str:
 
 def find_hidden_job(minute: Minute) -> str:
     """Promise 3: a wrong clock hides no later fault."""
-    if not minute.always(Fact.BROKEN_JOB, PAGE_MINUTES) or not minute.always(Fact.QUORUM, PAGE_MINUTES):
+    if not minute.always(Fact.BROKEN_JOB, PAGE_MINUTES) or minute.ever(Fact.NO_QUORUM, PAGE_MINUTES):
         return ""
     if any(minute.ever(fact, PAGE_MINUTES) for fact in (Fact.NO_EXPORTER, Fact.WRONG_ADDRESS, Fact.DROPPED_METRICS)):
         return ""
@@ -136,7 +136,10 @@ def find_hidden_job(minute: Minute) -> str:
 
 
 def find_leftover(minute: Minute) -> str:
-    """At the end of a history, all is repaired, and no alert is left. Only elections count for half an hour."""
+    """At the end of a history, all is repaired, and no alert is left.
+
+    ``NomadLeaderFlapping`` may still fire, because it counts the elections of the last half hour.
+    """
     left = minute.unexcused - minute.firing(alertname="NomadLeaderFlapping")
     if minute.number < max(minute.facts) or minute.may_be_cleared_late or not left:
         return ""
