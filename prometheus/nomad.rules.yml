@@ -21,8 +21,8 @@
 # - Let `for` be at most 2m or at least 10m. After its restart, Prometheus restores only the longer waits, and
 #   Alertmanager resolves an alert that is not sent again within four minutes.
 # - Mimir accepts at most 20 rules in a group by default.
-# - A long range reads every sample, even if the rest of the expression is empty. So read a series that a healthy
-#   exporter has through the groups nomad-judgements and nomad-history.
+# - Prometheus reads every sample of a long range, even if the rest of the expression is empty. So if a healthy exporter
+#   serves a series, read its long range once in nomad-history, or narrow it down first, as nomad-judgements does.
 #
 # The records nomad_internal:* can change in any release.
 # In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
@@ -1401,16 +1401,17 @@ groups:
           last_over_time(nomad_internal:can_compare:timestamp[3h]) - 60 unless nomad_internal:can_compare:timestamp
           unless on (job, nomad_cluster) nomad_internal:removed_cluster:info
 
-      # An exporter that has started during an outage does not know that its silent agents are servers. The offset lets
-      # it poll all agents first. If the exporter vanishes, its silent agents expire before the last sign of a leader.
+      # An exporter that has started during an outage does not know that its silent agents are servers. The offset gives
+      # the exporter time to poll all agents. The range and the offset together must be shorter than the [3m] below.
+      # Otherwise the loss of an exporter with one silent agent would look like an outage.
       - record: nomad_internal:unknown_servers_silent:timestamp
         expr: |
           time() * group by (job, nomad_cluster, nomad_region) (
             nomad_internal:server_seen:info and on (job, nomad_cluster, agent)
               last_over_time(nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s)
-              # The configuration names their role, but not their region.
+              # If the servers have a configured role but no region, the exporter raises the alert itself.
               unless on (job, nomad_cluster) last_over_time(nomad_cluster_servers{nomad_region="unknown"}[3m])
-            # Prometheus does not know the agents either. One such agent may be a client, but several need a server.
+            # Prometheus has not seen these agents either. A single agent may be a client, so require at least two.
             or on (job, nomad_cluster) count by (job, nomad_cluster, nomad_region) (
               group by (job, nomad_cluster, nomad_region, agent) (
                 last_over_time(nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s)
