@@ -61,10 +61,11 @@ def _follow_issuers(pem: bytes, trusted_cas: Sequence[bytes]) -> Iterator[x509.C
     path = [x509.load_pem_x509_certificate(pem)]
     yield path[0]
     intermediates = x509.load_pem_x509_certificates(pem)
-    while not _has_signed(path[-1], path[-1]):
+    while True:
         trusted = _parse_with_name(trusted_cas, path[-1].issuer)
         issuer = _find_issuer(path, trusted) or _find_issuer(path, intermediates)
-        if issuer is None:
+        # A root has an issuer only if another certificate has the same key, so its own signature is rarely checked.
+        if issuer is None or _has_signed(path[-1], path[-1]):
             return
         yield issuer
         path.append(issuer)

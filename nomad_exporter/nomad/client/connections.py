@@ -260,7 +260,7 @@ class Connections(HTTPAdapter):
                 raise Dropped from None
         self._track(tls_socket)
         if self.trust:
-            self.certificates = read_certificates(tls_socket, self.trust)
+            self.certificates = read_certificates(tls_socket, self.trust, self.certificates)
         return tls_socket
 
     def _track(self, sock: socket.socket) -> None:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import hashlib
 import ssl
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from nomad_exporter.base.certificates import Chain, read_chain
@@ -22,6 +23,8 @@ class Certificates:
 
     peer: Chain = ()
     own: Chain = ()
+    peer_digest: bytes = field(default=b"", compare=False)
+    """The SHA-256 of the certificates from which ``peer`` was read."""
 
     @property
     def peer_expiry(self) -> float | None:
@@ -122,13 +125,20 @@ def load_trust(tls: Tls, previous: Trust | None = None) -> Trust:
     return Trust(ssl_context, cas, own, files)
 
 
-def read_certificates(connection: ssl.SSLSocket, trust: Trust) -> Certificates:
-    """Return the certificates on which a connection depends, even if the connection was opened without verification."""
+def read_certificates(connection: ssl.SSLSocket, trust: Trust, previous: Certificates) -> Certificates:
+    """Return the certificates on which a connection depends, even if the connection was opened without verification.
+
+    Return ``previous``, the result for the last connection with the same ``trust``, if no certificate has changed.
+    That only saves reading the chain again. OpenSSL still verifies the chain in every handshake.
+    """
     leaf = connection.getpeercert(binary_form=True) or b""
     pem = "".join(_chain_of_handshake(connection)) or ssl.DER_cert_to_PEM_cert(leaf)
+    digest = hashlib.sha256(pem.encode()).digest()
+    if digest == previous.peer_digest:
+        return previous
     # OpenSSL's chain alone is not enough. It lacks the root on an unverified connection, which is all that is possible
     # after an expiry. It can also have the old certificate of a CA whose renewed certificate is trusted, too.
-    return Certificates(read_chain(pem.encode(), trust.cas), trust.own)
+    return Certificates(read_chain(pem.encode(), trust.cas), trust.own, digest)
 
 
 def _chain_of_handshake(connection: ssl.SSLSocket) -> list[str]:

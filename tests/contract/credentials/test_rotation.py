@@ -26,9 +26,11 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import SELF, Reply
 from tests.support.agents import RecordedAgent, answer, scripted
 from tests.support.answers import recorded
+from tests.support.certificates import ca_until, years_of
 from tests.support.sentences import UNVERIFIED
 from tests.support.transports import fresh_credentials
 from tests.support.waiting import PATIENCE, eventually
+from tests.support.work import work
 
 SERVER = "2.0.5/healthy/s1-follower"
 LOOPBACK = "127.0.0.1"
@@ -525,6 +527,18 @@ def test_renewed_certificate_is_read_once_the_connection_is_old(
         wire.get(SELF.path, PATIENCE)
 
         assert wire.certificates.peer_expiry == expiry.timestamp()
+
+
+def test_unchanged_chain_is_read_only_once_for_each_ca_file(files):
+    ca = ca_until(2040)
+    replace_file(files.ca, ca.cert_pem.bytes())
+    with TlsAgent(server_side(ca)) as agent, transport(agent.address, Tls(ca_file=files.ca)) as wire:
+        wire.get(SELF.path, PATIENCE)
+        assert work(lambda: wire.get(SELF.path, PATIENCE), "nomad_exporter.base.certificates") == 0
+
+        replace_file(files.ca, ca.cert_pem.bytes() + ca_until(2050, key_of=ca).cert_pem.bytes())
+        assert work(lambda: wire.get(SELF.path, PATIENCE), "nomad_exporter.base.certificates") > 0
+        assert years_of(wire.certificates.peer)[-1] == 2050
 
 
 def test_incomplete_new_pair_keeps_the_expiry_of_the_old_pair(files: Files, ca: trustme.CA) -> None:
