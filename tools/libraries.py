@@ -3,7 +3,7 @@
 Usage: python -m tools.libraries {lowest,allowed,newest} FOLDER [PYTEST ARGUMENTS]
 
 - lowest: the lower bounds of pyproject.toml. After a failure, raise the bound or support that version.
-- allowed: what ``pip install`` chooses today. After a failure, new installations are broken, so fix that first.
+- allowed: what pip chooses today without constraints. After a failure, such installations are broken.
 - newest: the newest releases, also beyond the upper bounds. After a success, those bounds can be raised.
 
 Each run creates a new virtual environment in FOLDER. This module needs only the standard library.

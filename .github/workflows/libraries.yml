@@ -1,4 +1,4 @@
-# CI tests the versions that constraints.txt pins, but users install any version that pyproject.toml allows.
+# CI tests the versions that constraints.txt pins, but without that file pip installs any that pyproject.toml allows.
 # tools/libraries.py explains the three choices, and what to do when one of them fails.
 name: Libraries
 

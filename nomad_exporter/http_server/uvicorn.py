@@ -2,7 +2,8 @@
 
 ``uvicorn.Server`` is not used. It would wake ten times a second, keep its first TLS context after a reload, and not
 count a connection before its handshake. uvicorn's manual does not describe ``HttpToolsProtocol`` and ``ServerState``,
-so ``make libraries`` tests our two calls of their constructors with the oldest and the newest version.
+so every documented installation takes its version from constraints.txt. ``make libraries`` tests our two calls of their
+constructors with the oldest and the newest version.
 """
 
 from __future__ import annotations

@@ -139,6 +139,13 @@ def test_first_screen_of_the_readme_gets_a_user_started(text: str) -> None:
     assert text in "".join(TEXTS["README.md"].splitlines()[:FIRST_SCREEN_LINES])
 
 
+def test_installations_with_pip_take_the_tested_versions():
+    commands = re.findall(r"\bpip install [^`\n]*", "\n".join(TEXTS.values()))
+
+    assert commands
+    assert [command for command in commands if "constraints.txt" not in command] == []
+
+
 @each_document
 def test_settings_exist(document: str) -> None:
     # tests/system/test_init.py checks the flags of these programs against the programs themselves.
