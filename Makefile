@@ -5,6 +5,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 INSTALLED := $(VENV)/installed
 RUNNABLE := $(VENV)/runnable
+DEV_TOOLS := $(VENV)/dev
 CONDA := $(VENV)/conda
 # Without --no-compile, pip also compiles thousands of modules that are never imported.
 INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --no-compile --constraint constraints.txt --editable
@@ -19,37 +20,45 @@ export PYTHONDONTWRITEBYTECODE :=
 demo: $(RUNNABLE)
 	@$(BIN)/nomad-exporter demo $(ARGS)
 
-# One worker for each core. A file stays on one worker, so its fixtures are set up once; the slow files start first.
+# One worker for each core. A file stays on one worker, so its fixtures are set up once. tests/conftest.py has the order.
 # A timeout can end a whole worker. The run then fails, because a new worker would run the same hanging test again.
 WORKERS := auto
+# For the long runs, in which many tests wait. In a short run, it costs more that each worker must collect all tests.
+MORE_WORKERS := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist loadfile --no-loadscope-reorder --max-worker-restart 0
 
 # The unit tests without the slow ones: quick enough for every change.
 unit: $(INSTALLED)
 	$(PYTEST) -m "not slow" tests/unit $(ARGS)
 
-# The tests of a PROFILE. Options in ARGS. Two workers more than cores, because many tests wait.
-# dev: the unit and contract tests without those marked ci, as most cases of each long table are.
+# The tests of a PROFILE. Options in ARGS, such as ARGS=--file-durations.
+# dev: the core and the main path of each feature, which are the unit and contract tests not marked ci or full.
 # ci: every test that is not marked full.
 PROFILE := dev
 MARKERS_dev := not ci and not full
 MARKERS_ci := not full
 PATHS_dev := tests/contract tests/unit
 PATHS_ci := tests
-test test-full coverage: WORKERS := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
+# The tests of the simulator are all marked full, so collecting them would be wasted.
+WITHOUT_SIMULATOR := --ignore tests/unit/nomad_sim
+ifeq ($(PROFILE),ci)
+test: WORKERS := $(MORE_WORKERS)
+test: $(DEV_TOOLS)
+endif
 test: $(INSTALLED)
 	$(if $(MARKERS_$(PROFILE)),,$(error PROFILE must be dev or ci (got $(PROFILE))))
-	$(PYTEST) --hypothesis-profile=$(PROFILE) -m "$(MARKERS_$(PROFILE))" -o testpaths="$(PATHS_$(PROFILE))" $(ARGS)
+	$(PYTEST) --hypothesis-profile=$(PROFILE) -m "$(MARKERS_$(PROFILE))" -o testpaths="$(PATHS_$(PROFILE))" $(WITHOUT_SIMULATOR) $(ARGS)
 
 # Fill the caches of pytest and hypothesis, which each worker would otherwise do for itself in a fresh clone.
 # The run of the tests reports any error.
-collect: $(INSTALLED)
-	-$(BIN)/python -m pytest --collect-only tests > /dev/null
+collect: $(DEV_TOOLS)
+	-$(BIN)/python -m pytest --collect-only tests $(WITHOUT_SIMULATOR) > /dev/null
 
 # The tests marked full. Those marked alone follow without a second worker that would take their time.
 # Exit code 5 means that ARGS selects none of them.
 FULL := --hypothesis-profile=ci -o testpaths=tests
-test-full: $(INSTALLED)
+test-full coverage: WORKERS := $(MORE_WORKERS)
+test-full: $(DEV_TOOLS)
 	$(PYTEST) $(FULL) -m "full and not alone" $(ARGS) || [ $$? -eq 5 ]
 	$(BIN)/python -m pytest $(FULL) -m alone $(ARGS) || [ $$? -eq 5 ]
 
@@ -78,7 +87,7 @@ libraries:
 	done; \
 	[ -z "$$failed" ] || { echo "Failed with these versions:$$failed"; exit 1; }
 
-lint: $(INSTALLED)
+lint: $(DEV_TOOLS)
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 	$(BIN)/codespell
@@ -90,7 +99,7 @@ lint: $(INSTALLED)
 ACTIONLINT := $(BIN)/actionlint -shellcheck $(BIN)/shellcheck
 actionlint: $(CONDA)/shellcheck/installed $(CONDA)/actionlint/installed
 
-format: $(INSTALLED)
+format: $(DEV_TOOLS)
 	$(BIN)/ruff format .
 	$(BIN)/ruff check --fix .
 
@@ -115,7 +124,7 @@ dashboards: $(INSTALLED)
 	$(BIN)/python -m tools.dashboards.generate
 
 # Take the README's picture of the status page; requires chromium.
-screenshot: $(INSTALLED)
+screenshot: $(DEV_TOOLS)
 	$(BIN)/python -m tools.screenshot
 
 # What the tests of the Helm chart need, which skip otherwise: Helm 3 and 4, and schemas of manifests; requires micromamba.
@@ -141,8 +150,12 @@ $(RUNNABLE): pyproject.toml constraints.txt | $(VENV)/created
 	$(INSTALL) '.[demo]'
 	@touch $@
 
-$(INSTALLED): $(RUNNABLE)
-	$(INSTALL) '.[test]'
+$(INSTALLED): pyproject.toml constraints.txt | $(VENV)/created
+	$(INSTALL) '.[demo,test]'
+	@touch $(RUNNABLE) $@
+
+$(DEV_TOOLS): $(INSTALLED)
+	$(INSTALL) '.[dev]'
 	@touch $@
 
 $(VENV)/dist: $(RUNNABLE)
@@ -154,10 +167,10 @@ $(VENV)/helm: $(INSTALLED)
 	$(INSTALL) '.[helm]'
 	@touch $@
 
-# The four installations above in one call of pip, because each call builds the project again.
+# All installations above in one call of pip, because each call builds the project again.
 extras: | $(VENV)/created
-	$(INSTALL) '.[demo,test,dist,helm]'
-	@touch $(RUNNABLE) $(INSTALLED) $(VENV)/dist $(VENV)/helm
+	$(INSTALL) '.[demo,test,dev,dist,helm]'
+	@touch $(RUNNABLE) $(INSTALLED) $(DEV_TOOLS) $(VENV)/dist $(VENV)/helm
 
 schemas: $(VENV)/schemas
 $(VENV)/schemas: tools/operator_schemas.py constraints.txt | $(VENV)/created

@@ -4,6 +4,9 @@
 # A missing real part is an error here, and no reason to skip a test.
 export REQUIRE_REAL_PARTS=1
 
+# Show if a test file grows slow.
+export PYTEST_ADDOPTS=--file-durations
+
 # Install Debian packages, unless all of them are installed.
 install_packages() {
   if ! dpkg --status "$@" &> /dev/null; then

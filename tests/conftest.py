@@ -5,19 +5,19 @@ from __future__ import annotations
 import gc
 import signal
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
 from nomad_exporter.base import logs
 from nomad_exporter.base.repeats import RepeatLimit
-from tests.support import profiles
+from tests.support import profiles, progress
 from tests.support.durations import FileDurations
 from tests.support.schedules import ScheduleRunner
 
-UNIT_TESTS = Path(__file__).parent / "unit"
+UNIT_TESTS = "tests/unit/"
+CORE_TESTS = "tests/unit/agents/"
 
-SIMULATOR_TESTS = UNIT_TESTS / "nomad_sim"
+SIMULATOR_TESTS = "tests/unit/nomad_sim/"
 """All these tests are marked ``full``, because no change of the exporter can break them."""
 
 STOP_SIGNALS = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
@@ -39,9 +39,15 @@ def pytest_runtest_setup() -> None:
     logs._internal_errors = RepeatLimit()
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--file-durations", action="store_true", help="print the seconds of each test file, as in CI")
+
+
 def pytest_configure(config: pytest.Config) -> None:
     handle_ignored_signals()
-    config.pluginmanager.register(FileDurations())
+    config.pluginmanager.register(progress)
+    if config.getoption("--file-durations"):
+        config.pluginmanager.register(FileDurations())
 
 
 def handle_ignored_signals() -> None:
@@ -57,14 +63,23 @@ def handle_ignored_signals() -> None:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Start with the slow tests, so that no worker waits for one at the end. A signal ends pure tests that hang."""
-    items.sort(key=lambda item: item.get_closest_marker("slow") is None)
+    """Choose the order of the tests, and add the markers that follow from their folders."""
+    items.sort(key=rank)
     for item in items:
-        if item.path.is_relative_to(SIMULATOR_TESTS):
+        if item.nodeid.startswith(SIMULATOR_TESTS):
             item.add_marker(pytest.mark.full)
-        if item.path.is_relative_to(UNIT_TESTS) and not item.get_closest_marker("slow"):
-            # They have no cleanup that could hang, and a thread for each test would take longer than most of them.
+        if item.nodeid.startswith(UNIT_TESTS) and not item.get_closest_marker("slow"):
+            # A signal can end pure tests, which have no cleanup. A thread for each would take longer than most of them.
             item.add_marker(pytest.mark.timeout(method="signal"))
+
+
+def rank(item: pytest.Item) -> int:
+    """Start with the core, which gives results at once. The slow tests follow, so that none is left for the end."""
+    if item.nodeid.startswith(CORE_TESTS):
+        return 0
+    if item.get_closest_marker("slow"):
+        return 1
+    return 2
 
 
 @pytest.hookimpl(wrapper=True)
