@@ -6,10 +6,9 @@ from dataclasses import replace
 from uuid import NAMESPACE_DNS, uuid5
 
 from nomad_sim.model.cluster import Cluster
-from nomad_sim.model.timing import Timing
 from nomad_sim.setup import Setup
 from tests.simulation.history import History
-from tests.support.clusters import pass_time, prepared
+from tests.support.clusters import FEWER_MESSAGES, pass_time, prepared
 
 OWN_NETWORK = "10.0.1"
 OTHER_NETWORK = "10.0.2"
@@ -18,9 +17,6 @@ OUTSIDE_NETWORK = "10.0.9"
 """A network that the configuration allows only after the action ``widen_allow``."""
 
 BALANCER = f"{OWN_NETWORK}.250:4646"
-
-TIMING = Timing(heartbeat_interval=(0.4, 0.49), gossip_interval=1.0)
-"""Nomad's timeouts, but a third of its heartbeats and gossip rounds, which take most of the time of a simulation."""
 
 FORMING_SECONDS = 30.0
 """The time in which a new cluster elects a leader and registers its clients."""
@@ -73,7 +69,7 @@ def own_cluster(history: History, start: float = 0.0) -> Cluster:
 
 @prepared
 def _formed(start: float, *setups: Setup) -> Cluster:
-    cluster = Cluster(setups, TIMING, 0, start)
+    cluster = Cluster(setups, FEWER_MESSAGES, 0, start)
     pass_time(cluster, FORMING_SECONDS)
     return cluster
 
@@ -82,6 +78,8 @@ def other_cluster(region: str, has_acl: bool, now: float) -> Cluster:
     """Return another healthy cluster at the time ``now``. Its agents have the same names as those of the own one."""
     servers = [server_setup(f"s{n}", f"{OTHER_NETWORK}.{n}", 3, has_acl, region) for n in (1, 2, 3)]
     client = client_setup("c1", f"{OTHER_NETWORK}.11", has_acl, region)
-    cluster = Cluster([introduced(setup, servers) for setup in (*servers, client)], TIMING, 0, now - FORMING_SECONDS)
+    cluster = Cluster(
+        [introduced(setup, servers) for setup in (*servers, client)], FEWER_MESSAGES, 0, now - FORMING_SECONDS
+    )
     cluster.advance(now)
     return cluster

@@ -64,6 +64,9 @@ def _rebound(value: Any, replaced: Mapping[int, object]) -> Any:
 ELECTION_SECONDS = 10.0
 """Seconds within which a new cluster elects its first leader."""
 
+FEWER_MESSAGES = Timing(heartbeat_interval=(0.4, 0.49), gossip_interval=1.0)
+"""Nomad's timeouts, but a third of its heartbeats and gossip rounds, which take most of the time of a simulation."""
+
 
 def server_setups(count: int = 3, version: Version = NEWEST, region: str = "global", net: int = 1) -> list[Setup]:
     """Return servers ``s1`` to ``s<count>`` of a region, from 127.0.<net>.1 on, that bootstrap and join each other."""
@@ -118,6 +121,16 @@ def calm_cluster(servers: int = 3, clients: int = 0, version: Version = NEWEST, 
     """Return a cluster of one region that has elected a leader."""
     setups = server_setups(servers, version)
     return elected_cluster(*setups, *client_setups(clients, setups), seed=seed)
+
+
+def with_fewer_messages(cluster: Cluster) -> Cluster:
+    """Let the servers send heartbeats and gossip at the pace of ``FEWER_MESSAGES`` from now on; return the cluster."""
+    cluster.world.timing = replace(
+        cluster.world.timing,
+        heartbeat_interval=FEWER_MESSAGES.heartbeat_interval,
+        gossip_interval=FEWER_MESSAGES.gossip_interval,
+    )
+    return cluster
 
 
 def bring_to_rest(cluster: Cluster) -> None:

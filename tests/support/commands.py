@@ -8,7 +8,10 @@ from nomad_exporter.cli.entry import command
 
 
 def load_by_command(*flags, **variables):
-    """Return the configuration with which these flags and variables would start the exporter."""
+    """Return the configuration with which these flags and variables would start the exporter.
+
+    With ``--config.check``, return the exit code.
+    """
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("nomad_exporter.app.process.run", lambda config, *_: config)
         patch.setattr("signal.signal", lambda *_: None)

@@ -27,8 +27,7 @@ from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.situation.situation import whole_situation
 from nomad_exporter.problems.traits import Severity
 from nomad_sim.api.routes import NomadApi
-from tests.simulation.machines import TIMING
-from tests.support.clusters import calm_cluster, client_setups, pass_time
+from tests.support.clusters import calm_cluster, client_setups, pass_time, with_fewer_messages
 from tests.support.model_poller import ModelTransport
 from tests.support.pages import get, handle, poll_wanted, site_of
 from tests.support.regions import CONFIG, read_regions, region_reader
@@ -46,12 +45,9 @@ class Watcher:
     """Discovers and polls a cluster. ``requests`` has host and path of each; ``tamper`` may replace a reply."""
 
     def __init__(self, *seeds, cluster=None, listed=()):
-        self.cluster, self.listed, self.requests = cluster or calm_cluster(clients=2), listed, []
-        # At Nomad's own pace, the messages between the servers would take most of the time of a test.
-        world = self.cluster.world
-        world.timing = replace(
-            world.timing, heartbeat_interval=TIMING.heartbeat_interval, gossip_interval=TIMING.gossip_interval
-        )
+        self.cluster = with_fewer_messages(cluster or calm_cluster(clients=2))
+        self.listed = listed
+        self.requests = []
         self.discovery = self.shown = with_seeds(None, seeds or (seed(),))
         self.store, self.tamper = Store(listed, render_agent), lambda path, reply: reply
         self.reader = region_reader(self.store, lambda agent: self.wire(agent), self.now)

@@ -16,8 +16,7 @@ from typing import Any
 import requests
 from prometheus_client.parser import text_string_to_metric_families
 
-from tests.support.stopwatch import Stopwatch
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, PROCESS_PATIENCE
 
 POLL_ONCE = ("--poll.interval", "24h", "--poll.health-interval", "24h", "--poll.timeout", "1h")
 """Flags with which an exporter keeps the answers of its first polls, and no poll times out on a busy machine."""
@@ -56,11 +55,9 @@ class Exporter:
         return found
 
     def wait_for_start(self) -> str:
-        """Return the line that reports the start. Time in which other processes occupy the cores does not count."""
-        stopwatch = Stopwatch(self.process.pid)
+        """Return the line that reports the start."""
         with self._grown:
-            while not self.log and stopwatch.seconds() < PATIENCE:
-                self._grown.wait(1.0)
+            self._grown.wait_for(lambda: self.log, PROCESS_PATIENCE)
         return self.wait_for_line("started")
 
     def stop(self, number: signal.Signals = signal.SIGTERM) -> int:
@@ -118,5 +115,5 @@ def running_as_configured(*arguments: str, env: Mapping[str, str] | None = None)
 def run(*arguments: str, env: Mapping[str, str] | None = None) -> subprocess.CompletedProcess[str]:
     """Run the command to its end and return its exit code and output."""
     return subprocess.run(
-        command(*arguments), env=environment(env), capture_output=True, text=True, timeout=PATIENCE, check=False
+        command(*arguments), env=environment(env), capture_output=True, text=True, timeout=PROCESS_PATIENCE, check=False
     )

@@ -53,6 +53,7 @@ class Situation:
         return self.answers.get(path) or Recorded(None if frozen else 404, b"", None, 0.0)
 
 
+@cache
 def situations() -> tuple[Situation, ...]:
     """Return every recorded agent in every situation, sorted by name."""
     folders = sorted({path.parent for path in FOLDER.rglob("*.json") if path.name in FILES.values()})

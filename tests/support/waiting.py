@@ -1,4 +1,4 @@
-"""Waiting for a condition, with one timeout for all tests."""
+"""Waiting for a condition, and the timeouts that all tests share."""
 
 from __future__ import annotations
 
@@ -8,6 +8,12 @@ from collections.abc import Callable
 
 PATIENCE = 20.0
 """The maximum seconds that a test waits for something that normally takes a fraction of a second."""
+
+PROCESS_PATIENCE = 240.0
+"""The maximum seconds that a test waits for a new process to start, or to do its work and end.
+
+A start computes for a second or more, which a busy machine can stretch to minutes. So this only guards against a hang.
+"""
 
 SHORTEST_DEADLINE = 4.0
 """The shortest real timeout, in seconds, within which a test may expect something to happen.

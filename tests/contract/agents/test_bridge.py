@@ -1,20 +1,27 @@
-"""The health bridge over real sockets. tests/unit/app/test_exporter_bridge.py has the situations of the agent."""
+"""A real process, from the poll of an agent to the scrape and the health bridge.
+
+tests/unit/app/test_exporter_bridge.py has the other situations of the agent.
+"""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 
 import pytest
 
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import POLL_ONCE, Exporter, running, send
+from tests.support.recordings import situation
 from tests.support.waiting import eventually
+
+LEADERLESS = "2.0.5/no-leader/s3-follower"
 
 
 @pytest.fixture(scope="module")
 def agent() -> Iterator[RecordedAgent]:
     """Yield a server without a leader, which takes five seconds to answer a plain request for its health."""
-    with RecordedAgent("2.0.5/no-leader/s3-follower") as started:
+    with RecordedAgent(LEADERLESS) as started:
         yield started
 
 
@@ -23,6 +30,15 @@ def exporter(agent: RecordedAgent) -> Iterator[Exporter]:
     with running("--nomad.address", agent.url, "--nomad.agent-name", "monitored", *POLL_ONCE) as started:
         eventually(lambda: started.get("/-/ready").ok)
         yield started
+
+
+def test_scrape_has_what_the_agent_has_answered(exporter: Exporter) -> None:
+    stats = json.loads(situation(LEADERLESS).answer("/v1/agent/self").body)["stats"]
+
+    [sample] = exporter.samples("nomad_agent_raft_commit_index")
+
+    assert sample.labels == {"agent": "monitored", "nomad_cluster": "default"}
+    assert sample.value == int(stats["raft"]["commit_index"])
 
 
 @pytest.mark.parametrize("path", ["/health", "/v1/agent/health"])

@@ -24,6 +24,7 @@ from tests.regenerate import AGENTS, GOLDEN, golden, golden_situations, path
 from tests.support.pages import AT, MAX_AGE, TIMEOUT, page_of, replay
 from tests.support.real_tools import require_tool
 from tests.support.recordings import Situation, situations
+from tests.support.waiting import PROCESS_PATIENCE
 
 Series = tuple[str, frozenset[tuple[str, str]]]
 """A metric name and its labels."""
@@ -218,17 +219,8 @@ def samples_of(situation: Situation) -> dict[Series, float]:
 
 
 @every_recorded_agent
-def test_no_reported_value_is_lost(situation: Situation) -> None:
-    lost = dict(expected(situation)).items() - samples_of(situation).items()
-
-    assert lost == set()
-
-
-@every_recorded_agent
-def test_no_value_is_invented(situation: Situation) -> None:
-    invented = samples_of(situation).items() - dict(expected(situation)).items()
-
-    assert invented == set()
+def test_no_value_is_lost_or_invented(situation: Situation) -> None:
+    assert samples_of(situation) == dict(expected(situation))
 
 
 @pytest.mark.parametrize(("stat", "text"), NULL_VALUES, ids=lambda value: value or "empty")
@@ -279,7 +271,11 @@ def test_promtool_accepts_the_page(agents: Iterable[Situation]) -> None:
     text = page_of(replay({situation.name: situation for situation in agents}), AT, MAX_AGE, Format.TEXT)
     whole = text + SelfMetrics().page(Format.TEXT)
     checked = subprocess.run(
-        [require_tool("promtool"), "check", "metrics"], input=whole, capture_output=True, check=False, timeout=20
+        [require_tool("promtool"), "check", "metrics"],
+        input=whole,
+        capture_output=True,
+        check=False,
+        timeout=PROCESS_PATIENCE,
     )
 
     assert (checked.returncode, checked.stdout, checked.stderr) == (0, b"", b"")

@@ -7,7 +7,6 @@ import subprocess
 from graphlib import TopologicalSorter
 
 import pytest
-import yaml
 
 from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from nomad_exporter.output.metrics.formats import Format
@@ -15,7 +14,7 @@ from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_sim.alerts import RULE_FILES, production_rules
 from tests.support.real_tools import require_tool
 from tools.catalogue import FAMILY_NAMES
-from tools.rules import FILES, RULES, Rule, link_runbooks, load_alerts, load_groups, load_rules
+from tools.rules import FILES, RULES, Rule, link_runbooks, load_alerts, load_groups, load_rules, parse_groups
 
 CURRENT = [
     rule for group in load_groups() if not group["name"].startswith(DEPRECATED_PREFIX) for rule in group["rules"]
@@ -88,7 +87,7 @@ def test_promtool_finds_no_fault() -> None:
 
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
 def test_no_group_exceeds_the_default_limit_of_mimir(file) -> None:
-    sizes = {group["name"]: len(group["rules"]) for group in yaml.safe_load(file.read_text())["groups"]}
+    sizes = {group["name"]: len(group["rules"]) for group in parse_groups(file.read_text())}
 
     assert {name: size for name, size in sizes.items() if size > 20} == {}
 
@@ -126,7 +125,7 @@ def test_demo_reads_every_rule_file() -> None:
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
 def test_runbooks_can_be_served_anywhere(address, file) -> None:
     once = link_runbooks(file.read_text(), "https://first.example.org")
-    groups = yaml.safe_load(link_runbooks(once, address))["groups"]
+    groups = parse_groups(link_runbooks(once, address))
     texts = [rule["annotations"] for group in groups for rule in group["rules"] if "alert" in rule]
     links = [each["runbook_url"] for each in texts]
 

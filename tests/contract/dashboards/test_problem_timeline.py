@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -29,6 +30,7 @@ NEW = 1200
 WEST = {**EAST, "nomad_region": "west"}
 
 
+@cache
 def lines(board: str) -> str:
     """Return a query for all lines of a timeline, each with the name that Grafana shows in the label ``line``."""
     named = []

@@ -17,7 +17,7 @@ from nomad_exporter.nomad.failures import FailureReason
 from tests.support.agents import free_port
 from tests.support.exporter import environment
 from tests.support.real_tools import require_tool
-from tests.support.waiting import PATIENCE, eventually
+from tests.support.waiting import PROCESS_PATIENCE, eventually
 
 pytestmark = pytest.mark.slow
 
@@ -73,7 +73,7 @@ class Shell:
                 start_new_session=True,
             )
         self.groups.append(process.pid)
-        process.communicate(f"{PASSWORD}\n".encode(), timeout=PATIENCE)
+        process.communicate(f"{PASSWORD}\n".encode(), timeout=PROCESS_PATIENCE)
         return process.returncode == 0
 
     def close(self) -> None:

@@ -11,7 +11,7 @@ import trustme
 import yaml
 
 from nomad_exporter.config.settings import FILE_VARIABLE, SETTINGS
-from tests.support.exporter import run
+from tests.support.commands import load_by_command
 
 ROOT = Path(__file__).parents[3]
 DEPLOY = ROOT / "deploy"
@@ -67,9 +67,8 @@ def test_agents_of_the_nomad_job_are_valid(job: str, tmp_path: Path) -> None:
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text(text)
-    ended = run("--config.check", "--config.file", str(tmp_path / "local/fleet.yml"))
 
-    assert ended.returncode == 0, ended.stderr
+    assert load_by_command("--config.check", "--config.file", str(tmp_path / "local/fleet.yml")) == 0
 
 
 @pytest.mark.parametrize("job", ["servers", "servers-zipapp"])
@@ -94,7 +93,5 @@ def test_tls_lines_of_the_nomad_job_work_when_uncommented(job: str, tmp_path: Pa
     for destination, variable, key in templates:
         (tmp_path / destination).write_bytes(variables[variable][key])
 
-    ended = run("--config.check", "--config.file", str(tmp_path / "local/fleet.yml"))
-
-    assert ended.returncode == 0, ended.stderr
+    assert load_by_command("--config.check", "--config.file", str(tmp_path / "local/fleet.yml")) == 0
     assert {"ca_file", "cert_file", "key_file"} <= set(yaml.safe_load(agents)["defaults"])

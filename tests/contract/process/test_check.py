@@ -38,7 +38,7 @@ from tests.support.sentences import (
 )
 from tests.support.sim_cluster import serve_cluster, serve_cluster_manually
 from tests.support.sim_requests import with_clients
-from tests.support.waiting import PATIENCE, SHORTEST_DEADLINE, eventually
+from tests.support.waiting import PATIENCE, PROCESS_PATIENCE, SHORTEST_DEADLINE, eventually
 
 pytestmark = [pytest.mark.ci, pytest.mark.slow]
 
@@ -443,7 +443,7 @@ def test_exit_code_is_correct_if_output_cannot_be_written() -> None:
     with served(one(LEADERLESS)) as urls, Path("/dev/full").open("w") as full:
         program = command("check", "--nomad.address", urls["a"])
         ended = subprocess.run(
-            program, env=environment(), stdout=full, stderr=subprocess.PIPE, timeout=PATIENCE, check=False
+            program, env=environment(), stdout=full, stderr=subprocess.PIPE, timeout=PROCESS_PATIENCE, check=False
         )
 
     assert (ended.returncode, ended.stderr) == (2, b"")
@@ -463,7 +463,9 @@ def test_check_does_not_import_the_server() -> None:
     )
     with RecordedAgent(FOLLOWER) as agent:
         program = [sys.executable, "-c", script, "check", "--nomad.address", agent.url]
-        ended = subprocess.run(program, env=environment(), capture_output=True, text=True, timeout=PATIENCE, check=True)
+        ended = subprocess.run(
+            program, env=environment(), capture_output=True, text=True, timeout=PROCESS_PATIENCE, check=True
+        )
 
     loaded = set(ended.stdout.splitlines()[-1].split())
     assert {"nomad_exporter", "requests"} <= loaded

@@ -5,20 +5,20 @@ from __future__ import annotations
 import subprocess
 import sys
 
-import pytest
+
+def modules_after_import_of(module: str) -> str:
+    program = f"import sys, {module}; print(*sys.modules)"
+    return subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True).stdout
 
 
-@pytest.mark.parametrize("package", ["nomad_sim", "trustme", "requests", "uvicorn", "apscheduler", "prometheus_client"])
-def test_command_line_loads_without(package: str) -> None:
-    program = f"import sys, nomad_exporter.cli.entry; sys.exit({package!r} in sys.modules)"
+def test_command_line_loads_no_large_package() -> None:
+    loaded = set(modules_after_import_of("nomad_exporter.cli.entry").split())
 
-    assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 0
+    assert loaded & {"nomad_sim", "trustme", "requests", "uvicorn", "apscheduler", "prometheus_client"} == set()
 
 
 def test_exporter_of_one_agent_loads_neither_the_reads_of_jobs_nor_the_status_page() -> None:
-    program = "import sys, nomad_exporter.app.process; print(*sys.modules)"
-
-    loaded = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True).stdout
+    loaded = modules_after_import_of("nomad_exporter.app.process")
 
     for part in (".jobs.read.endpoints", ".jobs.checks", ".jobs.judge.one_job", ".web.status"):
         assert part not in loaded

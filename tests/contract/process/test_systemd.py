@@ -19,7 +19,7 @@ import pytest
 from tests.support.agents import RecordedAgent, free_port
 from tests.support.exporter import command, environment, running, send
 from tests.support.real_tools import require_tool
-from tests.support.waiting import PATIENCE, eventually
+from tests.support.waiting import PATIENCE, PROCESS_PATIENCE, eventually
 
 pytestmark = [pytest.mark.ci, pytest.mark.slow]
 
@@ -144,7 +144,7 @@ def test_log_that_nobody_reads_delays_no_poll_page_or_message(systemd):
 def analyze(*arguments: str | Path) -> tuple[int, str]:
     """Run systemd-analyze; return its exit code and its errors."""
     command = [require_tool("systemd-analyze"), *map(str, arguments)]
-    ended = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=PROCESS_PATIENCE, check=False)
     return ended.returncode, ended.stderr
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.exporter import command, environment, run
 from tests.support.real_tools import require_tool
-from tests.support.waiting import PATIENCE, eventually
+from tests.support.waiting import PROCESS_PATIENCE, eventually
 
 pytestmark = pytest.mark.slow
 
@@ -25,12 +25,12 @@ def test_exporter_serves_the_socket_from_systemd(tmp_path: Path) -> None:
     )
     with activate, socket.socket(socket.AF_UNIX) as client:
         eventually(lambda: client.connect_ex(path) == 0)
-        client.settimeout(PATIENCE)
+        client.settimeout(PROCESS_PATIENCE)
         client.sendall(b"GET /-/healthy HTTP/1.1\r\nHost: x\r\n\r\n")
         response = client.recv(1000)
         activate.terminate()
 
-        assert activate.wait(PATIENCE) == 0
+        assert activate.wait(PROCESS_PATIENCE) == 0
     assert response.startswith(b"HTTP/1.1 200 OK\r\n")
 
 

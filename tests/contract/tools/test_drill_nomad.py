@@ -12,7 +12,7 @@ import pytest
 
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.read.troubles import Cause
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PROCESS_PATIENCE
 from tools.drill_nomad.__main__ import find_nomad
 from tools.drill_nomad.agents import CONSUL_SERVER, Layout, Ports, client_config, server_config
 from tools.drill_nomad.alerts.checks import CHECK_SCENARIOS, DEAD_CONSUL, WITHOUT_ACLS
@@ -100,7 +100,9 @@ def test_clusters_side_by_side_share_no_port() -> None:
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="the drill needs Linux")
 def test_process_that_outlives_its_parent_is_killed() -> None:
-    orphan = subprocess.check_output([sys.executable, "-c", LEAVE_AN_ORPHAN], cwd=ROOT, text=True, timeout=PATIENCE)
+    orphan = subprocess.check_output(
+        [sys.executable, "-c", LEAVE_AN_ORPHAN], cwd=ROOT, text=True, timeout=PROCESS_PATIENCE
+    )
 
     assert not Path("/proc", str(int(orphan))).exists()
 

@@ -27,10 +27,9 @@ from tests.simulation.exporter import respond, simulated_runtime
 from tests.simulation.history import History
 from tests.simulation.incidents.check import run_check
 from tests.simulation.loop import Loop
+from tests.support.clusters import FEWER_MESSAGES
 from tests.support.incident_checks import Findings, Names
 from tests.support.sim_requests import JOB_READER, MONITOR
-
-NOMAD_TIMING = Timing()
 
 
 class SimulatedDemo:
@@ -43,7 +42,7 @@ class SimulatedDemo:
         self,
         options: Options,
         folder: Path,
-        timing: Timing = NOMAD_TIMING,
+        timing: Timing = FEWER_MESSAGES,
         more_config: Mapping[str, object] | None = None,
         start: float = 0.0,
     ) -> None:

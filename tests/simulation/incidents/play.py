@@ -8,6 +8,7 @@ from pathlib import Path
 from nomad_sim.incidents.requirements import fit_options
 from nomad_sim.incidents.scenario import Expectation, Incident, Role, Step
 from nomad_sim.model.jobs.specs import Key
+from nomad_sim.model.timing import Timing
 from nomad_sim.options import Options
 from nomad_sim.run import INCIDENT_DELAY
 from tests.simulation.incidents.demo import SimulatedDemo
@@ -30,7 +31,7 @@ def play_incident(incident: Incident, folder: Path, seed: int = 1) -> None:
     The same ``seed`` always has the same outcome. The exporter's files are written to ``folder``.
     """
     options = fit_options(Options(clients=incident.requirements.clients, seed=seed), incident, chosen=())
-    demo = SimulatedDemo(options, folder)
+    demo = SimulatedDemo(options, folder, Timing())
     try:
         demo.pass_time(INCIDENT_DELAY)
         _Play(incident, demo).run()

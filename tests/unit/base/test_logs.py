@@ -17,7 +17,7 @@ import pytest
 
 from nomad_exporter.base import logs
 from nomad_exporter.base.repeats import QUIET_SECONDS
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, PROCESS_PATIENCE
 
 LOG = logs.get_logger("nomad_exporter.some.module")
 
@@ -178,7 +178,9 @@ logs.set_up_early()
 def error_output(*statements: str) -> str:
     """Return what a process prints on standard error when it runs ``UNCAUGHT`` and then the statements."""
     script = "\n".join([UNCAUGHT, *statements])
-    return subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=60, check=True).stderr
+    return subprocess.run(
+        [sys.executable, "-c", script], capture_output=True, text=True, timeout=PROCESS_PATIENCE, check=True
+    ).stderr
 
 
 @pytest.mark.slow
@@ -203,7 +205,9 @@ def test_uncaught_exception_is_an_internal_error(set_up: str, statement: str, fi
 def test_exception_that_ends_the_process_is_an_internal_error() -> None:
     script = UNCAUGHT + "raise asyncio.CancelledError('hidden-text')"
 
-    process = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=60, check=False)
+    process = subprocess.run(
+        [sys.executable, "-c", script], capture_output=True, text=True, timeout=PROCESS_PATIENCE, check=False
+    )
 
     (line,) = process.stderr.splitlines()
     assert 'msg="internal error" during=thread thread=MainThread error=CancelledError' in line
@@ -292,7 +296,9 @@ def test_log_of_a_library_is_not_written() -> None:
         "logging.getLogger('urllib3').error('Authorization: hidden-text')"
     )
 
-    process = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=20, check=True)
+    process = subprocess.run(
+        [sys.executable, "-c", script], capture_output=True, text=True, timeout=PROCESS_PATIENCE, check=True
+    )
 
     assert (process.stdout, process.stderr) == ("", "")
 

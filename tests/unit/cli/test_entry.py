@@ -34,6 +34,7 @@ from tests.support.sentences import (
     error_text,
     not_one_of,
 )
+from tests.support.waiting import PROCESS_PATIENCE
 
 LoadArguments = Callable[..., Config]
 
@@ -624,7 +625,7 @@ def test_signal_during_start_exits_cleanly(number: str, arguments: list[str]) ->
     )
 
     ended = subprocess.run(
-        [sys.executable, "-c", script, *arguments], env=environment(), capture_output=True, timeout=20
+        [sys.executable, "-c", script, *arguments], env=environment(), capture_output=True, timeout=PROCESS_PATIENCE
     )
 
     assert (ended.returncode, ended.stdout, ended.stderr) == (0, b"", b"")
@@ -639,7 +640,9 @@ def test_signal_ends_check_without_a_result(number: signal.Signals) -> None:
         f"command.load_config = lambda *_: os.kill(os.getpid(), {number:d}); cli.main()"
     )
 
-    ended = subprocess.run([sys.executable, "-c", script, "check"], env=environment(), capture_output=True, timeout=20)
+    ended = subprocess.run(
+        [sys.executable, "-c", script, "check"], env=environment(), capture_output=True, timeout=PROCESS_PATIENCE
+    )
 
     assert (ended.returncode, ended.stdout, ended.stderr) == (-number, b"", b"")
 
@@ -766,7 +769,11 @@ def test_internal_error_is_one_line(patched: str, arguments: list[str], code: in
     )
 
     ended = subprocess.run(
-        [sys.executable, "-c", script, *arguments], env=environment(), capture_output=True, text=True, timeout=20
+        [sys.executable, "-c", script, *arguments],
+        env=environment(),
+        capture_output=True,
+        text=True,
+        timeout=PROCESS_PATIENCE,
     )
 
     assert (ended.returncode, ended.stdout) == (code, "")

@@ -8,6 +8,7 @@ import os
 import re
 import shlex
 import sys
+from functools import cache
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -19,6 +20,7 @@ import yaml
 from nomad_exporter.base import durations
 from nomad_exporter.cli.entry import command
 from nomad_exporter.cli.errors import ERRORS
+from nomad_exporter.cli.init.grafana import link_dashboard
 from nomad_exporter.nomad.agent import Credentials
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import Mistake
@@ -54,6 +56,14 @@ def nomad(monkeypatch, tmp_path):
     for name in [name for name in os.environ if name.startswith("NOMAD_")]:
         monkeypatch.delenv(name)
     return nomad
+
+
+@pytest.fixture(autouse=True, scope="module")
+def link_each_dashboard_once():
+    """Reuse the results of a pure function that takes most of the time of a call of init."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("nomad_exporter.cli.init.files.link_dashboard", cache(link_dashboard))
+        yield
 
 
 @pytest.fixture

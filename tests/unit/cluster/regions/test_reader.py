@@ -29,7 +29,7 @@ from nomad_exporter.nomad.sources import SELF, Reply, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.schedule.timetable import PollOutcome
 from nomad_sim.api.routes import NomadApi
-from tests.support.clusters import bring_to_rest, calm_cluster, followers, pass_time
+from tests.support.clusters import bring_to_rest, calm_cluster, followers, pass_time, with_fewer_messages
 from tests.support.model_poller import ModelTransport
 from tests.support.pages import get, handle, poll_wanted, site_of
 from tests.support.regions import read_regions, region_reader
@@ -74,7 +74,7 @@ class Monitor:
     """
 
     def __init__(self, servers: int = 3) -> None:
-        self.cluster = calm_cluster(servers, clients=3)
+        self.cluster = with_fewer_messages(calm_cluster(servers, clients=3))
         self.requests: Counter[str] = Counter()
         self.faults: dict[str, Reply | Failure] = {}
         self.closes_connections = False

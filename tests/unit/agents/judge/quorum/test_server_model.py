@@ -17,7 +17,15 @@ from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_sim.model.agents import State
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.versions import VERSIONS
-from tests.support.clusters import calm_cluster, leader, leaders, pass_time, takes_writes, time_until
+from tests.support.clusters import (
+    calm_cluster,
+    leader,
+    leaders,
+    pass_time,
+    takes_writes,
+    time_until,
+    with_fewer_messages,
+)
 from tests.support.fleets import GOSSIP, THRESHOLDS, WITH_AUTOPILOT
 from tests.support.model_poller import STATE_POLL_EVERY, ModelPoller
 from tests.support.profiles import scaled
@@ -58,7 +66,7 @@ def polled(cluster: Cluster, thresholds: Thresholds = THRESHOLDS, *names: str) -
     ("servers", "reason"), [(1, "would_lose_quorum"), (2, "would_lose_quorum"), (3, "ok"), (4, "ok"), (5, "ok")]
 )
 def test_stable_cluster_has_expected_verdict(series: str, servers: int, reason: str) -> None:
-    poller = polled(calm_cluster(servers, version=VERSIONS[series]))
+    poller = polled(with_fewer_messages(calm_cluster(servers, version=VERSIONS[series])))
 
     assert set(quorum_reasons(poller).values()) == {reason}
 
