@@ -74,17 +74,18 @@ def measure_listed(sizes: Sequence[int], repeats: int, seconds: float, others: S
 
 
 def measure_discovered(sizes: Sequence[int], repeats: int, others: Sequence[Path]) -> Table:
-    """Measure discovered fleets of these sizes. The largest also has jobs, fails by half, and runs the ``others``."""
+    """Measure discovered fleets of these sizes, also with the ``others``. The largest has jobs, and fails by half."""
     *smaller, largest = sorted(sizes)
+    measurements = [partial(_measure_smaller_fleet, size) for size in smaller]
+    measurements.append(partial(_measure_largest_fleet, largest))
     table: dict[str, Sequence[Figures]] = {}
-    for size in smaller:
-        table |= repeat_together(partial(_measure_smaller_fleet, size), repeats)
-    measure = partial(in_turn, partial(_measure_largest_fleet, largest), others, ["cores", "peak MB", "scrape max s"])
-    return {**table, **repeat_together(measure, repeats)}
+    for measure in measurements:
+        table |= repeat_together(partial(in_turn, measure, others, ["cores", "peak MB", "scrape max s"]), repeats)
+    return table
 
 
-def _measure_smaller_fleet(size: int) -> Rows:
-    with discovered.running_setup(SERVER, CLIENT, size, jobs=0, build=None) as setup:
+def _measure_smaller_fleet(size: int, build: Build) -> Rows:
+    with discovered.running_setup(SERVER, CLIENT, size, jobs=0, build=build) as setup:
         return {f"{size:,}": {**discovered.measure_cost(setup), **discovered.measure_delays(setup)}}
 
 
