@@ -21,6 +21,7 @@ from tests.simulation.watched import WatchedCluster, discovering
 from tests.support.sim_requests import MONITOR
 
 pytestmark = [
+    pytest.mark.ci,
     pytest.mark.slow,
     pytest.mark.no_cover,  # Coverage does not follow greenlets.
 ]
@@ -147,7 +148,6 @@ def test_page_gives_the_silence_for_a_change_that_looks_like_a_loss(cluster):
 # Exporters that cannot alert.
 
 
-@pytest.mark.ci
 def test_stalled_exporter_pages_unless_its_partner_works():
     scrapes = observe(LISTED, END - START, stalled(*SERVERS))
     warning = {"NomadExporterStalled e1:9441": 6}
@@ -209,7 +209,6 @@ def test_upgrade_from_a_release_without_the_metrics_of_alerts_pages_nobody():
     assert {span.last for span in alerts.values()} == {7}
 
 
-@pytest.mark.ci
 def test_failed_reload_is_a_warning_that_ends_with_its_exporter():
     with WatchedCluster(LISTED.setups) as watched:
         running = watched.start_exporter(LISTED.config)

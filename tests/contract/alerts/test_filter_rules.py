@@ -8,7 +8,7 @@ import pytest
 
 from tests.support.rule_tests import Firing, RuleTest, Segment, Series, alert_texts, begun, changed, ended
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
 
 STEP = 0.25
 """The minutes between scrapes."""

@@ -46,6 +46,7 @@ def remembered_alerts(scrapes):
     return alerts_by_job(scrapes + restarted.scrapes)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ODD_IDS)
 def test_alert_has_the_texts_of_the_exporter_whatever_the_id(alerts, name):
     _, texts = alerts[name]
@@ -55,6 +56,7 @@ def test_alert_has_the_texts_of_the_exporter_whatever_the_id(alerts, name):
     assert shlex.split(command)[-1] == name
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ODD_IDS)
 def test_remembered_alert_still_names_the_job(remembered_alerts, name):
     _, texts = remembered_alerts[name]

@@ -29,7 +29,6 @@ from tests.simulation.stories import (
     restart,
 )
 from tests.simulation.watched import discovering, machines
-from tests.support.profiles import share
 from tests.support.rule_tests import shipped_rules
 from tools.catalogue import FAMILY_NAMES
 from tools.rules import FILES, JOB_RULES, RULES, load_job_alerts
@@ -151,11 +150,13 @@ WATCHERS = {
 }
 
 
-@pytest.mark.parametrize("name", share(WATCHERS))
+@pytest.mark.ci
+@pytest.mark.parametrize("name", WATCHERS)
 def test_each_broken_job_is_one_alert(broken, name):
     assert deviations(alert_minutes(WATCHERS[name](broken)), BROKEN) == {}
 
 
+@pytest.mark.ci
 def test_alerts_of_critical_jobs_are_critical_and_include_a_stop(broken):
     expected = {f"critical {name}": once for name, once in BROKEN.items()}
     expected["critical NomadCriticalJobStopped cart"] = Once(FAULT + 1, REPAIR)
@@ -163,7 +164,8 @@ def test_alerts_of_critical_jobs_are_critical_and_include_a_stop(broken):
     assert deviations(alert_minutes(broken.paging), expected) == {}
 
 
-@pytest.mark.parametrize("replacement", share([restart, move]))
+@pytest.mark.ci
+@pytest.mark.parametrize("replacement", [restart, move])
 def test_outage_of_the_exporter_is_one_alert_and_neither_ends_nor_repeats_another(broken, replacement):
     scrapes = replacement(broken.steady, broken.returned, outage=RETURN - RESTART)
 
@@ -216,6 +218,7 @@ def test_alert_has_the_texts_of_the_exporter_that_reads_the_jobs(broken, order):
     assert not any(f'summary="{summary}"' in broken.blinded.since(RETURN)[0].body for summary in summaries)
 
 
+@pytest.mark.ci
 def test_muting_a_job_ends_its_alert(broken):
     muted = ("NomadJobDown payments", "NomadBatchJobFailed migrate")
     expected = BROKEN | {name: BROKEN[name]._replace(repair=RESTART, ends_within=1) for name in muted}

@@ -67,6 +67,7 @@ def test_every_action_is_generated():
     assert {action for theme in (CHANGES, *THEMES) for action in theme} == ON_ALL.keys() | ON_SERVER.keys()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("history", CASES)
 def test_promises_hold(history):
     violation = PagingPlay(history).run().violation

@@ -12,7 +12,6 @@ from tests.simulation.stories import Once, alert_minutes, deviations, pair, rest
 from tests.support.job_server import read_recording
 from tests.support.node_lists import node
 from tests.support.pages import NOW
-from tests.support.profiles import share
 from tests.support.region_jobs import REGION, deploying, gap, given_up, read, service, unread
 from tests.support.replayed_exporter import ReplayedExporter
 from tests.support.stack import Stack
@@ -48,7 +47,8 @@ def watch(stack, exporter, minutes):
         exporter.see(jobs=stack.situation.jobs, nodes=stack.situation.nodes)
 
 
-@pytest.mark.parametrize("recording", share(SHARED_FAULTS))
+@pytest.mark.ci
+@pytest.mark.parametrize("recording", SHARED_FAULTS)
 def test_shared_fault_is_one_alert_for_a_pair_that_restarts_and_cannot_read_the_jobs_at_first(recording):
     stack = Stack().add("a", recording, on="c1").add("b", recording, on="c1")
     first = ReplayedExporter(stack.server.now)

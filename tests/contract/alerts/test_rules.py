@@ -85,6 +85,7 @@ def test_promtool_finds_no_fault() -> None:
     assert (done.returncode, done.stderr) == (0, "")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
 def test_no_group_exceeds_the_default_limit_of_mimir(file) -> None:
     sizes = {group["name"]: len(group["rules"]) for group in parse_groups(file.read_text())}
@@ -121,6 +122,7 @@ def test_demo_reads_every_rule_file() -> None:
     assert [*map(production_rules, RULE_FILES)] == [file.read_text() for file in FILES]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("address", ["https://wiki.example.org/nomad?a=1&b=\\1", "docs/runbooks.md"])
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
 def test_runbooks_can_be_served_anywhere(address, file) -> None:

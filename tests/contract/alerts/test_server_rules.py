@@ -68,6 +68,7 @@ def test_alerts_fire_and_end_on_time(name):
     assert all(span.labels.keys() >= {"job", "nomad_cluster", "nomad_region"} for span in alerts.values())
 
 
+@pytest.mark.ci
 @incidents()
 def test_failed_scrape_delays_an_alert_by_at_most_one_scrape_and_ends_none(name):
     all_fire = INCIDENTS[name].all_fire
@@ -76,6 +77,7 @@ def test_failed_scrape_delays_an_alert_by_at_most_one_scrape_and_ends_none(name)
     assert_on_time(name, alerts_of(scrapes), later=1)
 
 
+@pytest.mark.ci
 @incidents()
 def test_pair_raises_each_alert_once(name):
     steady = play(name).steady
@@ -97,6 +99,7 @@ def without_those_of_new_exporter(name: str, alerts: Mapping[str, Span]) -> Mapp
     return {alert: span for alert, span in alerts.items() if alert not in OF_NEW_EXPORTER.get(name, ())}
 
 
+@pytest.mark.ci
 @incidents()
 @pytest.mark.parametrize("instance", ["e1:9441", "new:9441"], ids=["same address", "new address"])
 def test_restart_neither_ends_nor_repeats_an_alert(name, instance):
@@ -107,6 +110,7 @@ def test_restart_neither_ends_nor_repeats_an_alert(name, instance):
     assert_on_time(name, without_those_of_new_exporter(name, alerts))
 
 
+@pytest.mark.ci
 @incidents()
 def test_new_partner_neither_ends_nor_repeats_an_alert(name):
     steady, late = play(name)
@@ -114,6 +118,7 @@ def test_new_partner_neither_ends_nor_repeats_an_alert(name):
     assert_on_time(name, without_those_of_new_exporter(name, alerts_of(steady + late)))
 
 
+@pytest.mark.ci
 @incidents()
 def test_alerts_outlast_their_exporter(name):
     incident = INCIDENTS[name]
@@ -142,6 +147,7 @@ def beside_healthy_partner(name: str, until: int = 0) -> Mapping[str, Span]:
     return alerts_of(play(name).steady.until(incident.repair) + healthy(incident.site, incident.repair), until)
 
 
+@pytest.mark.ci
 @incidents(CONTRADICTED)
 def test_partner_that_sees_no_fault_prevents_the_alert_even_if_both_vanish(name):
     much_later = INCIDENTS[name].repair + 25
@@ -188,18 +194,21 @@ def test_predecessor_does_not_contradict_an_exporter_whose_polls_all_fail():
 # Other people's monitoring.
 
 
+@pytest.mark.ci
 def test_healthy_cluster_in_the_same_scrape_job_hides_nothing():
     other = healthy(LISTED, INCIDENTS[OUTAGE].end).renamed("nomad_cluster", "default", "dev")
 
     assert_on_time(OUTAGE, alerts_of(play(OUTAGE).steady + other))
 
 
+@pytest.mark.ci
 def test_healthy_cluster_with_the_same_name_in_another_scrape_job_hides_nothing():
     other = healthy(LISTED, INCIDENTS[OUTAGE].end).labelled(job="other")
 
     assert_on_time(OUTAGE, alerts_of(play(OUTAGE).steady + other))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("label", "usual"), [("nomad_cluster", "default"), ("nomad_region", "global")])
 def test_same_fault_in_two_places_raises_each_alert_twice(label, usual):
     steady = play(OUTAGE).steady
@@ -209,6 +218,7 @@ def test_same_fault_in_two_places_raises_each_alert_twice(label, usual):
     assert len(alerts) == 2 * len(INCIDENTS[OUTAGE].alerts)
 
 
+@pytest.mark.ci
 def test_new_labels_of_the_target_change_no_alert():
     steady = play(OUTAGE).steady
     change = INCIDENTS[OUTAGE].restart
@@ -216,6 +226,7 @@ def test_new_labels_of_the_target_change_no_alert():
     assert_on_time(OUTAGE, alerts_of(steady.until(change).labelled(pod="a") + steady.since(change).labelled(pod="b")))
 
 
+@pytest.mark.ci
 def test_unchanged_files_raise_the_same_alerts():
     """All other tests switch the deprecated groups off, and let the ruler add a label."""
     steady = play(OUTAGE).steady
@@ -223,6 +234,7 @@ def test_unchanged_files_raise_the_same_alerts():
     assert told(steady.alerts(rules=[file.read_text() for file in FILES])) == alerts_of(steady)
 
 
+@pytest.mark.ci
 def test_deprecated_groups_still_record():
     groups = [group for group in load_groups() if group["name"].startswith(DEPRECATED_PREFIX)]
     names = {"nomad:alert:held", "nomad:agent_problem:confirmed", "nomad:exporter_settled:bool"}
@@ -235,6 +247,7 @@ def test_deprecated_groups_still_record():
     assert names <= {alert["alertname"] for alerts in timeline.values() for alert in alerts}
 
 
+@pytest.mark.ci
 def test_exporter_that_starts_during_an_outage_pages():
     alerts = alerts_of(play(OUTAGE).late)
 

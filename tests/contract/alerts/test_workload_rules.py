@@ -6,7 +6,6 @@ from itertools import accumulate
 
 import pytest
 
-from tests.support.profiles import share
 from tests.support.rule_tests import (
     RULER_LABELS,
     START,
@@ -516,7 +515,8 @@ ALL = [
 TESTS = {test.name: test for test in ALL}
 
 
-@pytest.mark.parametrize("name", share(TESTS))
+@pytest.mark.ci
+@pytest.mark.parametrize("name", TESTS)
 def test_alert(complaints, name):
     assert complaints[name] == []
 
@@ -534,6 +534,7 @@ def test_rules_use_only_what_nomad_exports():
 NO_CPU = ("job_cpu", steps(0))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("series", "beginning"),
     [
@@ -567,6 +568,7 @@ def test_alerts_about_a_job_have_a_command_with_its_id_and_namespace(tmp_path):
         assert shlex.split(command) == ["nomad", "job", "status", *options, "--", labels["nomad_job"]]
 
 
+@pytest.mark.ci
 def test_alerts_about_a_task_have_a_command_with_its_worst_allocation(tmp_path):
     counters = merged(
         counter(steps(count), name, allocation)
@@ -595,7 +597,8 @@ NAMES = {
 }
 
 
-@pytest.mark.parametrize("name", share(NAMES))
+@pytest.mark.ci
+@pytest.mark.parametrize("name", NAMES)
 def test_alerts_about_a_task_have_the_id_of_the_only_job_with_that_name(name, tmp_path):
     series, job = NAMES[name]
     names = ["NomadTaskRestarting", "NomadTaskOutOfMemory"]
@@ -664,7 +667,8 @@ CAUSES = {
 """Series without labels would count for all tests of a run, so each of these tests has a run of its own."""
 
 
-@pytest.mark.parametrize("name", share(CAUSES))
+@pytest.mark.ci
+@pytest.mark.parametrize("name", CAUSES)
 def test_incomplete_telemetry_is_one_alert_for_each_cause(name, tmp_path):
     series, causes = CAUSES[name]
 

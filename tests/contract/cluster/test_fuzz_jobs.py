@@ -117,6 +117,7 @@ def check_pages(region):
     assert handle(site, get("/health/jobs"), NOW).status_code == 503
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_mutated_responses_give_valid_pages_or_a_failure(seed):
     server = BrokenServer(seed)

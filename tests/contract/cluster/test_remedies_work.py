@@ -40,7 +40,7 @@ from tests.support.sim_cluster import SimCluster, running_loop
 from tests.support.sim_requests import JOB_READER, MONITOR, UNKNOWN_TOKEN
 from tests.support.waiting import eventually, eventually_equal
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
 
 S1, C1 = "127.0.34.1", "127.0.34.101"
 ELSEWHERE = "127.0.35.1"

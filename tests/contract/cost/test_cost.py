@@ -100,6 +100,7 @@ DEFAULTS = {
 }
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ATTEMPTS)
 def test_work_grows_no_faster_than_the_answer(name: str) -> None:

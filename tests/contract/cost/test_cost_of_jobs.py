@@ -171,6 +171,7 @@ def test_looping_allocation_of_the_benchmark_has_the_fields_and_the_size_of_a_re
     assert len(json.dumps(made_up)) == pytest.approx(len(json.dumps(real)), rel=0.05)
 
 
+@pytest.mark.ci
 def test_read_at_rest_keeps_the_budget_of_requests_and_bytes():
     region = Region(LARGE)
 
@@ -242,6 +243,7 @@ def test_slow_server_gives_states_after_one_read_and_causes_after_four_while_the
     assert count_causes(fourth) == {(JobState.CRASH_LOOPING, Cause.EXITED): LOOPS}
 
 
+@pytest.mark.ci
 def test_server_that_is_too_slow_for_one_request_about_each_job_starves_no_job():
     region = Region(SMALL)
     region.seconds_per_request = 0.15  # The time of a read is enough for 44 requests about single jobs.
@@ -252,6 +254,7 @@ def test_server_that_is_too_slow_for_one_request_about_each_job_starves_no_job()
         assert count_causes(verdicts) == {(JobState.CRASH_LOOPING, Cause.EXITED): 70}
 
 
+@pytest.mark.ci
 def test_crash_loops_keep_no_other_job_unread_after_a_start_with_a_slow_server():
     region = Region(SMALL)
     region.seconds_per_request = 0.15
@@ -263,6 +266,7 @@ def test_crash_loops_keep_no_other_job_unread_after_a_start_with_a_slow_server()
     assert JobState.UNREAD not in {verdict.state for verdict in region.verdicts.values()}
 
 
+@pytest.mark.ci
 def test_jobs_that_break_at_once_cause_only_one_scan_of_the_allocations():
     region = Region(SMALL)
 
@@ -285,6 +289,7 @@ def cost_after_dispatches(number, kind, version):
     return len(region.paths), region.sent_bytes
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "version"), [(Kind.ENDED_BATCH, "2.0.5"), (Kind.ENDED_BATCH, "1.4.14"), (Kind.QUEUED_BATCH, "2.0.5")]
@@ -298,6 +303,7 @@ def test_ten_thousand_dispatched_runs_cost_no_more_than_fifty(kind, version):
     assert sent_bytes < 1.01 * few_bytes  # The counts have more digits.
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_first_read_of_ten_thousand_dispatched_runs_fetches_only_one_page():
     region = Region(SMALL)
@@ -345,6 +351,7 @@ def test_new_list_shares_its_unchanged_jobs_and_runs_with_the_old_list():
     assert [runs[0] is before.runs[key][0] for key, runs in after.runs.items()] == [True] * 10
 
 
+@pytest.mark.ci
 def test_scrape_has_the_lines_of_the_newest_read():
     region = Region(LARGE)
     before = gzip.decompress(region.scrape())
@@ -356,6 +363,7 @@ def test_scrape_has_the_lines_of_the_newest_read():
     assert after == join(render_regions([region.entry.rendered], Format.TEXT))
 
 
+@pytest.mark.ci
 def test_scrape_does_no_work_for_each_job():
     region = Region(LARGE)
     region.scrape()
@@ -373,6 +381,7 @@ def work_of_reads(size):
     }
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_work_grows_no_faster_than_the_number_of_jobs():
     Region(SMALL)  # The first read imports modules.
@@ -384,6 +393,7 @@ def test_work_grows_no_faster_than_the_number_of_jobs():
     assert {name: ratio for name, ratio in growth.items() if ratio > MAX_GROWTH} == {}
 
 
+@pytest.mark.ci
 def test_reads_and_scrapes_leave_no_cycles_and_keep_no_earlier_read():
     region = Region(SMALL)
     region.scrape()
@@ -435,6 +445,7 @@ def test_ten_thousand_allocations_are_asked_about_in_turn_with_500_requests_in_a
     assert unknown_allocations(region) == 10_000 - 1500
 
 
+@pytest.mark.ci
 def test_consul_costs_one_request_in_a_read_beside_the_index_of_allocations():
     region = region_with_checks(LARGE, Provider.CONSUL)
     region.read_checks(Provider.CONSUL)
@@ -446,6 +457,7 @@ def test_consul_costs_one_request_in_a_read_beside_the_index_of_allocations():
     assert unknown_allocations(region) == 0
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("provider", "max_work"), [(Provider.NOMAD, 10), (Provider.CONSUL, 65)])
 def test_allocation_that_keeps_passing_adds_little_work_to_a_read(provider, max_work):
     def work_at_rest(allocations):

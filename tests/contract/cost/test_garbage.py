@@ -48,6 +48,7 @@ def garbage_of(action: Callable[[], object]) -> int:
     return gc.collect()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("accept", ["text/html", "*/*"])
 @pytest.mark.parametrize("query", ["", "?all=1", "?agent=a1", "?agent=unknown", "?refresh=x"])
 @pytest.mark.parametrize("path", [route.path for route in ROUTES if "GET" in route.methods])
@@ -66,6 +67,7 @@ def test_answer_leaves_nothing() -> None:
         assert poll(agent.address) < REPETITIONS
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "script",
     [

@@ -6,6 +6,7 @@ from nomad_sim.job_faults import JOB_FAULTS
 from tests.simulation.watched import WatchedCluster
 
 pytestmark = [
+    pytest.mark.ci,
     pytest.mark.slow,
     pytest.mark.no_cover,  # Coverage does not follow greenlets.
 ]

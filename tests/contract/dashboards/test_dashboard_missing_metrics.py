@@ -61,6 +61,7 @@ def test_panels_notice_exactly_the_metrics_that_are_missing(name: str, tmp_path:
     assert prometheus.having_results(exprs, HEALTHY_MINUTES + MINUTES, tmp_path) == []
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("title", "shown"),
     [("Nodes, the worst first / Disk used", {}), ("Worst machine", {"{}": list(MACHINE_STATES).index("unknown")})],

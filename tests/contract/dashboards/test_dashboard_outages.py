@@ -52,6 +52,7 @@ def agent(name, ready, role="client", instance="a"):
     return series
 
 
+@pytest.mark.ci
 def test_without_any_series_every_panel_says_no_data(expect):
     results = {title: summary("No data") if title.endswith("/ Summary") else {} for title in QUERIES}
     results["Cluster / Leader"] = {'{agent="No data"}': -1}
@@ -91,6 +92,7 @@ def test_no_alert_is_good_news_only_if_the_rules_are_loaded(expect):
     expect(scraped | recorded, {"Fleet / Firing alerts / Summary": summary("No alert is firing")})
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("fault", "column"),
     [
@@ -225,6 +227,7 @@ def test_tasks_of_a_real_client_have_their_memory_and_cpu(tmp_path):
     assert_results(telemetry.scraped("workloads/client", "c1"), results, tmp_path)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("is_live", "conditions", "state"),
     [

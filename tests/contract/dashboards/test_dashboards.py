@@ -50,6 +50,7 @@ each_board = pytest.mark.parametrize("board", [*map(load, FILES)], ids=[file.ste
 # The files.
 
 
+@pytest.mark.ci
 def test_files_are_generated() -> None:
     expected = {file.name: render(board) for file, board in files().items()}
 
@@ -174,6 +175,7 @@ def test_panels_are_explained_and_have_a_unit(board: Json) -> None:
         assert defaults.get("unit") in UNITS or defaults["mappings"], panel["title"]
 
 
+@pytest.mark.ci
 def test_queries_are_valid(tmp_path: Path) -> None:
     rules = [{"record": "query", "expr": expand_to_all(query.expr, TIMES)} for query in queries()]
     file = tmp_path / "rules.yml"
@@ -217,6 +219,7 @@ def expect(title: str, series: Mapping[str, int], results: Mapping[str, float], 
     assert_results(series, {query.expr: results}, folder)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("states", "result"),
     [(("unknown", "quorum_lost"), "Quorum lost"), (("ok", "quorum_lost"), "OK"), (("unknown", "unknown"), "Unknown")],
@@ -229,6 +232,7 @@ def test_state_is_that_of_the_exporter_that_knows_most(states: tuple[str, str], 
     expect("Nomad / Fleet / Clusters, the worst first / Control plane", series, {f"{{{labels}}}": number}, tmp_path)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("conditions", "shown"),
     [
@@ -248,6 +252,7 @@ def test_nodes_without_placements_are_listed(conditions, shown, tmp_path):
     expect("Nomad / Cluster / Nodes out of service / Condition", series, results, tmp_path)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("condition", "number"), [("lost", 1), ("disconnected", 1), ("replaced", 0), ("drained", 0)])
 def test_fleet_counts_only_the_nodes_that_are_missed(condition, number, tmp_path):
     region = 'nomad_cluster="a", nomad_region="global"'
@@ -265,6 +270,7 @@ def test_queries_use_only_what_nomad_exports():
     assert used - telemetry.NOT_RECORDED <= telemetry.recorded_labels().keys()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("title", "shown"),
     [
@@ -281,6 +287,7 @@ def test_old_series_of_real_agents_do_not_count(title, shown, tmp_path):
     expect(f"Nomad / {title}", series | old, shown, tmp_path)
 
 
+@pytest.mark.ci
 def test_cluster_without_a_summary_does_not_look_healthy(tmp_path):
     series = {'nomad_cluster_state{nomad_cluster="prod"}': 1, **telemetry.scraped("workloads/follower", "s2")}
 

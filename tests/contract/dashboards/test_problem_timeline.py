@@ -108,6 +108,7 @@ def test_problem_that_only_waits_for_its_all_clear_is_over(tmp_path: Path) -> No
     expect(during(of_job("web", "job_down", "job", cause="ended")), {}, tmp_path)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("kind", [kind for kind in Kind if kind.value.wait != NEVER], ids=lambda kind: kind.name)
 def test_every_kind_that_has_a_series_is_in_one_line(kind: Kind, tmp_path: Path) -> None:
     assert_results(of_kind(kind, kind.value.fault), {f"count({FLEET})": {"{}": 1}}, tmp_path)
@@ -127,6 +128,7 @@ def test_exporter_that_is_cut_off_blames_only_the_monitoring(tmp_path: Path) -> 
     expect(during({**measured(), **seen, **cut_off}), {**summaries(OK), "The monitoring": PROBLEM}, tmp_path)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("status", ClusterStatus)
 def test_control_planes_are_red_only_without_a_leader(status: ClusterStatus, tmp_path: Path) -> None:
     shown = {"ok": OK, "unknown": UNKNOWN, "no_leader": DOWN, "quorum_lost": DOWN}.get(status, PROBLEM)
@@ -164,6 +166,7 @@ def test_later_problems_win_a_tie(tmp_path: Path) -> None:
     expect(series, {**named, "More jobs": PROBLEM}, tmp_path)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("west", "state"),
     [

@@ -70,6 +70,7 @@ def expect(tmp_path):
     return check
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("query", [FLEET, JOBS])
 @pytest.mark.parametrize(
     ("series", "text"),
@@ -116,6 +117,7 @@ def test_every_kind_of_problem_has_one_row(tmp_path, fault):
     assert_results(series, {f"count by (kind) ({FLEET_ROWS})": results}, tmp_path)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("other_view", "shown"),
     [
@@ -168,6 +170,7 @@ def test_jobs_have_only_the_shared_faults_that_affect_jobs(expect):
     expect(JOBS, series, [{"subject": "shop/web"}, {"subject": "c1"}, {"subject": "east"}])
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("series", "dashboard"),
     [

@@ -115,6 +115,7 @@ def test_policy_of_the_token_that_clients_receive_reveals_no_specification() -> 
     assert rules_of("policy.hcl").splitlines() == ['agent { policy = "read" }', 'node  { policy = "read" }']
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "left_out", [(), ("password",), ("certificate",), ("password", "certificate")], ids=lambda names: "+".join(names)
 )

@@ -40,6 +40,7 @@ def get(url: str) -> requests.Response:
     return requests.get(url, timeout=PATIENCE)
 
 
+@pytest.mark.ci
 def test_probes_need_no_certificate(tmp_path: Path) -> None:
     write_credentials(tmp_path, trustme.CA())
     (tmp_path / "web.yml").write_text(WEB_FILE)
@@ -61,11 +62,13 @@ def test_only_probes_are_served_without_details() -> None:
         assert requests.post(f"{url}/-/reload", timeout=PATIENCE).status_code == 404
 
 
+@pytest.mark.ci
 def test_details_are_an_option() -> None:
     with serving_probes("--web.probe-details") as (_, url):
         assert get(f"{url}/health/ready").json()["agent"] == "secret-name"
 
 
+@pytest.mark.ci
 def test_probes_answer_the_method_of_haproxy() -> None:
     with serving_probes() as (_, url):
         assert requests.options(f"{url}/health/live", timeout=PATIENCE).json()["ok"]

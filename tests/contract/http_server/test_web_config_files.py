@@ -44,6 +44,7 @@ def test_bad_file_is_refused_by_line_and_key(name: str, folder: Path) -> None:
     assert FILES[name].error.replace("FOLDER", str(folder)) in str(caught.value)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", [name for name, file in FILES.items() if file.promtool is not None])
 def test_promtool_reaches_the_verdict_of_the_table(name: str, folder: Path) -> None:
     command = [require_tool("promtool"), "check", "web-config", str(write(folder, name))]

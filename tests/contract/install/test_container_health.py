@@ -62,6 +62,7 @@ def add_listener(proc, number, program, listener):
     (proc / number / "fd/3").symlink_to(f"socket:[{os.fstat(listener.fileno()).st_ino}]")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("flags", "web"),
     [
@@ -81,6 +82,7 @@ def test_exporter_is_healthy_until_it_is_dead(proc, tmp_path, flags, web):
     assert find_fault(proc, PATIENCE) == "no exporter listens"
 
 
+@pytest.mark.ci
 def test_exporter_that_hangs_is_unhealthy(proc):
     with exporter_in(proc, LOOPBACK) as process:
         process.send_signal(signal.SIGSTOP)

@@ -98,6 +98,7 @@ def test_each_server_is_back_before_the_next_and_the_leader_is_last(tmp_path: Pa
     assert upgrade(tmp_path) == Result(0, steps, "")
 
 
+@pytest.mark.ci
 def test_leader_that_is_elected_during_the_wait_is_last(tmp_path: Path) -> None:
     assert upgrade(tmp_path, "s2 is elected").steps[-3:] == S2_IS_UPGRADED
 
@@ -106,6 +107,7 @@ def test_script_does_not_wait_if_there_is_nothing_to_upgrade(tmp_path: Path) -> 
     assert upgrade(tmp_path, "leader hangs", version="1.9.7") == Result(0, [], "")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("fault", "steps"),
     [

@@ -12,7 +12,7 @@ from tests.support.exporter import command, environment, run
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PROCESS_PATIENCE, eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
 
 
 def test_exporter_serves_the_socket_from_systemd(tmp_path: Path) -> None:

@@ -71,6 +71,7 @@ def kinds_of_problems(exporter):
     return {problem["kind"] for problem in json.loads(exporter.get("/health/problems").body)["problems"]}
 
 
+@pytest.mark.ci
 def test_jobs_token_near_its_end_is_a_problem_even_while_reads_fail(monkeypatch):
     get = RecordedTransport.get
     server = JobServer()

@@ -62,6 +62,7 @@ def test_nodes_are_exported_soon_after_the_start(scene):
     assert len(node_lines(scene, "nomad_node_info")) == 3
 
 
+@pytest.mark.ci
 def test_busy_region_is_listed_once_in_each_interval_and_discovery_repeats_no_filter(scene, requests):
     pass_seconds(scene, 6 * INTERVAL)
     requests.clear()
@@ -72,6 +73,7 @@ def test_busy_region_is_listed_once_in_each_interval_and_discovery_repeats_no_fi
     assert [path for path in requests if path.startswith("/v1/nodes") and "filter" in path] == []
 
 
+@pytest.mark.ci
 def test_node_that_goes_down_is_seen_within_one_interval(scene):
     pass_seconds(scene, 6 * INTERVAL)
     cluster = scene.datacenter.cluster

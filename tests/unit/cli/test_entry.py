@@ -418,6 +418,7 @@ def test_version_is_one_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert only_line(capsys.readouterr().out).startswith(f"nomad-exporter, version {__version__} (python 3.")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("arguments", [[], ["--config.check"]], ids=["start", "check"])
 def test_telemetry_path_of_another_page_is_refused(arguments: list[str]) -> None:
     ended = run("--web.listen-address=127.0.0.1:0", "--web.telemetry-path=/health", *arguments)

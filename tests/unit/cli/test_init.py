@@ -173,6 +173,7 @@ def test_region_that_nomad_names_needs_no_warning(init, nomad):
     assert agent_jobs()["nomad-clients"] == ("?role=client", "client.eu.nomad")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("server_name", "region", "of_clients"),
     [
@@ -189,6 +190,7 @@ def test_region_of_an_unreachable_cluster_is_assumed_aloud(init, server_name, re
     assert f"no region but {region}." in output.err
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("regions", [[], [""], ["a\nb: c"], [1], map(str, range(101))])
 def test_wrong_list_of_regions_is_a_failure(init, nomad, regions):
     nomad.replies = replies(*regions)
@@ -425,6 +427,7 @@ def test_commands_for_the_job_are_those_of_the_guide(init):
     assert run.replace("CLIENT", "client-1").replace("IMAGE", "registry.example.org/nomad-exporter:VERSION") in guide
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("variable", "value", "reason"),
     [
@@ -467,6 +470,7 @@ def test_rules_and_dashboards_are_those_of_the_project(init):
     assert [path.name for path in (*FILES, *dashboard_files()) if texts[path.name] != path.read_text()] == []
 
 
+@pytest.mark.ci
 def test_dashboards_link_to_the_runbooks_of_the_user(init):
     address = 'https://wiki.example.org/"$1"?a=\\'
 
@@ -479,6 +483,7 @@ def test_dashboards_link_to_the_runbooks_of_the_user(init):
     }
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("changes", [{}, {"runbooks": "http://[::1]/a", "ephemeralNodes": {"classes": ["[[a]]"]}}])
 def test_files_of_prometheus_and_alertmanager_fit_into_a_template_of_nomad(init, changes):
     # The first two are the delimiters that docs/reference/prometheus.md recommends. HCL reads the others in a heredoc.
@@ -569,6 +574,7 @@ def test_update_replaces_only_the_files_that_need_no_edits(init):
     assert "alert: NomadVersionSkew" not in rules.read_text()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "changes", [{"alerts": {"NomadJobDown": {"enabled": False}}}, {"ephemeralNodes": {"pools": ["spot"]}}]
 )
@@ -583,6 +589,7 @@ def test_update_without_the_alerts_file_writes_nothing(init, changes):
     assert written() == before
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("flag", [f"--alerts-file={os.devnull}", "--force"])
 def test_changes_to_the_alerts_can_be_discarded(init, flag):
     init(alerts_file(alerts={"NomadVersionSkew": {"enabled": False}}))
@@ -670,6 +677,7 @@ def test_update_says_that_the_kept_routes_are_out_of_date(init):
     assert f"{ALERTMANAGER} was kept, but is out of date" in init("--update").err
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("flags", [[], ["--update"], ["--force"]])
 def test_policy_that_reveals_jobs_is_called_unsafe(init, flags):
     init()
@@ -678,6 +686,7 @@ def test_policy_that_reveals_jobs_is_called_unsafe(init, flags):
     assert "setup/nomad/policy.hcl is unsafe" in init(*flags).err
 
 
+@pytest.mark.ci
 def test_change_with_a_side_effect_is_made_with_a_warning(init):
     output = init(alerts_file(alerts={"NomadNodeDown": {"severity": "Critical"}}))
 

@@ -138,6 +138,7 @@ def test_placeholders_are_replaced_once_in_records_and_alerts():
     ]
 
 
+@pytest.mark.ci
 def test_labels_are_added_to_all_alerts_and_to_no_record(read):
     changes = read("alertLabels: {team: platform}\nalerts: {NomadJobDown: {labels: {team: shop}}}")
 
@@ -150,6 +151,7 @@ def test_labels_are_added_to_all_alerts_and_to_no_record(read):
     assert rules == load_rules()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
 def test_only_the_deprecated_groups_are_switched_off(read, file):
     changed = change_rules(file.read_text(), read("deprecatedRecords: false"))

@@ -52,6 +52,7 @@ CURRENT = {
 }
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("text", CURRENT.values(), ids=CURRENT)
 def test_additions_to_the_current_file_have_no_warning(check, text):
     assert check(text) == []

@@ -35,6 +35,7 @@ RISKY = {
 }
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("text", "message"), RISKY.items())
 def test_change_that_can_lose_an_alert_has_one_warning(check, text, message):
     [warning] = check(text)
@@ -42,6 +43,7 @@ def test_change_that_can_lose_an_alert_has_one_warning(check, text, message):
     assert message in warning
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "text",
     [

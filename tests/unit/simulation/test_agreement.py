@@ -73,12 +73,14 @@ def test_every_action_is_generated() -> None:
     assert {action for theme in THEMES for action in theme} == ON_JOBS.keys() | ON_CLIENT.keys()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", REGRESSIONS)
 def test_readers_agree_in_a_known_history(name: str) -> None:
     if violation := JobsPlay(REGRESSIONS[name]).run().violation:
         raise violation
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("number", share(range(GENERATED), full=FURTHER))
 def test_readers_agree_in_a_random_history(number: int) -> None:
     if violation := JobsPlay(generate(number)).run().violation:
@@ -86,6 +88,7 @@ def test_readers_agree_in_a_random_history(number: int) -> None:
         raise violation
 
 
+@pytest.mark.ci
 def test_cache_that_trusts_the_indexes_breaks_the_agreement(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(fact_kinds, "_is_scale_unsettled", lambda *_: False)
 

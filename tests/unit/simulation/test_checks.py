@@ -66,6 +66,7 @@ def test_with_acls_no_client_gets_the_jobs_token_unless_the_flag_is_set(world: C
     assert with_flag.probe(WEB_PROBE) == (503, "checks_failing")
 
 
+@pytest.mark.ci
 @without_acls
 def test_without_acls_checks_are_read_without_the_jobs_token(world: ClusterWithJobs) -> None:
     default = world.start_exporter(token="", jobs_token=JOB_READER)
@@ -93,6 +94,7 @@ def test_one_failing_allocation_degrades_its_job_until_it_answers_again(world: C
     assert count(exporter, "failing", WEB) == [0]
 
 
+@pytest.mark.ci
 def test_frozen_client_makes_only_its_own_allocations_unknown(world: ClusterWithJobs) -> None:
     # The allocations of a frozen client count as running only until the grace for its heartbeats ends.
     world.cluster.world.timing = replace(world.cluster.world.timing, heartbeat_grace=600.0)
@@ -113,6 +115,7 @@ def test_frozen_client_makes_only_its_own_allocations_unknown(world: ClusterWith
     assert states == ["running", "checks_failing", "given_up"]
 
 
+@pytest.mark.ci
 def test_nothing_shows_the_output_of_a_check(world: ClusterWithJobs, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.DEBUG)
     exporter = world.start_exporter(jobs_token=JOB_READER, nomad_checks=True)

@@ -178,6 +178,7 @@ def test_every_verdict_is_yes_in_a_healthy_cluster(layout: Layout) -> None:
     assert outcome.has_recovered
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", REGRESSIONS)
 def test_history_that_once_failed_keeps_the_invariants(name: str) -> None:
     if violation := play(REGRESSIONS[name]).violation:
@@ -205,6 +206,7 @@ def test_server_that_returns_without_its_vote_gets_no_yes(name: str, phase: int)
     assert outcome.has_recovered
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("number", share(range(GENERATED), full=FURTHER))
 def test_random_history_keeps_the_invariants(number: int) -> None:
     if violation := play(generate(number)).violation:

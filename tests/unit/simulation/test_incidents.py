@@ -14,6 +14,7 @@ from tests.simulation.incidents.play import play_incident
 from tests.support.profiles import share
 
 pytestmark = [
+    pytest.mark.ci,
     pytest.mark.slow,  # An hour of simulated time.
     pytest.mark.no_cover,  # Coverage does not follow greenlets.
 ]

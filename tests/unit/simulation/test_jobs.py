@@ -13,7 +13,6 @@ from nomad_sim.api.acl import MONITORING
 from nomad_sim.api.jobs.task_states import SECRET
 from nomad_sim.model.jobs.catalogue import TOO_BIG
 from tests.simulation.jobs import COUNTS_TOKEN, SHOP_TOKEN, ClusterWithJobs, Watcher
-from tests.support.profiles import share
 from tests.support.scraping import QUESTIONS
 from tests.support.sim_requests import JOB_READER, MONITOR, UNKNOWN_TOKEN
 
@@ -102,7 +101,8 @@ def agent_verdicts(exporter: Watcher) -> set[int]:
     return {exporter.get(f"/health/{question}?agent={agent}")[0] for agent in agents for question in QUESTIONS}
 
 
-@pytest.mark.parametrize("name", share(SITUATIONS))
+@pytest.mark.ci
+@pytest.mark.parametrize("name", SITUATIONS)
 def test_situation_has_its_states_whenever_the_exporter_starts(world: ClusterWithJobs, name: str) -> None:
     situation = SITUATIONS[name]
     core = {**HEALTHY, **situation.with_core}
@@ -126,6 +126,7 @@ def test_situation_has_its_states_whenever_the_exporter_starts(world: ClusterWit
     assert [early[1].states(), late[1].states()] == [HEALTHY, HEALTHY]
 
 
+@pytest.mark.ci
 def test_normal_work_is_never_a_no(world: ClusterWithJobs) -> None:
     exporter = world.start_exporter(jobs_token=JOB_READER, jobs_interval="2s", timeout="1s")
     world.pass_time(10.0)
@@ -141,6 +142,7 @@ def test_normal_work_is_never_a_no(world: ClusterWithJobs) -> None:
     assert seen == {"running", "deploying", "awaiting_promotion"}
 
 
+@pytest.mark.ci
 def test_jobs_recover_from_the_loss_of_all_clients(world: ClusterWithJobs) -> None:
     exporter = world.start_exporter(jobs_token=JOB_READER)
     for name in ("c1", "c2"):
@@ -173,6 +175,7 @@ def test_purged_job_leaves_nothing(world: ClusterWithJobs) -> None:
     assert exporter.get("/health/jobs")[0] == 200
 
 
+@pytest.mark.ci
 def test_periodic_failure_outlasts_garbage_collection_until_a_run_succeeds(world: ClusterWithJobs) -> None:
     exporter = world.start_exporter(COUNTS_TOKEN, jobs_interval="5s", timeout="1s")
     world.inject("fail-runs")
@@ -187,6 +190,7 @@ def test_periodic_failure_outlasts_garbage_collection_until_a_run_succeeds(world
     assert exporter.states()["default/backup"] == "succeeded"
 
 
+@pytest.mark.ci
 def test_missing_jobs_token_fails_no_poll_unless_jobs_were_asked_for(world: ClusterWithJobs) -> None:
     upgraded, explicit = world.start_exporter(MONITOR), world.start_exporter(MONITOR, jobs=True)
     world.pass_time()
@@ -202,6 +206,7 @@ def test_missing_jobs_token_fails_no_poll_unless_jobs_were_asked_for(world: Clus
     assert agent_verdicts(upgraded) == agent_verdicts(explicit) == {200}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("token", "reason", "states"),
     [(MONITOR, "not_monitored", {}), (COUNTS_TOKEN, "unread", HEALTHY)],
@@ -218,6 +223,7 @@ def test_rejected_jobs_token_is_reported_and_leaves_what_the_usual_token_shows(
     assert exporter.states() == states
 
 
+@pytest.mark.ci
 def test_warning_about_the_policy_ends_with_its_fix_and_jobs_stay_monitored(world: ClusterWithJobs) -> None:
     exporter = world.start_exporter(COUNTS_TOKEN, JOB_READER, jobs_interval="10s")
     world.pass_time()
@@ -235,6 +241,7 @@ def test_warning_about_the_policy_ends_with_its_fix_and_jobs_stay_monitored(worl
     assert page.splitlines()[0] == warned_page.splitlines()[0]
 
 
+@pytest.mark.ci
 def test_token_for_one_namespace_sees_only_that_namespace(world: ClusterWithJobs) -> None:
     exporter = world.start_exporter(SHOP_TOKEN)
     world.pass_time()
@@ -244,6 +251,7 @@ def test_token_for_one_namespace_sees_only_that_namespace(world: ClusterWithJobs
     assert failing_polls(exporter) == set()
 
 
+@pytest.mark.ci
 def test_broken_jobs_affect_no_verdict_about_an_agent(world: ClusterWithJobs) -> None:
     exporter = world.start_exporter(jobs_token=JOB_READER)
     world.inject("crash-all", "crash-one", "fail-on-node")
@@ -253,6 +261,7 @@ def test_broken_jobs_affect_no_verdict_about_an_agent(world: ClusterWithJobs) ->
     assert agent_verdicts(exporter) == {200}
 
 
+@pytest.mark.ci
 def test_jobs_are_read_from_another_server_after_the_loss_of_the_first(world: ClusterWithJobs) -> None:
     exporter = world.start_exporter(jobs_token=JOB_READER)
     world.pass_time()

@@ -147,6 +147,7 @@ def test_healthy_client_is_polled_rarely_and_a_server_as_usual(start: Start) -> 
     assert fleet.gaps("s1", HEALTH, 30) == {5}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "options",
     [
@@ -166,6 +167,7 @@ def test_no_client_rests_in_a_small_fleet_or_at_a_pace_that_the_user_has_set(sta
     assert fleet.gaps("c0", SELF, 35) == {15}
 
 
+@pytest.mark.ci
 def test_no_series_comes_or_goes_between_two_polls(start: Start) -> None:
     fleet = start()
     pages = set()
@@ -179,6 +181,7 @@ def test_no_series_comes_or_goes_between_two_polls(start: Start) -> None:
     assert len(pages) == 1
 
 
+@pytest.mark.ci
 def test_page_does_not_say_that_a_resting_client_is_ready_now(start: Start) -> None:
     fleet = start()
     fleet.run_to_poll("c0")
@@ -187,6 +190,7 @@ def test_page_does_not_say_that_a_resting_client_is_ready_now(start: Start) -> N
     assert "The client was ready at its last poll." in fleet.text("/?agent=c0")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("size", "limit"), [(5_000, 60), (20_000, 130)])
 @pytest.mark.parametrize("fault", [Cluster.kill, Cluster.pause])
 def test_failed_client_is_a_problem_in_time_and_is_then_polled_as_usual(start: Start, fault, size, limit) -> None:
@@ -199,6 +203,7 @@ def test_failed_client_is_a_problem_in_time_and_is_then_polled_as_usual(start: S
     assert fleet.seconds_until(lambda: re.search(r"agent_live{.*} 0", fleet.text("/metrics?agent=c0"))) < 45
 
 
+@pytest.mark.ci
 def test_reboot_at_the_end_of_a_rest_is_not_confirmed_and_the_client_rests_again(start: Start) -> None:
     fleet = start()
     fleet.run_to_poll("c0")
@@ -214,6 +219,7 @@ def test_reboot_at_the_end_of_a_rest_is_not_confirmed_and_the_client_rests_again
     assert fleet.gaps("c0", HEALTH, 250) == {120}
 
 
+@pytest.mark.ci
 def test_dead_client_is_not_said_to_send_heartbeats_while_its_last_one_is_valid(start: Start) -> None:
     fleet = start()
     fleet.cluster.kill("c0")
@@ -225,6 +231,7 @@ def test_dead_client_is_not_said_to_send_heartbeats_while_its_last_one_is_valid(
     assert kinds == {"client_silent", "node_lost"}
 
 
+@pytest.mark.ci
 def test_client_is_polled_when_the_servers_report_a_change(start: Start) -> None:
     fleet = start()
     fleet.run_to_poll("c0")
@@ -235,6 +242,7 @@ def test_client_is_polled_when_the_servers_report_a_change(start: Start) -> None
     assert [len(fleet.requests["c0", path]) for path in (HEALTH, SELF)] == [1, 1]
 
 
+@pytest.mark.ci
 def test_client_is_not_ready_once_a_new_node_has_its_address(start: Start) -> None:
     fleet = start()
     fleet.run_to_poll("c0")
@@ -245,6 +253,7 @@ def test_client_is_not_ready_once_a_new_node_has_its_address(start: Start) -> No
     assert fleet.seconds_until(lambda: not re.search(r'agent_ready{agent="c0".*} 1', fleet.text("/metrics"))) <= 20
 
 
+@pytest.mark.ci
 def test_many_changes_are_polled_in_turn(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pace, "CHANGES_PER_SECOND", 0.5)
     fleet = start()
@@ -257,6 +266,7 @@ def test_many_changes_are_polled_in_turn(start: Start, monkeypatch: pytest.Monke
     assert last_polls[-1] - last_polls[0] > 15
 
 
+@pytest.mark.ci
 def test_mass_failure_stays_within_the_budget_and_every_client_stays_dead(start: Start, monkeypatch) -> None:
     monkeypatch.setattr(pace, "MAX_TROUBLED", 0.5)  # As if 6,000 clients failed.
     fleet = start()
@@ -272,6 +282,7 @@ def test_mass_failure_stays_within_the_budget_and_every_client_stays_dead(start:
         fleet.run(25)
 
 
+@pytest.mark.ci
 def test_dead_client_beyond_the_budget_is_not_up(start: Start, monkeypatch) -> None:
     monkeypatch.setattr(pace, "MAX_TROUBLED", 0.01)
     fleet = start()
@@ -282,6 +293,7 @@ def test_dead_client_beyond_the_budget_is_not_up(start: Start, monkeypatch) -> N
     assert re.search(r"agent_up{.*} 0", fleet.text("/metrics?agent=c0"))
 
 
+@pytest.mark.ci
 def test_clients_recover_within_one_interval_of_health_after_a_fault_of_all(start: Start, monkeypatch) -> None:
     monkeypatch.setattr(pace, "MAX_TROUBLED", 0.1)
     fleet = start()
@@ -295,6 +307,7 @@ def test_clients_recover_within_one_interval_of_health_after_a_fault_of_all(star
     assert not any(map(fleet.problems, CLIENTS))
 
 
+@pytest.mark.ci
 def test_fault_of_the_exporter_ends_a_rest_and_then_the_readiness(start: Start) -> None:
     fleet = start()
     fleet.probe("/health/ready?agent=c0")
@@ -316,6 +329,7 @@ def test_probed_client_is_not_ready_if_its_polls_stall(start: Start, monkeypatch
     assert fleet.seconds_until(lambda: fleet.probe("/health/ready?agent=c0").status_code == 503, step=5) < 55
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("path", ["/health/ready", "/health/live", "/health"])
 def test_probe_gets_a_new_poll_and_the_usual_pace_for_a_while(start: Start, path: str) -> None:
     fleet = start()
@@ -342,6 +356,7 @@ def test_first_probe_does_not_call_a_client_ready_that_died_during_its_rest(star
     assert (response.status_code, json.loads(response.body)["reason"]) == (503, "unresponsive")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("path", "status"), [("/health/ready", 503), ("/health/live", 200)])
 def test_probe_whose_poll_hangs_says_that_nothing_is_known_yet(start: Start, monkeypatch, path, status) -> None:
     monkeypatch.setattr(resting_clients, "WAIT_SECONDS", 0.0)

@@ -12,7 +12,7 @@ from nomad_sim.options import Options
 from tests.simulation.incidents.demo import SimulatedDemo
 from tests.support.profiles import share
 
-pytestmark = [pytest.mark.slow, pytest.mark.no_cover]
+pytestmark = [pytest.mark.ci, pytest.mark.slow, pytest.mark.no_cover]
 
 HISTORIES = (
     "jobs/crash-all c2/drain c1/kill s1/kill s2/kill",

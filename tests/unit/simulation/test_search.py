@@ -38,6 +38,7 @@ def test_shrinking_keeps_only_what_the_failure_needs() -> None:
     assert shrink(history, fails) == History(layout="server seed", steps=(Step("kill", "s2", 12),))
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_same_history_has_the_same_log(capsys: pytest.CaptureFixture[str]) -> None:
     history = History(layout="balancer seed", clients=1, steps=(Step("pause", "leader", 12), Step("move", "c1", 4)))
@@ -49,6 +50,7 @@ def test_same_history_has_the_same_log(capsys: pytest.CaptureFixture[str]) -> No
     assert capsys.readouterr().out == first
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_search_ends_with_a_summary(capsys: pytest.CaptureFixture[str]) -> None:
     assert simulate.search(first=0, minutes=0.0001, max_failures=1) == 0

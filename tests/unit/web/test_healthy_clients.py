@@ -93,6 +93,7 @@ CHANGES = {
 }
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("path", OUTPUTS)
 @pytest.mark.parametrize("change", CHANGES.values(), ids=CHANGES)
 def test_output_is_the_same_as_if_all_clients_were_judged(change, path):
@@ -115,6 +116,7 @@ def test_client_with_the_name_of_a_server_does_not_share_the_yes_of_other_client
     assert 'nomad_agent_safe_to_stop{agent="s1",nomad_cluster="default"} 0' in lines
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("path", OUTPUTS)
 def test_healthy_clients_are_not_judged_again(path):
     few, many = Checked(clients=3), Checked(clients=6)

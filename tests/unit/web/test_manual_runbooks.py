@@ -34,6 +34,7 @@ def test_browser_finds_an_alert_by_both_anchors() -> None:
     assert len(found) == len(set(found))
 
 
+@pytest.mark.ci
 def test_every_link_leads_somewhere() -> None:
     page = runbooks(accept=BROWSER).body.decode()
     links = [urljoin("/runbooks", link).partition("#") for link in re.findall(r'<a [^>]*href="([^":]+)"', page)]

@@ -155,6 +155,7 @@ def test_thresholds_of_the_site_limit_ages() -> None:
     assert b"nomad_agent_leader{" not in handle(strict, get("/metrics"), NOW + 10.1).body
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("target", ["/", "/?agent=a1", "/?state=ready&refresh=off", "/machines", "/search?q=a"])
 def test_every_link_of_the_status_page_works(target: str) -> None:
     page = handle(SITE, get(target, accept="text/html"), NOW).body.decode()

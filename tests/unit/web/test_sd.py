@@ -53,6 +53,7 @@ def test_region_without_clients_has_an_empty_list_of_clients():
     assert response.all_headers["Content-Type"] == "application/json"
 
 
+@pytest.mark.ci
 def test_last_client_leaves_the_list():
     watcher = Watcher(cluster=calm_cluster(clients=1)).run()
     assert b"127.0.1.101:4646" in watcher.get(CLIENTS).body

@@ -183,6 +183,7 @@ def test_crash_loop_is_a_no_as_soon_as_it_would_be_notified(pipeline):
     assert report.remedy.command.startswith("nomad alloc logs -stderr ")
 
 
+@pytest.mark.ci
 def test_crash_loop_of_the_old_version_does_not_count_against_its_repair(pipeline):
     pipeline.server.submit("api", wanted=2, summary={"Starting": 2})
     pipeline.server.deploy("api", "running", JobVersion=1)
@@ -244,6 +245,7 @@ def test_canaries_do_not_end_the_wait_while_another_group_is_updated(pipeline):
     assert pipeline.ask() == ("CRITICAL", "awaiting_promotion", False)
 
 
+@pytest.mark.ci
 def test_healthy_canaries_do_not_hide_a_lack_of_room(pipeline):
     pipeline.server.submit("api", summary={"Running": 2, "Queued": 1}, scale={"Running": 1})
     pipeline.server.deploy("api", "running", JobVersion=1, group={"DesiredCanaries": 1, "HealthyAllocs": 1})
@@ -277,6 +279,7 @@ def test_wait_for_a_volume_is_never_a_final_no(pipeline):
     assert (report.details["cause"], pipeline.check.is_final) == ("volume_waiting", False)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("queued", "reason"), [(0, "not_rolled_out"), (1, "unplaceable")])
 def test_version_that_nomad_does_not_deploy_is_a_no_after_a_minute(pipeline, queued, reason):
     pipeline.server.submit("api", summary={"Running": 1, "Queued": queued})

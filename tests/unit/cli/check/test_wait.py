@@ -84,6 +84,7 @@ def test_fault_of_the_exporter_ends_the_wait_after_30_seconds(fleet: list[Snapsh
     assert Checks(fleet).wait(240.0) == (CheckState.UNKNOWN, 30.0)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "fleet",
     [

@@ -63,10 +63,12 @@ def test_clone_is_a_problem_that_names_both_machines(name):
     )
 
 
+@pytest.mark.ci
 def test_clone_of_a_listed_client_is_found():
     assert Kind.NODE_ID_SHARED in Cloning(listed=[Agent("mine", Address("http", FIRST, 4646))]).clone().kinds
 
 
+@pytest.mark.ci
 def test_machines_that_take_turns_are_one_problem_and_one_warning(caplog):
     watcher = Cloning()
     keys = []
@@ -86,6 +88,7 @@ def test_displaced_machine_is_not_restarted_by_its_liveness_probe():
     assert b"shares its node ID" in watcher.get("/health/ready?agent=c1").body
 
 
+@pytest.mark.ci
 def test_problem_outlasts_a_reboot_and_ends_when_the_machine_is_gone():
     watcher = Cloning().clone()
     watcher.cluster.kill("c1")
@@ -95,6 +98,7 @@ def test_problem_outlasts_a_reboot_and_ends_when_the_machine_is_gone():
     assert Kind.NODE_ID_SHARED not in watcher.run().kinds
 
 
+@pytest.mark.ci
 def test_problem_ends_when_the_machine_has_a_new_id():
     watcher = Cloning().clone()
     watcher.join("c1", FIRST)
@@ -102,6 +106,7 @@ def test_problem_ends_when_the_machine_has_a_new_id():
     assert Kind.NODE_ID_SHARED not in watcher.run().kinds
 
 
+@pytest.mark.ci
 def test_machine_that_answers_at_its_old_and_its_new_address_is_no_clone():
     watcher = Watcher().run()
     watcher.join("c1", SECOND, id=NODE_ID)
@@ -111,6 +116,7 @@ def test_machine_that_answers_at_its_old_and_its_new_address_is_no_clone():
     assert watcher.run(2).faults() == []
 
 
+@pytest.mark.ci
 def test_few_former_addresses_are_asked_in_a_round_and_none_for_long():
     watcher = Watcher()
     numbers = range(MAX_ASKED + 1)
@@ -130,6 +136,7 @@ def test_few_former_addresses_are_asked_in_a_round_and_none_for_long():
     assert asked == [MAX_ASKED, MAX_ASKED, 1, 0]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("rules", [{"servers_only": True}, {"filter": 'Name == "c2"'}, {"allow": ["127.0.1.0/30"]}])
 def test_clone_that_a_reload_excludes_is_not_asked(rules):
     watcher = Cloning().clone().reload(seed(**rules))

@@ -125,6 +125,7 @@ def test_check_discovers(watcher, capsys, arguments, code, text):
     assert text in "".join(capsys.readouterr())
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("variable", "value"), [("ALLOW", "10.0.0.0/8"), ("FILTER", "a"), ("SERVERS_ONLY", "true")])
 def test_only_check_ignores_a_variable_of_discovery_without_discovery(load, watcher, monkeypatch, variable, value):
     monkeypatch.setenv(f"NOMAD_EXPORTER_NOMAD_DISCOVER_{variable}", value)
@@ -134,6 +135,7 @@ def test_only_check_ignores_a_variable_of_discovery_without_discovery(load, watc
         load()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("arguments", "text"),
     [
@@ -188,6 +190,7 @@ def node_lists(watcher):
     return [path for path in lists if "Name%20%3D%3D" not in path]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("names", "clients"), [([], set()), (["--agent=s2"], set()), (["--agent=c1"], {"127.0.1.101"})]
 )
@@ -199,6 +202,7 @@ def test_check_of_the_quorum_reads_no_list_of_nodes_and_polls_no_other_client(wa
     assert {host for host, _ in watcher.requests} == {"127.0.1.1", "127.0.1.2", "127.0.1.3", *clients}
 
 
+@pytest.mark.ci
 def test_check_finds_a_client_whose_name_has_a_part_of_its_id(watcher):
     watcher.join("s1", "127.0.1.1", http=5656)
     watcher.run()
@@ -206,6 +210,7 @@ def test_check_finds_a_client_whose_name_has_a_part_of_its_id(watcher):
     assert main("check", *FLAGS, "--timeout=20s", "quorum", "--agent=s1-new-s1") == 0
 
 
+@pytest.mark.ci
 def test_check_says_that_a_client_is_down(watcher, capsys):
     watcher.cluster.drain("c1")
     watcher.run().cluster.kill("c1")
@@ -215,6 +220,7 @@ def test_check_says_that_a_client_is_down(watcher, capsys):
     assert " c1 as down" in capsys.readouterr().out
 
 
+@pytest.mark.ci
 def test_check_names_nodes_that_need_attention_after_its_lines_and_stays_ok(watcher, capsys):
     watcher.cluster.set_eligibility("c1", eligible=False)
     watcher.cluster.stop_docker("c2")
@@ -228,6 +234,7 @@ def test_check_names_nodes_that_need_attention_after_its_lines_and_stays_ok(watc
     assert driver.startswith("  Note: unhealthy drivers in default/global: c2 (docker: Failed to connect")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("arguments", [["--agent=c2"], ["--json"], ["quorum", "--agent=c1"]])
 def test_check_has_no_note_about_a_node_that_it_was_not_asked_about(watcher, capsys, arguments):
     watcher.cluster.set_eligibility("c1", eligible=False)
@@ -246,6 +253,7 @@ def test_check_names_the_way_out_of_too_many_nodes_and_reads_them_once(watcher, 
     assert {host for host, _ in watcher.requests} == {"127.0.1.1"}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("flag", "key", "status"),
     [

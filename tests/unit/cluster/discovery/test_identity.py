@@ -114,6 +114,7 @@ def test_client_with_the_name_of_a_server_that_never_answers_is_monitored():
     assert watcher.run(2).agents["s2-new-s2"] == "127.0.1.103:4646"
 
 
+@pytest.mark.ci
 def test_client_has_one_name_in_all_metrics_also_after_it_is_no_longer_polled():
     watcher = Watcher()
     watcher.join("s1", "127.0.1.1", http=5656)
@@ -138,6 +139,7 @@ def test_node_of_a_server_has_the_name_of_the_server():
     assert [line.split(",")[0] for line in lines(watcher, "nomad_node_info")] == ['nomad_node_info{agent="s1"']
 
 
+@pytest.mark.ci
 def test_nodes_of_several_regions_have_the_region_in_their_names_unless_they_are_listed():
     listed = Agent("mine", Address("http", "127.0.1.102", 4646))
     watcher = Watcher(seed(), seed("127.0.2.1", region="west"), listed=[listed]).run(2)
@@ -148,6 +150,7 @@ def test_nodes_of_several_regions_have_the_region_in_their_names_unless_they_are
 # One seed's word.
 
 
+@pytest.mark.ci
 def test_servers_stay_when_the_gossip_of_the_seed_lacks_them():
     watcher = Watcher().run()
     lose_gossip(watcher, "s1")
@@ -173,6 +176,7 @@ def test_voters_are_found_at_the_start_although_gossip_lacks_them(host):
     assert watcher.run().names == EVERYONE
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("region", ["global", "east"])
 @pytest.mark.parametrize("dead", [["s3"], ["s2", "s3"]], ids=["with a leader", "without a leader"])
 def test_seed_that_leads_elsewhere_fails_while_a_known_server_answers(region, dead):
@@ -189,6 +193,7 @@ def test_seed_that_leads_elsewhere_fails_while_a_known_server_answers(region, de
     assert status(watcher, "/health/quorum?agent=s1") == 503
 
 
+@pytest.mark.ci
 def test_machine_of_another_cluster_at_the_address_of_the_seed_is_not_the_seed():
     watcher = Watcher().run()
     before = watcher.agents
@@ -201,6 +206,7 @@ def test_machine_of_another_cluster_at_the_address_of_the_seed_is_not_the_seed()
     assert status(watcher, "/health/quorum?agent=s2") == 503
 
 
+@pytest.mark.ci
 def test_known_servers_that_reject_the_token_are_not_gone():
     watcher = Watcher(seed(BALANCER))
     redirect(watcher, BALANCER, "127.0.1.1")
@@ -211,6 +217,7 @@ def test_known_servers_that_reject_the_token_are_not_gone():
     assert watcher.run(3).agents == before
 
 
+@pytest.mark.ci
 def test_region_is_forgotten_when_its_only_working_seed_is_followed_to_another_region():
     watcher = Watcher(seed("127.0.9.9", region="global"), seed(BALANCER))
     redirect(watcher, BALANCER, "127.0.1.1")
@@ -221,6 +228,7 @@ def test_region_is_forgotten_when_its_only_working_seed_is_followed_to_another_r
     assert watcher.run(2).names == "s1.east s2.east s3.east"
 
 
+@pytest.mark.ci
 def test_rebuilt_cluster_is_followed_with_a_warning():
     watcher = Watcher(seed(BALANCER))
     redirect(watcher, BALANCER, "127.0.1.1")
@@ -233,6 +241,7 @@ def test_rebuilt_cluster_is_followed_with_a_warning():
     assert status(watcher, "/health/quorum") == 200
 
 
+@pytest.mark.ci
 def test_loss_of_all_seeds_is_shown_although_discovery_goes_on():
     watcher = Watcher().run()
     assert lines(watcher, "nomad_exporter_discovery_answering_seeds")[0].endswith(" 1")
@@ -269,6 +278,7 @@ def test_answers_of_another_node_are_not_those_of_the_client():
     assert status(watcher.run(), "/health/ready?agent=c1") == 200
 
 
+@pytest.mark.ci
 def test_answer_without_an_id_is_no_mismatch():
     watcher = Watcher().run()
     watcher.tamper = lambda path, reply: Reply(403, b"Permission denied") if path == "/v1/agent/self" else reply
@@ -276,6 +286,7 @@ def test_answer_without_an_id_is_no_mismatch():
     assert status(watcher.run(), "/health/ready?agent=c1") == 200
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["c1", "successor"])
 def test_successor_at_the_same_address_is_monitored_while_the_servers_still_list_both(name):
     watcher = Watcher().run()
@@ -303,6 +314,7 @@ def test_new_id_at_a_listed_address_is_a_restart():
 # Liveness is about the agent.
 
 
+@pytest.mark.ci
 def test_drained_client_that_is_cut_off_stays_for_as_long_as_it_answers():
     watcher = Watcher().run()
     watcher.cluster.drain("c1")
@@ -315,6 +327,7 @@ def test_drained_client_that_is_cut_off_stays_for_as_long_as_it_answers():
     assert watcher.run().names == "s1 s2 s3 c2"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("odd", [0, 1], ids=["seed", "other server"])
 def test_only_a_server_at_a_port_that_cannot_be_guessed_is_out_of_reach(odd):
     setups = list(server_setups())
@@ -357,6 +370,7 @@ def test_cluster_whose_servers_were_never_reached_is_unknown_and_not_without_a_l
     assert status(watcher, "/health/ready?agent=c1") == 200
 
 
+@pytest.mark.ci
 def test_listed_servers_are_asked_at_their_listed_address():
     setups = [replace(each, http=5656) if each.name != "s1" else each for each in server_setups()]
     listed = [Agent(f"s{number}", Address("http", f"127.0.1.{number}", 5656)) for number in (2, 3)]
@@ -374,6 +388,7 @@ def test_listed_servers_are_asked_at_their_listed_address():
 # What discovery knows before an agent has answered.
 
 
+@pytest.mark.ci
 def test_exporter_that_starts_during_an_outage_reports_the_lost_quorum():
     running = Watcher().run()
     for name in ("s2.global", "s3.global"):
@@ -398,6 +413,7 @@ def test_client_that_was_never_reached_has_its_region_and_role():
 # A client that claims to be a server.
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["a", "z"])
 def test_configured_client_is_no_leader_and_no_source_of_nodes(name):
     watcher = Watcher(listed=[Agent(name, Address("http", "127.0.1.200", 4646), roles=frozenset({Role.CLIENT}))])
@@ -421,6 +437,7 @@ def test_token_over_plain_http_behind_an_https_seed_is_a_warning():
     assert logged(watcher) == []
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "reason", "advice"), [("s2.global", "not_yet_voter", "gossip key"), ("c2", "not_registered", "4647")]
 )
@@ -441,6 +458,7 @@ def test_rebuilt_machine_that_has_not_joined_is_described_as_that(name, reason, 
     assert (problem.name, "rebuilt" in problem.details, advice in str(problem.remedy)) == (setup.name, True, True)
 
 
+@pytest.mark.ci
 def test_server_behind_a_firewall_is_the_only_problem_of_a_new_exporter():
     watcher = Watcher()
     redirect(watcher, "127.0.1.3", "127.0.9.9")

@@ -25,6 +25,7 @@ PATHS = [
 ]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("asked", [seed("127.0.1.9"), seed(allow=["10.0.0.0/8"])], ids=["no answer", "all refused"])
 def test_empty_fleet_is_never_healthy(asked):
     watcher = Watcher(asked).run()
@@ -55,6 +56,7 @@ def test_name_is_unknown_only_if_discovery_would_have_found_it():
     assert watcher.get("/health/ready?agent=new").status_code == 503
 
 
+@pytest.mark.ci
 def test_missing_cluster_is_not_answered_for_by_another():
     found, missing = Watcher(seed(cluster="lab")).run(2), Watcher(seed("127.0.1.9", cluster="prod")).run()
     site = replace(site_of(found.store), discoveries=[found.shown, missing.shown])
@@ -119,6 +121,7 @@ def test_address_that_only_the_exporter_can_use_gives_way_to_the_advertised_one(
     assert b"\nnomad_exporter_sd_omitted_agents 1\n" in ask("/metrics", agent, failed(HEALTH), failed(SELF)).body
 
 
+@pytest.mark.ci
 def test_restarted_server_without_leader_and_nodes_deletes_no_target():
     running, restarted = Watcher().run(), Watcher()
     empty = Reply(200, b"[]", {b"x-nomad-index": b"1", b"x-nomad-knownleader": b"false"})
@@ -129,6 +132,7 @@ def test_restarted_server_without_leader_and_nodes_deletes_no_target():
     assert restarted.get("/sd?role=server").status_code == 200
 
 
+@pytest.mark.ci
 def test_probes_beside_a_server_are_about_this_server():
     watcher = Watcher().run()
     watcher.cluster.kill("s3.global")
@@ -144,6 +148,7 @@ def test_probes_beside_a_server_are_about_this_server():
     assert {path: handle(site, get(path), watcher.now()).status_code for path in statuses} == statuses
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("like", "status"), [("c1", 200), ("s1", 503)])
 def test_quorum_waits_for_the_first_poll_of_a_new_server_only(like, status):
     watcher = Watcher().run(2)

@@ -36,6 +36,7 @@ def test_any_agent_leads_to_all_with_their_ports(version, host):
     assert watcher.get("/health/ready").status_code == 200
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_hundred_clients_join_and_leave_and_the_others_stay_untouched(monkeypatch):
     monkeypatch.setattr("nomad_exporter.cluster.nodes.read.source.PAGE_SIZE", 30)
@@ -61,6 +62,7 @@ def test_node_is_replaced_under_its_name():
     assert watcher.agents["c1"] == "127.0.1.200:4646"
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_dead_machines_are_polled_longer_than_their_alert_needs():
     watcher = Watcher().run()
@@ -95,6 +97,7 @@ def test_cluster_without_a_leader_is_kept_and_is_found_after_a_restart():
     assert b"quorum_lost" in watcher.get("/health/quorum").body
 
 
+@pytest.mark.ci
 def test_everyone_stays_while_nobody_answers():
     watcher = Watcher().run()
     targets = watcher.get("/sd").body
@@ -108,6 +111,7 @@ def test_everyone_stays_while_nobody_answers():
     assert b"Discovery of default fails" in watcher.get("/").body
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("path", ["/v1/agent/self", "/v1/agent/members", "/v1/nodes"])
 @pytest.mark.parametrize("body", [b"", b"null", b"<html>", b'{"Members": [], "stats": {"nomad": {}}}'])
 def test_nonsense_removes_nobody(path, body):
@@ -117,6 +121,7 @@ def test_nonsense_removes_nobody(path, body):
     assert watcher.run(2).names == EVERYONE
 
 
+@pytest.mark.ci
 def test_list_is_read_once_for_a_change_and_never_at_rest():
     watcher = Watcher()
     bring_to_rest(watcher.cluster)
@@ -139,6 +144,7 @@ def test_node_that_cannot_be_read_hides_no_other():
     assert watcher.run().names == "s1 s2 s3 b c1 c2"
 
 
+@pytest.mark.ci
 def test_agents_with_very_long_names_are_monitored():
     first, second, third = server_setups(3)
     watcher = Watcher(cluster=elected_cluster(first, second, replace(third, name="s" * 301)))
@@ -182,6 +188,7 @@ def counted_clients(watcher):
     return {(labels.get("filter", ""), labels["selected"]): value for labels, value in samples}
 
 
+@pytest.mark.ci
 def test_metrics_count_the_running_clients_that_the_filter_selects():
     expression = "Name != `c1`"
     watcher = Watcher(seed(filter=expression), cluster=calm_cluster(clients=4)).run()
@@ -203,6 +210,7 @@ def test_exporter_whose_new_filter_is_rejected_no_longer_claims_the_old_one():
     assert counted_clients(watcher.run()) == {}
 
 
+@pytest.mark.ci
 def test_long_filters_have_short_labels_that_differ():
     watchers = [Watcher(seed(filter=f'Name != "{"x" * 3000}{end}"')).run() for end in "ab"]
 
@@ -211,6 +219,7 @@ def test_long_filters_have_short_labels_that_differ():
     assert [len(label) < 256 for label in labels] == [True, True]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("cluster", "cause"), [({}, b"for the filter Name = c1"), ({"version": OLD}, b"Nomad 1.3")])
 def test_filter_that_does_not_work_is_a_failure_and_selects_nobody(cluster, cause):
     watcher = Watcher(seed(filter="Name = c1"), cluster=calm_cluster(clients=2, **cluster)).run(2)
@@ -228,12 +237,14 @@ def test_agents_of_several_regions_have_the_region_in_their_names():
     assert Watcher(seed(), seed("127.0.2.1"), cluster=cluster).run().names == "s1.east s1.west"
 
 
+@pytest.mark.ci
 def test_configured_region_that_is_not_found_is_a_gap():
     watcher = Watcher(seed(), seed("127.0.1.2", region="west")).run(2)
 
     assert b"not in the region west" in watcher.get("/health/quorum").body
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("host", ["127.0.1.1", "127.0.1.101"], ids=["server", "client"])
 def test_seed_of_another_cluster_never_answers_for_this_one(host):
     watcher = Watcher(seed(host), seed("127.0.2.1")).run()
@@ -299,6 +310,7 @@ def test_other_agent_at_the_address_of_a_server_gives_no_yes(host):
         assert b"several_agents" in watcher.run().get(f"/health/{question}?agent=s2").body
 
 
+@pytest.mark.ci
 def test_port_of_a_client_as_seed_is_not_taken_for_that_of_the_servers():
     watcher = Watcher(Seed(Agent("c3", Address("http", "127.0.1.103", 5656))))
     watcher.join("c3", "127.0.1.103", http=5656)

@@ -41,6 +41,7 @@ def ready(watcher):
     return json.loads(watcher.get("/health/ready?agent=c1").body)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("reason", [FailureReason.TIMEOUT, FailureReason.REFUSED, FailureReason.UNREACHABLE])
 def test_client_behind_nat_can_be_left_out(reason):
     verdict = ready(block(Watcher(), reason).run(2))
@@ -50,6 +51,7 @@ def test_client_behind_nat_can_be_left_out(reason):
     assert "If the client is behind NAT, leave it out with --nomad.discover-filter (" in verdict["remedy"]
 
 
+@pytest.mark.ci
 def test_client_that_has_answered_before_is_not_behind_nat():
     verdict = ready(block(Watcher().run()).run())
 
@@ -58,6 +60,7 @@ def test_client_that_has_answered_before_is_not_behind_nat():
     assert verdict["remedy"] == RESTART
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("fault", "status", "advice"),
     [
@@ -95,6 +98,7 @@ def test_refused_agents_of_two_regions_have_distinct_names():
     assert "s1.east at http://127.0.1.1:4646, s1.west at http://127.0.2.1:4646" in line
 
 
+@pytest.mark.ci
 def test_host_name_and_foreign_address_are_refused_with_different_remedies():
     watcher = Watcher(seed(allow=["127.0.1.0/24"]))
     watcher.join("named", "c3.example.org")
@@ -106,6 +110,7 @@ def test_host_name_and_foreign_address_are_refused_with_different_remedies():
     assert remedies == ["If it is yours", "It advertises a host name"]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("hosts", "is_named"), [(["127.0.1.1"], True), (["127.0.1.1", "127.0.2.1"], False)])
 def test_region_without_a_seed_is_named(hosts, is_named):
     east, west = server_setups(1, region="east"), server_setups(1, region="west", net=2)

@@ -88,12 +88,14 @@ def test_only_the_agent_behind_the_seed_changes_its_address(name, host):
     assert watcher.faults() == []
 
 
+@pytest.mark.ci
 def test_agent_that_answers_at_its_own_address_keeps_it():
     watcher = Network(seed("127.0.0.1"), fronts={"127.0.0.1": [S1]}).run(2)
 
     assert watcher.agents == Watcher().run().agents
 
 
+@pytest.mark.ci
 def test_agent_returns_to_its_own_address_when_that_answers():
     watcher = tunnel_to(S1, "127.0.0.1")
     watcher.hidden.clear()
@@ -152,6 +154,7 @@ def behind_load_balancer(*backends, hidden):
     return Network(front, hidden=hidden, fronts={FRONT: backends}, cluster=calm_cluster())
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("backends", [(S1, S2, S3), (S1, S2), (S1, S1, S1, S2)], ids=["three", "two", "weighted"])
 def test_load_balancer_stands_for_no_server(backends):
     watcher = behind_load_balancer(*backends, hidden=[S1, S2, S3])
@@ -161,6 +164,7 @@ def test_load_balancer_stands_for_no_server(backends):
         assert all(watcher.verdict("live", name)["ok"] for name in watcher.agents)
 
 
+@pytest.mark.ci
 def test_load_balancer_that_has_changed_back_and_forth_stands_for_no_server():
     watcher = behind_load_balancer(hidden=[S1, S2, S3])
 
@@ -170,6 +174,7 @@ def test_load_balancer_that_has_changed_back_and_forth_stands_for_no_server():
     assert f"{FRONT}:4646" not in watcher.agents.values()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("rejects_token", [False, True], ids=["tells its ID", "rejects the token"])
 def test_health_of_the_next_server_does_not_count_after_a_failover(rejects_token):
     watcher = behind_load_balancer(S2, hidden=[S2]).run(2)
@@ -183,6 +188,7 @@ def test_health_of_the_next_server_does_not_count_after_a_failover(rejects_token
     assert not watcher.verdict("quorum", "s3")["ok"]
 
 
+@pytest.mark.ci
 def test_server_is_not_lost_if_the_load_balancer_chooses_another():
     watcher = behind_load_balancer(S1, hidden=[S1]).run(2)
 
@@ -202,6 +208,7 @@ def count_voters(watcher, health):
     return float(line.split()[-1])
 
 
+@pytest.mark.ci
 def test_server_behind_a_dead_tunnel_is_live_until_gossip_gives_it_up():
     watcher = tunnel_to(S1, "127.0.0.1")
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+import pytest
+
 from nomad_exporter.nomad.agent import Tls
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import Mistake
@@ -37,6 +39,7 @@ def test_name_that_worked_is_tried_first():
     assert set(watcher.run().names_tried) == {CLIENT_NAME}
 
 
+@pytest.mark.ci
 def test_name_is_found_again_when_the_seed_leads_to_an_agent_with_another_role():
     watcher = WatcherWithCertificate(CLIENT_NAME).run()
     assert not watcher.discovery.failed_seeds

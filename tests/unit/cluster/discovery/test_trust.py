@@ -145,6 +145,7 @@ def lose_nodes(watcher):
 OUTAGES = [lambda watcher: None, lose_leader, lose_servers, lose_nodes]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("outage", OUTAGES)
 @pytest.mark.parametrize(
     "rules", [{"servers_only": True}, {"filter": 'Name != "c1"'}, {"allow": ["127.0.1.0/30"]}], ids=str
@@ -159,6 +160,7 @@ def test_client_that_a_reload_excludes_is_not_contacted_whatever_fails(rules, ou
     assert "127.0.1.101" not in dict(watcher.requests)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("outage", OUTAGES)
 def test_new_token_replaces_the_old_token_whatever_fails(outage):
     watcher = Watcher(seed(credentials=Credentials(Secret("old")), allow=[OURS])).run()
@@ -176,6 +178,7 @@ def test_client_that_a_new_filter_selects_is_polled_without_a_gap():
     assert watcher.names == "s1 s2 s3 c2"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("rules", [{}, {"servers_only": True}], ids=str)
 def test_clients_count_as_not_discovered_until_a_new_filter_is_applied(rules):
     watcher = Watcher(seed(**rules)).run()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import cache
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
@@ -67,6 +68,7 @@ def as_demands(rooms, groups, doubtful, error):
     return demands, free
 
 
+@pytest.mark.ci
 @settings(max_examples=scaled(1000))
 @given(_rooms, _groups, st.frozensets(st.sampled_from(CLIENTS), max_size=1), st.sampled_from([0, 0, 1]))
 # A packing exists, but the first group can take the only place of the second.

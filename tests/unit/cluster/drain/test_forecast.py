@@ -396,6 +396,7 @@ def test_another_drain_leaves_no_yes(clients):
     assert "a drain of c3 is under way" in format_drain_lines(report)
 
 
+@pytest.mark.ci
 def test_work_grows_no_faster_than_the_cluster():
     def work_for(clients):
         cluster = Cluster()

@@ -326,6 +326,7 @@ def test_lines_count_the_jobs_that_they_leave_out_and_share_their_advice() -> No
     assert remedy.endswith("-namespace=shop broken-0")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("selected", [{}, {"namespace": "shop"}, {"job": "broken-1"}, {"job": "missing"}])
 def test_work_does_not_depend_on_the_number_of_jobs(selected: dict[str, str]) -> None:
     def answer(regions: Sequence[RegionJobs]) -> None:

@@ -135,6 +135,7 @@ def test_at_rest_a_region_costs_one_request_an_interval(monitor: Monitor) -> Non
     assert monitor.requests == {"s1.global": 20}
 
 
+@pytest.mark.ci
 def test_dead_server_is_replaced_by_another(monitor: Monitor) -> None:
     monitor.cluster.kill("s1.global")
     monitor.poll_for(60)
@@ -146,6 +147,7 @@ def test_dead_server_is_replaced_by_another(monitor: Monitor) -> None:
     assert monitor.series('poll_failing.*"nodes"') == []
 
 
+@pytest.mark.ci
 def test_server_that_does_not_keep_up_is_replaced_by_another(monitor: Monitor) -> None:
     follower = followers(monitor.cluster)[0]
     monitor.faults = {name: INTERNAL_ERROR for name in SERVERS if name != follower}
@@ -165,6 +167,7 @@ def test_server_that_does_not_keep_up_is_replaced_by_another(monitor: Monitor) -
     assert follower not in monitor.requests
 
 
+@pytest.mark.ci
 def test_each_node_has_one_series_while_servers_take_over(monitor: Monitor) -> None:
     monitor.cluster.kill("s1.global")
     for _ in range(12):
@@ -184,6 +187,7 @@ def test_without_a_leader_the_last_states_stay_until_they_are_too_old(monitor: M
     assert monitor.series("nomad_(node|cluster_nodes)") == []
 
 
+@pytest.mark.ci
 def test_drained_and_stopped_client_is_down_and_not_eligible(monitor: Monitor) -> None:
     monitor.cluster.drain("c2")
     monitor.poll_for(INTERVAL)
@@ -232,6 +236,7 @@ def test_denial_without_a_restart_counts_at_once(monitor: Monitor) -> None:
     assert monitor.snapshot("s1.global")[NODES].failure.reason is FailureReason.UNAUTHORIZED
 
 
+@pytest.mark.ci
 def test_lasting_denial_counts_although_every_connection_is_closed(monitor: Monitor) -> None:
     monitor.faults = dict.fromkeys(SERVERS, DENIED)
     monitor.closes_connections = True
@@ -240,6 +245,7 @@ def test_lasting_denial_counts_although_every_connection_is_closed(monitor: Moni
     assert {monitor.snapshot(name)[NODES].failure.reason for name in SERVERS} == {FailureReason.UNAUTHORIZED}
 
 
+@pytest.mark.ci
 def test_reads_stay_with_the_server_that_took_over(monitor: Monitor) -> None:
     bring_to_rest(monitor.cluster)
     monitor.poll_for(INTERVAL)

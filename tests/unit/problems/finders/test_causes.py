@@ -78,6 +78,7 @@ def test_dead_follower_is_not_why_there_is_no_leader():
     assert (no_leader.kind, no_leader.cause) == (Kind.NO_LEADER, None)
 
 
+@pytest.mark.ci
 def test_lost_node_is_why_its_client_does_not_respond():
     watcher = Watcher().run()
     watcher.cluster.kill("c2")
@@ -85,6 +86,7 @@ def test_lost_node_is_why_its_client_does_not_respond():
     assert chains(watcher.run(3).faults()) == [["node_lost c2"], ["client_silent c2", "node_lost c2"]]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("polls", "is_confirmed"), [(2, False), (5, True)])
 def test_lost_node_stays_the_cause_and_gets_confirmed_without_a_quorum(polls, is_confirmed):
     watcher = Watcher().run()
@@ -114,6 +116,7 @@ def test_server_with_a_full_disk_is_why_no_other_can_be_lost():
     assert chains(watcher.faults()) == [["no_tolerance", not_ready], [not_ready]]
 
 
+@pytest.mark.ci
 def test_dead_server_stays_one_problem_after_autopilot_has_removed_it():
     watcher = Watcher().run()
     watcher.cluster.kill("s3.global")

@@ -139,6 +139,7 @@ def test_reboots_do_not_push_a_confirmed_problem_out_of_the_ended_ones():
 # Recurrence.
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("bad", "good", "seconds"),
     [

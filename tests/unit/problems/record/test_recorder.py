@@ -145,6 +145,7 @@ def test_healthy_clients_add_no_work_to_a_step():
     assert work_of_step(200) == work_of_step(20)
 
 
+@pytest.mark.ci
 def test_many_problems_make_the_steps_rarer():
     recorded = Recorded(clients=200, dead=200).step()
 

@@ -50,6 +50,7 @@ class Twins:
                 assert getattr(actual, field.name) == getattr(self.expected, field.name), field.name
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("seed", range(10))
 def test_record_is_the_same_as_if_no_step_were_skipped(monkeypatch, seed):
     chance = random.Random(seed)  # noqa: S311  # Made-up histories, not a secret.

@@ -68,6 +68,7 @@ def replace(watcher):
     watcher.run(2)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("fault", "of_exporter", "of_check"),
     [
@@ -90,6 +91,7 @@ def test_advice_about_a_silent_client(watcher, check, fault, of_exporter, of_che
         assert of_check in check(question, "--agent=c1")
 
 
+@pytest.mark.ci
 def test_advice_about_a_client_that_is_cut_off(watcher, check, capsys):
     watcher.cluster.partition("c1", ["s1.global", "s2.global", "s3.global"])
     watcher.run(3)
@@ -105,6 +107,7 @@ def test_advice_about_a_client_that_is_cut_off(watcher, check, capsys):
     assert "add a client" not in text + watcher.get("/").body.decode()
 
 
+@pytest.mark.ci
 def test_advice_about_a_dead_server_does_not_change_when_autopilot_removes_it(watcher, check):
     watcher.cluster.kill("s3.global")
 

@@ -214,6 +214,7 @@ def test_checks_are_requested_until_no_line_waits() -> None:
     assert requests.number == 3
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("silent", "early_checks"), [(MAX_SILENT_AGENTS, 1), (MAX_SILENT_AGENTS + 1, 0)])
 def test_no_check_is_made_earlier_during_a_mass_failure(silent: int, early_checks: int) -> None:
     requests = Calls()

@@ -150,6 +150,7 @@ def test_text_of_a_job_is_ok_only_if_the_job_works(job, line):
     assert handle(site_with(read(job)), get("/?job=web"), NOW).body.decode().splitlines()[0] == line
 
 
+@pytest.mark.ci
 @pytest.mark.no_cover
 def test_strip_and_changes_show_a_past_fault_and_the_time_without_reads(tmp_path):
     demo = SimulatedDemo(Options(interval=15), tmp_path)

@@ -37,6 +37,7 @@ def statuses(page):
     return {name: status[2:] for name, status, *_ in rows_of(page, "Machines")}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("fault", "status"),
     [("kill", "lost"), ("stop_docker", "unhealthy driver"), ("drain", "ineligible")],
@@ -52,6 +53,7 @@ def test_client_has_one_row_whose_status_the_tile_and_its_link_count(fault, stat
     assert statuses(page_of(watcher, f"/{links_in(page)[f'1 {status}']}")) == {"c2": status}
 
 
+@pytest.mark.ci
 def test_lost_client_keeps_its_row_and_its_page_when_it_is_no_longer_polled():
     watcher = Watcher().run()
     watcher.cluster.kill("c2")
@@ -112,6 +114,7 @@ def test_node_with_the_name_of_another_agent_has_a_page_of_its_own():
     assert titles == {"▲ a1: lost", "✔ a1: ready"}
 
 
+@pytest.mark.ci
 @pytest.mark.no_cover
 def test_strip_has_the_faults_of_the_node_and_their_duration(tmp_path):
     demo = SimulatedDemo(Options(interval=15), tmp_path)
@@ -158,6 +161,7 @@ def test_tile_is_green_only_if_its_members_were_measured_and_have_no_problem(fle
     assert [(tile.tone, tile.value) for tile in overview_of(fleet, **fields).tiles] == expected
 
 
+@pytest.mark.ci
 def test_page_of_a_machine_shows_what_its_fault_causes():
     watcher = Watcher().run()
     watcher.cluster.kill("s3.global")

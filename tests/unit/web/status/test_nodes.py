@@ -31,6 +31,7 @@ def status_of(site: Site) -> str:
     return page_of(site).splitlines()[0].removeprefix("Status: ").removesuffix(f"; {JOBS_NOT_MONITORED}")
 
 
+@pytest.mark.ci
 def test_replaced_and_drained_nodes_are_no_problem() -> None:
     drained = down("old", eligible=False, last_drain=Drain(is_complete=True), pool="other")
     site = site_with_nodes(drained, down("reclaimed", modify_index=5), node("new", create_index=6))
@@ -40,6 +41,7 @@ def test_replaced_and_drained_nodes_are_no_problem() -> None:
     assert "Clients ✔ 2 of 2 ready Not counted: 1 drained 1 replaced" in tiles_of(page_of(site, accept="text/html"))
 
 
+@pytest.mark.ci
 def test_thousands_of_lost_nodes_make_a_short_page() -> None:
     site = site_with_nodes(*(down(f"c{number}") for number in range(5000)))
 

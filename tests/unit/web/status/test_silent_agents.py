@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+import pytest
+
 from nomad_exporter.agents.judge.reasons import OUTAGE_RECOVERY_GUIDE
 from tests.support.clusters import pass_time
 from tests.support.discovery import Watcher
@@ -21,6 +23,7 @@ def status_of(watcher: Watcher, target: str = "/") -> str:
     return text_of(watcher, target).splitlines()[0].removeprefix("Status: ").removesuffix(f"; {JOBS_NOT_MONITORED}")
 
 
+@pytest.mark.ci
 def test_headline_names_a_lost_node_also_after_its_client_has_left_the_polls() -> None:
     watcher = Watcher().run()
     watcher.cluster.kill("c2")
@@ -32,6 +35,7 @@ def test_headline_names_a_lost_node_also_after_its_client_has_left_the_polls() -
     assert status_of(watcher) == "warning: Client c2 is lost"
 
 
+@pytest.mark.ci
 def test_replaced_client_that_is_still_polled_is_no_fault() -> None:
     watcher = Watcher().run()
     watcher.cluster.kill("c2")
@@ -47,6 +51,7 @@ def test_replaced_client_that_is_still_polled_is_no_fault() -> None:
     assert watcher.get("/health/live?agent=c2").status_code == 503
 
 
+@pytest.mark.ci
 def test_clients_behind_nat_are_one_group_and_not_dead() -> None:
     watcher = Watcher()
     watcher.cluster.block_http("c1")
@@ -59,6 +64,7 @@ def test_clients_behind_nat_are_one_group_and_not_dead() -> None:
     assert status_of(watcher, "/?role=client").startswith("warning: ")
 
 
+@pytest.mark.ci
 def test_client_that_has_answered_is_unreachable_only_when_its_death_would_have_been_noticed() -> None:
     watcher = Watcher().run()
     watcher.cluster.block_http("c1")
@@ -69,6 +75,7 @@ def test_client_that_has_answered_is_unreachable_only_when_its_death_would_have_
     assert status_of(watcher.run()) == "warning: The exporter cannot reach client c1"
 
 
+@pytest.mark.ci
 def test_page_of_a_client_has_only_its_own_node() -> None:
     watcher = Watcher().run()
     watcher.cluster.stop_docker("c1")
@@ -91,6 +98,7 @@ def test_dead_server_is_not_offered_as_safe_to_stop() -> None:
     assert "<dd>already not responding" in text_of(watcher, "/?agent=s3", accept="text/html")
 
 
+@pytest.mark.ci
 def test_server_that_autopilot_has_removed_is_named() -> None:
     watcher = Watcher().run()
     watcher.cluster.kill("s3.global")
@@ -103,6 +111,7 @@ def test_server_that_autopilot_has_removed_is_named() -> None:
     assert status_of(watcher.run(2)) == f"critical: {overview_of(with_dead('s2', 's3')).headline}"
 
 
+@pytest.mark.ci
 def test_remedy_of_a_lost_quorum_links_to_the_recovery_guide() -> None:
     watcher = Watcher().run()
     watcher.cluster.kill("s2.global")

@@ -35,6 +35,7 @@ def test_real_list(server, answer, counts):
     assert "MADE-UP" not in repr(server.previous)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("outcome", "reason"),
     [
@@ -125,6 +126,7 @@ def test_allocation_passes_only_if_all_its_lasting_services_are_listed(server, l
     assert server.counts(2) == (1 - unknown, 0, unknown)
 
 
+@pytest.mark.ci
 def test_failing_check_that_vanishes_has_not_recovered(server, web):
     web[1].fail()
     server.read(2)

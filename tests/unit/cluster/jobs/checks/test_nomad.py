@@ -108,6 +108,7 @@ def test_passing_checks_are_asked_about_in_every_second_read_unless_their_job_is
     assert server.asked()[-1].job == "quiet"
 
 
+@pytest.mark.ci
 def test_each_of_1000_allocations_has_its_turn_within_a_minute_however_many_are_urgent(server):
     for each in server.run("failing", 600):
         each.fail()

@@ -26,6 +26,7 @@ def test_check_is_a_fault_at_its_second_failure_and_confirmed_at_the_third_read(
     assert server.counts() == (2, 0, 0)
 
 
+@pytest.mark.ci
 def test_one_failed_run_is_no_fault_however_often_it_is_seen(server, provider):
     [only] = server.run(count=1, provider=provider, checks=[check(interval=3600)])
     server.read()

@@ -129,6 +129,7 @@ def called_ok(judged):
     return [job for job, verdict in judged if verdict.ok and not job.is_stopped]
 
 
+@pytest.mark.ci
 def test_cases_reach_every_state(judged, with_checks):
     assert {verdict.state for _, verdict in judged + with_checks} == set(JobState)
 

@@ -69,6 +69,7 @@ def test_history_does_not_date_a_loss_that_the_exporter_has_seen_since():
     assert fleet["a"].since == fleet.now
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("seed", range(1, 6))
 def test_no_node_of_a_spot_fleet_is_lost_for_ten_minutes_although_the_exporter_restarts(seed):
     plan = spot_day(seed, size=18, seconds=12 * HOUR)

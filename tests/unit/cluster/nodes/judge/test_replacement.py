@@ -230,6 +230,7 @@ def test_early_replacements_do_not_pass_an_old_gap_from_node_to_node():
     assert fleet.missing == set()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("seed", range(20))
 def test_missing_nodes_are_what_the_fleet_lacks_of_its_largest_size(seed):
     """The events are further apart than an exchange, so the oracle is a plain count."""
@@ -251,6 +252,7 @@ def test_missing_nodes_are_what_the_fleet_lacks_of_its_largest_size(seed):
         assert len(fleet.missing) == largest - len(living)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("seed", range(20))
 def test_quick_changes_never_hide_that_the_fleet_is_smaller_than_at_the_start(seed):
     generator = random.Random(seed)  # noqa: S311
