@@ -88,7 +88,7 @@ def test_trusted_ca_is_known_if_python_does_not_reveal_the_chain(ca, ca_file):
     leaf = ssl.PEM_cert_to_DER_cert(ca.issue_cert(LOOPBACK).cert_chain_pems[0].bytes().decode())
     connection = SimpleNamespace(getpeercert=lambda **_: leaf, get_verified_chain=list)
 
-    assert len(read_certificates(connection, load_trust(Tls(ca_file=ca_file))).peer) == 2
+    assert len(read_certificates(connection, load_trust(Tls(ca_file=ca_file)), Certificates()).peer) == 2
 
 
 def test_plain_http_has_no_certificates() -> None:
