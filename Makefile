@@ -39,6 +39,8 @@ MARKERS_dev := not ci and not full
 MARKERS_ci := not full
 PATHS_dev := tests/contract tests/unit
 PATHS_ci := tests
+# faulthandler starts a thread for each test. Only an unattended run needs it, and pytest-timeout still ends a hang.
+OPTIONS_dev := -o faulthandler_timeout=0
 # The tests of the simulator are all marked full, so collecting them would be wasted.
 WITHOUT_SIMULATOR := --ignore tests/unit/nomad_sim
 ifeq ($(PROFILE),ci)
@@ -47,7 +49,8 @@ test: $(DEV_TOOLS)
 endif
 test: $(INSTALLED)
 	$(if $(MARKERS_$(PROFILE)),,$(error PROFILE must be dev or ci (got $(PROFILE))))
-	$(PYTEST) --hypothesis-profile=$(PROFILE) -m "$(MARKERS_$(PROFILE))" -o testpaths="$(PATHS_$(PROFILE))" $(WITHOUT_SIMULATOR) $(ARGS)
+	$(PYTEST) --hypothesis-profile=$(PROFILE) -m "$(MARKERS_$(PROFILE))" -o testpaths="$(PATHS_$(PROFILE))" \
+		$(OPTIONS_$(PROFILE)) $(WITHOUT_SIMULATOR) $(ARGS)
 
 # Fill the caches of pytest and hypothesis, which each worker would otherwise do for itself in a fresh clone.
 # The run of the tests reports any error.

@@ -10,7 +10,7 @@ import pytest
 
 from nomad_exporter.base import logs
 from nomad_exporter.base.repeats import RepeatLimit
-from tests.support import profiles, progress
+from tests.support import collection, profiles
 from tests.support.durations import FileDurations
 from tests.support.schedules import ScheduleRunner
 
@@ -45,7 +45,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     handle_ignored_signals()
-    config.pluginmanager.register(progress)
+    config.pluginmanager.register(collection)
     if config.getoption("--file-durations"):
         config.pluginmanager.register(FileDurations())
 
@@ -64,7 +64,8 @@ def handle_ignored_signals() -> None:
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Choose the order of the tests, and add the markers that follow from their folders."""
-    items.sort(key=rank)
+    # The workers collect the files in different orders, and must agree on one.
+    items.sort(key=lambda item: (rank(item), item.path))
     for item in items:
         if item.nodeid.startswith(SIMULATOR_TESTS):
             item.add_marker(pytest.mark.full)

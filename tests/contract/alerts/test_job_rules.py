@@ -538,6 +538,7 @@ def test_rules_and_texts_name_only_existing_states_conditions_and_kinds():
     assert named(r'\bkind[=!~]+"(.*?)"', "".join(file.read_text() for file in FILES)) <= {kind.label for kind in Kind}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", sorted({alert["alert"] for alert in load_job_alerts()}))
 def test_rules_of_an_alert_differ_only_in_their_severity(name):
     rules = [yaml.safe_dump(alert, width=1000) for alert in load_job_alerts() if alert["alert"] == name]

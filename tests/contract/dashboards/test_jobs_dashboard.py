@@ -192,6 +192,7 @@ def test_namespace_without_read_job_does_not_seem_free_of_deployments(expect: Ex
     )
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("mebibytes", "shown"), [(512, {f"{{{WEB}}}": 512}), (0, {}), (-512, {})])
 def test_only_a_real_lack_of_memory_adds_a_row(expect: Expect, mebibytes: int, shown: Series) -> None:
     leader = {f"nomad_nomad_{name}{{{REGION}}}": 1 for name in ("heartbeat_active", "job_status_running")}

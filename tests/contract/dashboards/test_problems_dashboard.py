@@ -107,6 +107,7 @@ def test_causes_come_before_their_effects(tmp_path):
     assert_results(series, {f"sum by (query) ({FLEET_ROWS})": results}, tmp_path)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("fault", [Fault.SERVERS, Fault.MONITORING])
 def test_every_kind_of_problem_has_one_row(tmp_path, fault):
     series = {}

@@ -82,7 +82,6 @@ def test_exporter_is_healthy_until_it_is_dead(proc, tmp_path, flags, web):
     assert find_fault(proc, PATIENCE) == "no exporter listens"
 
 
-@pytest.mark.ci
 def test_exporter_that_hangs_is_unhealthy(proc):
     with exporter_in(proc, LOOPBACK) as process:
         process.send_signal(signal.SIGSTOP)

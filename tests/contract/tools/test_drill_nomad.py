@@ -97,6 +97,7 @@ def test_clusters_side_by_side_share_no_port() -> None:
         assert not set(first) & set(second)
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="the drill needs Linux")
 def test_process_that_outlives_its_parent_is_killed() -> None:

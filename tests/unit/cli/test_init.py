@@ -258,6 +258,7 @@ def test_directory_of_cas_is_left_to_the_user(init):
 # The exporter as a target.
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("flags", "target"),
     [
@@ -294,6 +295,7 @@ def test_protected_exporter_keeps_its_password_from_the_agents(init):
     assert set(re.findall(r"[\w:/]*\$1[\w/]*/runbooks", "".join(written().values()))) == {"https://$1/x/runbooks"}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("flags", "prefix"), [((), "/nomad"), (("--web.route-prefix=/",), "")])
 def test_people_get_the_external_url_and_prometheus_the_address(init, flags, prefix):
     url = "https://example.org/nomad"
@@ -406,6 +408,7 @@ def test_job_asks_its_own_client_instead_of_a_loopback_address(init, name, expec
     assert f"server_name: {expected}\n" in job_configuration()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("address", "is_local"), [("localhost:1", True), ("[::1]:1", True), ("10.0.0.5:1", False)])
 def test_steps_say_that_a_loopback_address_finds_no_job_elsewhere(init, address, is_local):
     assert ("same machine" in init(*PLAIN_SEED, "--exporter-address", address).out) is is_local

@@ -69,6 +69,7 @@ OUTDATED = {
 }
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("message", OUTDATED)
 def test_only_the_outdated_part_is_named(check, message):
     _, difference = check(OUTDATED[message])

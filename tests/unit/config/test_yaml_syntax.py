@@ -41,6 +41,7 @@ def values(node: Any) -> Any:
     return [values(item) for item in node] if isinstance(node, list | tuple) else node
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("style", FLEETS)
 def test_damaged_fleet_has_the_same_result(style: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Insert, replace or remove characters anywhere: most results are errors after agents that are complete."""

@@ -195,6 +195,7 @@ RETURNS = {
 """Ways in which a server returns with its old data and without its vote, each with a layout."""
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("phase", share(range(int(POLL_INTERVAL)), full=range(1, int(POLL_INTERVAL), 2)))
 @pytest.mark.parametrize("name", RETURNS)
 def test_server_that_returns_without_its_vote_gets_no_yes(name: str, phase: int) -> None:

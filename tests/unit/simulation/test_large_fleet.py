@@ -319,6 +319,7 @@ def test_fault_of_the_exporter_ends_a_rest_and_then_the_readiness(start: Start) 
     assert 45 <= seconds <= 51
 
 
+@pytest.mark.ci
 def test_probed_client_is_not_ready_if_its_polls_stall(start: Start, monkeypatch) -> None:
     monkeypatch.setattr(resting_clients, "WAIT_SECONDS", 0.0)
     fleet = start()

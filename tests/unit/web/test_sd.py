@@ -87,6 +87,7 @@ def test_absence_of_clients_is_unknown_without_a_leader():
     assert answer(watcher.get(CLIENTS)) == (503, "no client of default is known, and there is no leader")
 
 
+@pytest.mark.ci
 def test_absence_of_clients_is_unknown_while_discovery_fails():
     watcher = Watcher(cluster=calm_cluster(clients=0)).run()
     watcher.tamper = lambda path, reply: Reply(403, b"Permission denied") if path.startswith("/v1/nodes") else reply

@@ -319,6 +319,7 @@ def test_version_that_runs_nothing_is_no_yes(pipeline, fields, answer):
     assert pipeline.ask() == answer
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("summary", "allocations", "answer"),
     [

@@ -154,6 +154,7 @@ def test_check_otherwise_heeds_the_allowed_networks(watcher, monkeypatch, tmp_pa
     assert text in "".join(capsys.readouterr())
 
 
+@pytest.mark.ci
 def test_check_asks_for_the_cluster_of_a_shared_name(watcher, tmp_path, capsys):
     (tmp_path / "f").write_text(
         f"discover: [{{address: '{ADDRESS}', cluster: a}}, {{address: '{ADDRESS}', cluster: b}}]"

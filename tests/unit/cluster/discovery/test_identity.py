@@ -99,6 +99,7 @@ def test_listed_server_with_the_name_of_another_server_gets_no_yes():
     assert status(watcher, "/health/quorum?agent=s1") == 200
 
 
+@pytest.mark.ci
 def test_server_of_another_cluster_at_a_listed_address_hides_no_server_with_its_name():
     watcher = Watcher(listed=[Agent("mine", Address("http", "127.0.1.200", 4646))])
     redirect(watcher, "127.0.1.200", other_cluster())
@@ -106,6 +107,7 @@ def test_server_of_another_cluster_at_a_listed_address_hides_no_server_with_its_
     assert watcher.run(2).names == f"mine {EVERYONE}"
 
 
+@pytest.mark.ci
 def test_client_with_the_name_of_a_server_that_never_answers_is_monitored():
     watcher = Watcher()
     watcher.join("s2", "127.0.1.103")
@@ -166,6 +168,7 @@ def test_dead_voter_stays_when_no_gossip_has_it():
     assert watcher.run(4).names == "s1 s2"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("host", ["127.0.1.1", "127.0.1.101"], ids=["server", "client"])
 def test_voters_are_found_at_the_start_although_gossip_lacks_them(host):
     watcher = Watcher(seed(host))
@@ -301,6 +304,7 @@ def test_successor_at_the_same_address_is_monitored_while_the_servers_still_list
     assert watcher.store.get(name).snapshot.agent.id == f"new-{name}"
 
 
+@pytest.mark.ci
 def test_new_id_at_a_listed_address_is_a_restart():
     watcher = Watcher(listed=[Agent("c1", Address("http", "127.0.1.101", 4646))]).run()
     watcher.join("c1", "127.0.1.101")
@@ -343,6 +347,7 @@ def test_only_a_server_at_a_port_that_cannot_be_guessed_is_out_of_reach(odd):
     assert status(watcher, "/health/quorum?agent=s1") == (503 if odd else 200)
 
 
+@pytest.mark.ci
 def test_silence_of_gossip_does_not_make_a_guessed_address_evidence():
     watcher = Watcher(cluster=calm_cluster(2))
     redirect(watcher, "127.0.1.2", "127.0.9.9")

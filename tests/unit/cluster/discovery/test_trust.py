@@ -195,6 +195,7 @@ def test_token_for_another_address_is_not_sent_to_the_agents_found_before():
     assert [*with_seeds(Watcher().run().discovery, (other,)).agents] == []
 
 
+@pytest.mark.ci
 def test_name_of_a_stranger_stays_text_on_the_page():
     watcher = Watcher(seed(allow=[OURS]))
     watcher.join("<script>", THEIRS)

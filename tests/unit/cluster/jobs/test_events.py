@@ -73,6 +73,7 @@ def test_scaling_has_the_counts_and_a_deployment_its_version(region: Region) -> 
     assert (started["event"], started["version"]) == ("deployment_started", "7")
 
 
+@pytest.mark.ci
 def test_thousand_jobs_take_six_lines(region: Region) -> None:
     region.read(*services(1000, running=2))
     region.read(*services(1000, running=0))

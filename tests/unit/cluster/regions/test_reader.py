@@ -175,6 +175,7 @@ def test_each_node_has_one_series_while_servers_take_over(monitor: Monitor) -> N
         assert len(monitor.series("nomad_node_eligible")) == 3
 
 
+@pytest.mark.ci
 def test_without_a_leader_the_last_states_stay_until_they_are_too_old(monitor: Monitor) -> None:
     for name in ("s1.global", "s2.global"):
         monitor.cluster.kill(name)
@@ -260,6 +261,7 @@ def test_reads_stay_with_the_server_that_took_over(monitor: Monitor) -> None:
     ]
 
 
+@pytest.mark.ci
 def test_failure_of_all_servers_is_shown_for_each_until_one_answers(monitor: Monitor) -> None:
     monitor.faults = dict.fromkeys(SERVERS, INTERNAL_ERROR)
     monitor.poll_for(MAX_AGE + INTERVAL)
@@ -291,6 +293,7 @@ def test_read_backs_off_if_all_servers_hang(monitor: Monitor) -> None:
     assert read_regions(monitor.reader) == [PollOutcome.HUNG]
 
 
+@pytest.mark.ci
 def test_read_backs_off_if_more_servers_hang_than_one_read_asks() -> None:
     monitor = Monitor(servers=5)
     monitor.poll_for(30)
@@ -345,6 +348,7 @@ def test_list_from_an_address_at_which_another_agent_now_answers_is_discarded(mo
     assert reader.regions.get(REGION, NODES).server.agent == ("default", "s2.global")
 
 
+@pytest.mark.ci
 def test_nodes_beyond_the_budget_are_reported_for_the_server_that_was_asked(monitor: Monitor) -> None:
     monitor.reader.regions.keep(())
     monitor.change_subject(metrics=replace(NODE_METRICS, items_per_hour=2))
@@ -355,6 +359,7 @@ def test_nodes_beyond_the_budget_are_reported_for_the_server_that_was_asked(moni
     ]
 
 
+@pytest.mark.ci
 def test_scheduled_poll_reads_as_the_newest_configuration_says(monitor: Monitor) -> None:
     [poll] = monitor.reader.scheduled_polls(REGION)
     [subject] = monitor.reader.regions.subjects

@@ -103,6 +103,7 @@ def test_lost_node_stays_the_cause_and_gets_confirmed_without_a_quorum(polls, is
     assert (lost.is_confirmed, silent.is_confirmed) == (is_confirmed, is_confirmed)
 
 
+@pytest.mark.ci
 def test_server_with_a_full_disk_is_why_no_other_can_be_lost():
     watcher = Watcher().run()
     follower = followers(watcher.cluster)[0]

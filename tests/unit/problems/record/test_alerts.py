@@ -142,6 +142,7 @@ def test_problem_without_an_alert_of_its_own_is_still_told(kind):
     assert f'kind="{kind.label}"' in line
 
 
+@pytest.mark.ci
 def test_vague_problem_is_told_only_while_no_alert_about_the_servers_explains_it():
     unread = problem(Kind.NODES_UNREAD)
 

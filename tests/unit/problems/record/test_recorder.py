@@ -135,6 +135,7 @@ def test_step_finds_the_problems_of_the_whole_fleet():
     assert sum(problem.kind.label == "client_silent" for problem in whole) == 3
 
 
+@pytest.mark.ci
 def test_healthy_clients_add_no_work_to_a_step():
     def work_of_step(clients):
         recorded = Recorded(clients, dead=2).step()

@@ -122,6 +122,7 @@ def test_each_of_1000_allocations_has_its_turn_within_a_minute_however_many_are_
     assert len(asked) == 1000
 
 
+@pytest.mark.ci
 def test_result_that_has_waited_too_long_for_its_turn_is_unknown(server):
     server.run(count=MAX_REQUESTS + 1)
     assert server.counts(2) == (MAX_REQUESTS + 1, 0, 0)

@@ -134,6 +134,7 @@ def test_cases_reach_every_state(judged, with_checks):
     assert {verdict.state for _, verdict in judged + with_checks} == set(JobState)
 
 
+@pytest.mark.ci
 def test_checks_never_make_a_job_better(judged, with_checks):
     for (job, without), (_, verdict) in zip(judged, with_checks, strict=True):
         assert verdict.condition.rank <= without.condition.rank, job
@@ -188,6 +189,7 @@ def test_every_fault_has_a_command_and_every_text_is_one_line(judged, with_check
         assert (verdict.summary + str(verdict.remedy_in("global"))).isprintable(), job
 
 
+@pytest.mark.ci
 def test_verdict_stays_the_same_until_it_expires(judged):
     for job, verdict in judged:
         assert verdict.valid_until > NOON, job

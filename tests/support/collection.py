@@ -1,0 +1,26 @@
+"""A plugin of pytest for the start of a parallel run, in which every worker of pytest-xdist collects all tests."""
+
+import os
+import sys
+from pathlib import Path
+
+import pytest
+
+TESTS = Path(__file__).parent.parent
+
+
+def pytest_collectstart(collector: pytest.Collector) -> None:
+    """Let the first worker name each subject that it collects, because pytest-xdist shows no progress."""
+    is_subject = isinstance(collector, pytest.Package) and collector.path.parent.parent == TESTS
+    if is_subject and os.environ.get("PYTEST_XDIST_WORKER") == "gw0":
+        # Of a worker's output, only standard error reaches the terminal.
+        print(f"collecting {collector.nodeid}", file=sys.stderr, flush=True)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector: pytest.Collector):
+    """Let the second worker begin at the other end. In a fresh clone, it then compiles half of the files for all."""
+    report = yield
+    if isinstance(collector, pytest.Package) and os.environ.get("PYTEST_XDIST_WORKER") == "gw1":
+        report.result.reverse()
+    return report
