@@ -146,7 +146,11 @@ def _choose_algorithms(context: ssl.SSLContext, tls: ServerTls) -> None:
     if not tls.prefer_server_cipher_suites:
         context.options &= ~ssl.OP_CIPHER_SERVER_PREFERENCE
     if tls.curve_preferences:
-        context.set_ecdh_curve(tls.curve_preferences)
+        try:
+            context.set_ecdh_curve(tls.curve_preferences)
+        except ssl.SSLError:  # The Python of Debian 12 cannot select X25519.
+            problem = f"must be a curve that this Python can select, such as CurveP256 (got {tls.curve_preferences})"
+            raise TlsError("curve_preferences", problem) from None
 
 
 def _load_certificate(context: ServerContext, tls: ServerTls) -> None:

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import ssl
 import subprocess
 from pathlib import Path
 from textwrap import indent
+from unittest.mock import patch
 
 import pytest
 import trustme
 
 from nomad_exporter.config.errors import DocumentError
 from nomad_exporter.config.web_file import read
-from tests.support.real_tools import require_tool
+from tests.support.real_tools import require_tool, skip_or_fail
 from tests.support.web_files import FILES, write_credentials
 
 
@@ -31,9 +33,27 @@ def write(folder: Path, name: str) -> Path:
     return folder / "web.yml"
 
 
+def require_x25519() -> None:
+    try:
+        ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).set_ecdh_curve("X25519")
+    except ssl.SSLError:
+        skip_or_fail("this Python cannot select the curve X25519")
+
+
 @pytest.mark.parametrize("name", [name for name, file in FILES.items() if not file.error])
 def test_good_file_is_accepted(name: str, folder: Path) -> None:
+    if "X25519" in FILES[name].text:
+        require_x25519()
+
     read(write(folder, name))
+
+
+def test_curve_that_python_cannot_select_is_refused_by_its_key(folder: Path) -> None:
+    with (
+        patch.object(ssl.SSLContext, "set_ecdh_curve", side_effect=ssl.SSLError),
+        pytest.raises(DocumentError, match=r"curve_preferences: must be a curve that this Python can .*got X25519"),
+    ):
+        read(write(folder, "one curve"))
 
 
 @pytest.mark.parametrize("name", [name for name, file in FILES.items() if file.error])
