@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cache
@@ -75,6 +76,12 @@ def situation(name: str) -> Situation:
 def read_nodes(name: str) -> Recorded:
     """Return a recorded response to ``/v1/nodes``, such as ``workloads/leader/nodes.json``."""
     return _read(FOLDER / "2.0.5" / name)
+
+
+def with_barriers(body: bytes, barriers: int) -> bytes:
+    """Return a body whose Raft indexes have grown by so many entries, as those of an idle cluster do each minute."""
+    pattern = rb'("(?:commit|applied|last_log)_index": ?")(\d+)'
+    return re.sub(pattern, lambda found: b"%s%d" % (found[1], int(found[2]) + barriers), body)
 
 
 def _read(path: Path) -> Recorded:

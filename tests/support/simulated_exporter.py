@@ -5,7 +5,6 @@ The polls are greenlets, so tests that use this module need the mark ``no_cover`
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any
@@ -22,7 +21,7 @@ from tests.simulation.loop import Loop
 from tests.simulation.runtime import runtime_on
 from tests.support.answers import agent
 from tests.support.pages import get, handle
-from tests.support.recordings import Situation
+from tests.support.recordings import Situation, with_barriers
 from tests.support.settings import settings
 
 START = 1_800_000_000.0
@@ -112,10 +111,4 @@ class RecordedTransport:
             loop.sleep(seconds)
             return Failure(FailureReason.TIMEOUT, f"no complete response within {durations.text(seconds)}")
         loop.sleep(recorded.seconds)
-        return Reply(recorded.status, _with_barriers(recorded.body, int(loop.now - START) // 60))
-
-
-def _with_barriers(body: bytes, barriers: int) -> bytes:
-    """Return a body whose Raft indexes have grown by so many entries, as those of an idle cluster do each minute."""
-    pattern = rb'("(?:commit|applied|last_log)_index": ?")(\d+)'
-    return re.sub(pattern, lambda found: b"%s%d" % (found[1], int(found[2]) + barriers), body)
+        return Reply(recorded.status, with_barriers(recorded.body, int(loop.now - START) // 60))

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from email.utils import formatdate
 
 from nomad_exporter.base.clock import Clock, now
-from tests.support.recordings import situation
+from tests.support.recordings import situation, with_barriers
 from tools.bench.jobs import JobsAPI
 from tools.bench.server import GZIP_LEVEL, Server, format_response
 
@@ -46,6 +46,7 @@ class JobsServer(Server):
         self._lock = threading.Lock()
         self._api = api
         self._clock = clock
+        self._created = clock()
         self.begin_changes(changes_per_second)
         # Nomad sends no white space, but the recordings have some.
         self._recorded = {
@@ -69,6 +70,8 @@ class JobsServer(Server):
         if body is None:
             body, index = self._query_state(target)
             headers |= {"X-Nomad-Index": str(index), "X-Nomad-Knownleader": "true", "X-Nomad-Lastcontact": "0"}
+        if target == "/v1/agent/self":
+            body = self._with_moving_log(body)
         if accepts_gzip:
             body = gzip.compress(body, GZIP_LEVEL)
             headers["Content-Encoding"] = "gzip"
@@ -87,6 +90,11 @@ class JobsServer(Server):
             if not self._new_read.wait(timeout):
                 raise TimeoutError(f"the exporter has begun no read of jobs in {timeout:g} s")
             return self.newest_read
+
+    def _with_moving_log(self, agent_self: bytes) -> bytes:
+        """Add a Raft entry for each minute. Otherwise the leader seems to hang, and is not asked for nodes or jobs."""
+        minutes = int(self._clock().since(self._created)) // 60
+        return with_barriers(agent_self, minutes)
 
     def _begin_read(self) -> None:
         with self._new_read:

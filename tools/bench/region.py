@@ -76,6 +76,8 @@ class Region(JobsServer):
             self.health_polls.append(time.monotonic())
         if self._has_jobs and target.startswith(ABOUT_JOBS):
             return super().respond(target, accepts_gzip=accepts_gzip)
+        if path == "/v1/agent/self":
+            return format_response(self._with_moving_log(self._bodies[path]), {})
         if path in _EMPTY_LISTS:
             return format_response(b"[]", {"X-Nomad-Index": "1"})
         if path != "/v1/nodes":
