@@ -35,7 +35,6 @@ from nomad_sim.sockets import Address
 from tests.support.clusters import client_setups, server_setups
 from tests.support.commands import load_by_command
 from tests.support.pages import get, handle
-from tests.support.profiles import share
 from tests.support.sim_cluster import SimCluster, running_loop
 from tests.support.sim_requests import JOB_READER, MONITOR, UNKNOWN_TOKEN
 from tests.support.waiting import eventually, eventually_equal
@@ -402,7 +401,7 @@ def coverage_of(exporter):
     return agents, [handle(exporter.site, get(path), now()).status_code for path in ("/health/ready", "/health/jobs")]
 
 
-@pytest.mark.parametrize("case", share(CASES), ids=lambda case: case.name)
+@pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
 def test_remedy_ends_the_problem_and_loses_nothing(case, port):
     with messages_about(case.fault, port) as messages:
         eventually(lambda: any(all(words in message for words in case.says) for message in messages()))

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.exporter import command, environment, run
 from tests.support.real_tools import require_tool
-from tests.support.waiting import PROCESS_PATIENCE, eventually
+from tests.support.waiting import PATIENCE, PROCESS_PATIENCE, eventually
 
 pytestmark = [pytest.mark.ci, pytest.mark.slow]
 
@@ -30,7 +30,7 @@ def test_exporter_serves_the_socket_from_systemd(tmp_path: Path) -> None:
         response = client.recv(1000)
         activate.terminate()
 
-        assert activate.wait(PROCESS_PATIENCE) == 0
+        assert activate.wait(PATIENCE) == 0
     assert response.startswith(b"HTTP/1.1 200 OK\r\n")
 
 

@@ -53,7 +53,7 @@ LEAVE_AN_ORPHAN = """
 import subprocess
 from tools.drill_nomad import leftovers
 leftovers.adopt_orphans()
-subprocess.run("sleep 60 >/dev/null 2>&1 & echo $!", shell=True, start_new_session=True)
+subprocess.run("sleep 600 >/dev/null 2>&1 & echo $!", shell=True, start_new_session=True)
 leftovers.kill_descendants()
 """
 

@@ -10,7 +10,6 @@ import pytest
 from nomad_sim.incidents.catalogue import INCIDENTS
 from nomad_sim.options import Options
 from tests.simulation.incidents.demo import SimulatedDemo
-from tests.support.profiles import share
 
 pytestmark = [pytest.mark.ci, pytest.mark.slow, pytest.mark.no_cover]
 
@@ -27,7 +26,7 @@ HISTORIES = (
 """Faults and steps of incidents, half a minute apart."""
 
 
-@pytest.mark.parametrize("history", share(HISTORIES))
+@pytest.mark.parametrize("history", HISTORIES)
 def test_cluster_works_after_the_repair(history: str, tmp_path: Path) -> None:
     demo = SimulatedDemo(Options(acl="token" in history, interval=10), tmp_path)
     with ExitStack() as stack:
