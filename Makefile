@@ -23,7 +23,8 @@ demo: $(RUNNABLE)
 # One worker for each core. A file stays on one worker, so its fixtures are set up once. tests/conftest.py has the order.
 # A timeout can end a whole worker. The run then fails, because a new worker would run the same hanging test again.
 WORKERS := auto
-# For the long runs, in which many tests wait. In a short run, it costs more that each worker must collect all tests.
+# Long runs get two more workers, because many of their tests wait.
+# Short runs do not, because each worker must first collect all tests.
 MORE_WORKERS := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist loadfile --no-loadscope-reorder --max-worker-restart 0
 

@@ -4,7 +4,7 @@
 # A missing real part is an error here, and no reason to skip a test.
 export REQUIRE_REAL_PARTS=1
 
-# Show if a test file grows slow.
+# Print the time of each test file, so that a slow file is noticed.
 export PYTEST_ADDOPTS=--file-durations
 
 # Install Debian packages, unless all of them are installed.

@@ -70,7 +70,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         if item.nodeid.startswith(SIMULATOR_TESTS):
             item.add_marker(pytest.mark.full)
         if item.nodeid.startswith(UNIT_TESTS) and not item.get_closest_marker("slow"):
-            # A signal can end pure tests, which have no cleanup. A thread for each would take longer than most of them.
+            # These tests have no cleanup that could hang, so a signal is enough for their timeout.
+            # Starting a timer thread would take longer than most of these tests.
             item.add_marker(pytest.mark.timeout(method="signal"))
 
 

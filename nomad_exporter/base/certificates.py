@@ -64,7 +64,7 @@ def _follow_issuers(pem: bytes, trusted_cas: Sequence[bytes]) -> Iterator[x509.C
     while True:
         trusted = _parse_with_name(trusted_cas, path[-1].issuer)
         issuer = _find_issuer(path, trusted) or _find_issuer(path, intermediates)
-        # A root has an issuer only if another certificate has the same key, so its own signature is rarely checked.
+        # Checking a signature is expensive, so that comes last. For most roots, no issuer is found anyway.
         if issuer is None or _has_signed(path[-1], path[-1]):
             return
         yield issuer

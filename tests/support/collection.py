@@ -10,7 +10,7 @@ TESTS = Path(__file__).parent.parent
 
 
 def pytest_collectstart(collector: pytest.Collector) -> None:
-    """Let the first worker name each subject that it collects, because pytest-xdist shows no progress."""
+    """Let the first worker print each folder that it collects, because pytest-xdist shows no progress."""
     is_subject = isinstance(collector, pytest.Package) and collector.path.parent.parent == TESTS
     if is_subject and os.environ.get("PYTEST_XDIST_WORKER") == "gw0":
         # Of a worker's output, only standard error reaches the terminal.
@@ -19,7 +19,10 @@ def pytest_collectstart(collector: pytest.Collector) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_make_collect_report(collector: pytest.Collector):
-    """Let the second worker begin at the other end. In a fresh clone, it then compiles half of the files for all."""
+    """Let the second worker collect the files in reverse order.
+
+    In a fresh clone, two workers then compile different files, and reuse each other's bytecode.
+    """
     report = yield
     if isinstance(collector, pytest.Package) and os.environ.get("PYTEST_XDIST_WORKER") == "gw1":
         report.result.reverse()
