@@ -26,7 +26,7 @@ from nomad_exporter.cluster.nodes.read.history import HISTORIES_LIMIT
 from nomad_exporter.config import load, yaml
 from nomad_exporter.http_server import connection_limit, protocol, request_limits
 from nomad_exporter.nomad import raft_configuration, stats
-from nomad_exporter.nomad.client import ages, credentials, exchange, resolver, sockets
+from nomad_exporter.nomad.client import ages, credentials, exchange, resolver, retry_budget, sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.session import Request
 from nomad_exporter.nomad.sources import agent_self, autopilot, format_size, health, members
@@ -293,6 +293,12 @@ INTERNAL_LIMITS = (
         "usual intervals",
         str(pace.MAX_TROUBLED),
         "their intervals double whenever their number does, up to the intervals of a healthy client",
+    ),
+    Limit(
+        "clients in a minute whose [closed connections](../reference/health.md#agents-that-lock-the-exporter-out) "
+        "are retried in vain",
+        str(retry_budget.MAX_CLIENTS),
+        "the others are checked for the connection limit once, and retried when it is their turn",
     ),
     Limit(
         "clients of a large fleet that are polled in a second because the servers report a change",

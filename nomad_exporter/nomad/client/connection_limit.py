@@ -19,6 +19,7 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from nomad_exporter.nomad.client.exchange import CLOSED_ERRORS, Dropped
+from nomad_exporter.nomad.client.retry_budget import RetryBudget
 from nomad_exporter.nomad.client.sockets import remaining
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
@@ -48,6 +49,7 @@ class ConnectionLimit:
     """What is known about the connection limit of one agent. ``clock`` returns monotonic seconds.
 
     ``is_handshake_cut_off`` takes a deadline, and looks for that sign of the limit on a new connection.
+    While other agents have used up the ``budget``, an outage gets only one look for that sign, and its retries wait.
     """
 
     def __init__(
@@ -55,11 +57,14 @@ class ConnectionLimit:
         clock: Callable[[], float],
         pause: Callable[[float], None],
         is_handshake_cut_off: Callable[[float], bool],
+        budget: RetryBudget | None = None,
     ) -> None:
         self._clock = clock
         self._pause = pause
         self._is_handshake_cut_off = is_handshake_cut_off
+        self._budget = budget
         self._reported_at = -math.inf
+        self._has_looked_in_vain = False
         self._can_retry = True
 
     def send(self, request: Callable[[], Reply], deadline: float) -> Reply | Failure:
@@ -74,23 +79,35 @@ class ConnectionLimit:
             try:
                 return self._record(request())
             except Dropped:
+                if self._has_looked_in_vain and self._budget and not self._budget.has_room_for(self, self._clock()):
+                    raise
                 # Look even while an earlier sign still counts, because most attempts get no answer if others compete.
                 if self._is_handshake_cut_off(deadline):
-                    self._can_retry = True
+                    self._allow_retries()
                     self._reported_at = self._clock()
                 now = self._clock()
                 if now - self._reported_at <= MEMORY_SECONDS:
                     return AT_CONNECTION_LIMIT
+                self._has_looked_in_vain = True
                 if not self._can_retry or now >= retry_until:
                     self._can_retry = False
+                    raise
+                if self._budget and not self._budget.take(self, now):
                     raise
             self._pause(RETRY_PAUSE_SECONDS)
 
     def _record(self, reply: Reply) -> Reply:
-        self._can_retry = True
+        self._allow_retries()
         if is_at_connection_limit(reply):
             self._reported_at = self._clock()
         return reply
+
+    def _allow_retries(self) -> None:
+        """Record that the agent is alive, so that any retries were not in vain."""
+        self._has_looked_in_vain = False
+        self._can_retry = True
+        if self._budget:
+            self._budget.give_back(self)
 
 
 def try_half_handshake(sock: socket.socket, context: ssl.SSLContext, server_name: str, deadline: float) -> bool:

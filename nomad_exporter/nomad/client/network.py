@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 
 from nomad_exporter.nomad.client.ages import Ages
 from nomad_exporter.nomad.client.resolver import Resolver
+from nomad_exporter.nomad.client.retry_budget import RetryBudget
 
 Waiting = Callable[[], AbstractContextManager[None]]
 """Returns a context manager to put around a blocking call, such as ``recv``.
@@ -32,6 +33,7 @@ class Network:
     resolver: Resolver = field(default_factory=Resolver)
     ages: Ages = field(default_factory=Ages)
     """Chooses after how many seconds a connection is replaced."""
+    retry_budget: RetryBudget = field(default_factory=RetryBudget)
     max_descriptor: float = math.inf
     """The greatest file descriptor that a connection to an agent may have. The rest is reserved for other work."""
     waiting: Waiting = nullcontext

@@ -75,7 +75,9 @@ class Transport:
         self._base_url = _base_url(agent.address)
         self._lock = threading.Lock()
         self._connections: Connections | None = None
-        self._connection_limit = ConnectionLimit(time.monotonic, network.pause, self._is_handshake_cut_off)
+        # An outage of clients must not change the verdict about a server.
+        budget = network.retry_budget if agent.is_client else None
+        self._connection_limit = ConnectionLimit(time.monotonic, network.pause, self._is_handshake_cut_off, budget)
         self._earlier_closures = 0
         self._prepared: dict[_TokenKind, _PreparedHeaders] = {}
         self._last_failure: Failure | None = None

@@ -6,6 +6,7 @@ import pytest
 
 from nomad_exporter.nomad.client.connection_limit import MEMORY_SECONDS, RETRY_SECONDS, ConnectionLimit
 from nomad_exporter.nomad.client.exchange import Dropped
+from nomad_exporter.nomad.client.retry_budget import MAX_CLIENTS, PERIOD_SECONDS, RetryBudget
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT
 
@@ -15,10 +16,10 @@ TOO_MANY = Reply(429, b"Your IP is issuing too many concurrent connections, plea
 class Caller:
     """Sends requests through one ``ConnectionLimit``, with a simulated clock."""
 
-    def __init__(self):
+    def __init__(self, budget=None):
         self.now = 0.0
         self.is_handshake_cut_off = False
-        self._limit = ConnectionLimit(lambda: self.now, self.pass_time, lambda _: self.is_handshake_cut_off)
+        self._limit = ConnectionLimit(lambda: self.now, self.pass_time, lambda _: self.is_handshake_cut_off, budget)
 
     def pass_time(self, seconds):
         self.now += seconds
@@ -97,3 +98,38 @@ def test_dead_agent_behind_a_proxy_gets_one_round_of_retries_for_each_outage(tim
     assert caller.now == pytest.approx(retried_for, abs=0.03)
     caller.send(Reply(200, b""))
     assert caller.send(Dropped, TOO_MANY) == TOO_MANY
+
+
+def test_clients_that_die_together_get_their_retries_in_turn():
+    budget = RetryBudget()
+    callers = [Caller(budget) for _ in range(MAX_CLIENTS + 1)]
+    for caller in callers:
+        with pytest.raises(Dropped):
+            caller.send()
+
+    assert [caller.now > 0 for caller in callers] == [True] * MAX_CLIENTS + [False]
+    last = callers[-1]
+    last.pass_time(PERIOD_SECONDS)
+    assert last.send(Dropped, TOO_MANY) == TOO_MANY
+
+
+def test_retries_that_find_the_limit_do_not_use_up_the_budget():
+    budget = RetryBudget()
+
+    for _ in range(MAX_CLIENTS + 1):
+        assert Caller(budget).send(Dropped, TOO_MANY) == TOO_MANY
+
+
+def test_client_beyond_the_budget_gets_one_half_handshake_for_each_outage():
+    budget = RetryBudget()
+    for other in range(MAX_CLIENTS):
+        budget.take(other, 0.0)
+    caller = Caller(budget)
+    with pytest.raises(Dropped):
+        caller.send()
+
+    caller.is_handshake_cut_off = True
+    with pytest.raises(Dropped):
+        caller.send()
+    caller.send(Reply(200, b""))
+    assert caller.send() == AT_CONNECTION_LIMIT

@@ -387,6 +387,14 @@ def test_closed_new_connection_is_retried_in_search_of_a_limit(monkeypatch: pyte
         assert wire.get("/1", PATIENCE) == Reply(200, b"body")
 
 
+@pytest.mark.parametrize(("role", "outcome"), [("server", Reply(200, b"body")), ("client", CLOSED)])
+def test_only_clients_need_the_budget_for_retries(monkeypatch: pytest.MonkeyPatch, role: str, outcome) -> None:
+    monkeypatch.setattr("nomad_exporter.nomad.client.connection_limit.RETRY_SECONDS", PATIENCE)
+    monkeypatch.setattr("nomad_exporter.nomad.client.retry_budget.MAX_CLIENTS", 0)
+    with scripted(KeepAliveAgent([NOTHING], [COMPLETE])) as address:
+        assert send_request(address, tls=Tls(server_name=f"{role}.global.nomad")) == outcome
+
+
 def test_agent_that_cuts_off_handshakes_is_at_its_limit(
     ca_file: Path, server_context: ServerContext, monkeypatch: pytest.MonkeyPatch
 ) -> None:
