@@ -362,6 +362,7 @@ class Exporter:
             record_of=self._recorder.record,
             problems_text=self._problems_text,
             pacer=self._pacer if config.has_large_fleet else None,
+            pausing_polls=self._workers.pausing,
             own_agent=config.own_agent,
             ui_urls=config.ui_urls,
             base_url=self._initial_config.server.base_url,  # A reload does not change the listeners.

@@ -72,6 +72,11 @@ class Pacer:
         self._nodes: dict[RegionKey, Sequence[Node]] = {}
         self._next_turn = 0.0
 
+    @property
+    def has_mass_failure(self) -> bool:
+        """Whether so many clients have trouble that their intervals grow."""
+        return len(self._troubled) > MAX_TROUBLED
+
     def interval(self, agent: Agent, source: AgentSource[Any]) -> float:
         """Return the interval that follows the newest poll of ``source``."""
         usual = self._interval_of(source)

@@ -7,6 +7,7 @@ the network. A second slot would only delay scrapes.
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 from collections import deque
@@ -18,6 +19,9 @@ from nomad_exporter.base import logs
 
 SPARE_THREADS = 32
 """How many idle threads are kept for later calls. Further idle threads end."""
+
+MAX_PAUSE_SECONDS = 7.0
+"""The longest pause of the calls that can wait. It is less than half of the usual time between two scrapes."""
 
 Call = Callable[[], object]
 
@@ -33,16 +37,19 @@ class Workers:
     An exception of a call is logged as an internal error, and does not affect the other calls.
 
     This class does not limit the number of threads, so the caller must limit the number of unfinished calls. If the
-    operating system refuses another thread, a call waits until a thread is idle.
+    operating system refuses another thread, a call waits until a thread is idle. ``clock`` returns monotonic seconds.
     """
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, clock: Callable[[], float] = time.monotonic) -> None:
         self.is_out_of_threads = False
         """Whether the operating system refused the latest attempt to start a thread."""
         self._name = name
+        self._clock = clock
         self._lock = threading.Lock()
         self._is_slot_free = True
         self._is_stopped = False
+        self._paused_until = -math.inf
+        self._earliest_pause = -math.inf
         self._new_calls: deque[Call] = deque()
         self._calls_that_can_wait: deque[Call] = deque()
         self._resuming: deque[SimpleQueue[None]] = deque()  # Threads that have their response and need the slot again.
@@ -78,6 +85,29 @@ class Workers:
         finally:
             self._without_slot.discard(thread_id)
             self._take_slot()
+
+    @contextmanager
+    def pausing(self) -> Iterator[None]:
+        """Start no call that can wait while the block runs, so that the block gets more of the CPU time.
+
+        The calls keep at least half of the time, however many blocks there are. A pause expires after
+        ``MAX_PAUSE_SECONDS``, which the next ``submit`` notices. After a pause, blocks have no effect for as long as
+        that pause has lasted. Only one thread at a time may call this.
+        """
+        began = self._clock()
+        if began < self._earliest_pause:
+            yield
+            return
+        with self._lock:
+            self._paused_until = began + MAX_PAUSE_SECONDS
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._paused_until = min(self._paused_until, self._clock())
+                duration = self._paused_until - began
+                self._earliest_pause = self._paused_until + duration
+                self._pass_slot()
 
     def stop(self) -> None:
         """Start no more calls. Running calls go on."""
@@ -115,7 +145,9 @@ class Workers:
             self._is_slot_free = False
             self._resuming.popleft().put(None)
             return
-        calls = self._new_calls or self._calls_that_can_wait
+        calls = self._new_calls
+        if not calls and self._clock() >= self._paused_until:
+            calls = self._calls_that_can_wait
         if calls and not self._idle:
             self._start_idle_thread()
         if calls and self._idle:

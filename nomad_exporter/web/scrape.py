@@ -29,6 +29,16 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
 
     With ``?agent=NAME``, return only the series of the named agents.
     """
+    is_about_all = not request.query_params.get("agent")
+    if is_about_all and site.pacer and site.pacer.has_mass_failure:
+        # The polls of dead clients would take so much CPU time that Prometheus gives up.
+        # At other times, the polls go on, because a probe may be waiting for one.
+        with site.pausing_polls():
+            return _render(site, request, now)
+    return _render(site, request, now)
+
+
+def _render(site: Site, request: Request, now: Instant) -> Response:
     exposition_format = preferred_format(request.headers.get("accept", ""))
     entries = select_agents(site, request, now)
     groups = evaluate_alike(site, entries, now)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import KW_ONLY, dataclass, field
 
 from nomad_exporter.agents.metrics.render import Rendered
@@ -44,6 +45,8 @@ class Site(Knowledge):
     problems_text: ProblemsText = field(default_factory=ProblemsText)
     pacer: Pacer | None = None
     """Is told which clients the probes ask about. None unless the fleet is large."""
+    pausing_polls: Callable[[], AbstractContextManager[None]] = nullcontext
+    """Returns a context manager in which the polls of a large fleet's clients wait, for a few seconds at most."""
     own_agent: str = ""
     """The agent that a probe is about if it names no agent and no cluster. If empty, the probe is about all agents."""
     ui_urls: Mapping[RegionKey, str] = field(default_factory=dict)

@@ -25,6 +25,9 @@ class SimulatedWorkers:
     def waiting(self) -> AbstractContextManager[None]:
         return nullcontext()
 
+    def pausing(self) -> AbstractContextManager[None]:
+        return nullcontext()
+
 
 class SimulatedChore:
     """Stands in for ``Chore``. An exception that is not ``expected`` ends the history."""

@@ -6,6 +6,7 @@ import threading
 from collections.abc import Iterator
 from contextlib import nullcontext, suppress
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
@@ -31,8 +32,13 @@ class Gate:
 
 
 @pytest.fixture
-def workers() -> Iterator[Workers]:
-    workers = Workers("test")
+def clock() -> SimpleNamespace:
+    return SimpleNamespace(now=0.0)
+
+
+@pytest.fixture
+def workers(clock) -> Iterator[Workers]:
+    workers = Workers("test", lambda: clock.now)
     yield workers
     workers.stop()
     assert workers.join(PATIENCE)
@@ -55,6 +61,42 @@ def test_calls_run_in_their_order(workers: Workers) -> None:
 
     assert done.wait_for(50)
     assert numbers == [*range(50)]
+
+
+def is_paused(workers: Workers) -> bool:
+    """Return whether a later call overtakes a call that can wait, although the workers are idle."""
+    order: list[str] = []
+    workers.submit(partial(order.append, "client"), can_wait=True)
+    workers.submit(partial(order.append, "server"))
+    eventually(lambda: "server" in order)
+    return order[0] == "server"
+
+
+def test_pause_holds_only_the_calls_that_can_wait_until_its_end(workers: Workers) -> None:
+    done = Calls()
+
+    with workers.pausing():
+        assert is_paused(workers)
+        workers.submit(done, can_wait=True)
+
+    assert done.wait_for(1)
+
+
+def test_pause_expires(workers: Workers, clock) -> None:
+    with workers.pausing():
+        clock.now += module.MAX_PAUSE_SECONDS
+
+        assert not is_paused(workers)
+
+
+@pytest.mark.parametrize(("gap", "has_effect"), [(2.9, False), (3.0, True)])
+def test_pauses_take_at_most_half_of_the_time(workers: Workers, clock, gap: float, has_effect: bool) -> None:
+    with workers.pausing():
+        clock.now += 3.0
+    clock.now += gap
+
+    with workers.pausing():
+        assert is_paused(workers) is has_effect
 
 
 def test_calls_that_can_wait_run_after_later_calls(workers: Workers) -> None:

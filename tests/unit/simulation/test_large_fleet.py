@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -31,6 +32,7 @@ from tests.simulation.fleet.play import TIMING
 from tests.simulation.history import History
 from tests.simulation.loop import Loop
 from tests.simulation.machines import OWN_NETWORK, address_of, client_setup, introduced, server_setup
+from tests.simulation.schedule import SimulatedWorkers
 from tests.simulation.transport import SimulatedTransport
 from tests.support.pages import get
 
@@ -280,6 +282,24 @@ def test_mass_failure_stays_within_the_budget_and_every_client_stays_dead(start:
     for _ in range(5):
         assert re.search(r"agent_live{.*} 0", fleet.text("/metrics?agent=c0"))
         fleet.run(25)
+
+
+@pytest.mark.ci
+def test_only_a_whole_scrape_during_a_mass_failure_pauses_the_polls(start: Start, monkeypatch) -> None:
+    pause = MagicMock()
+    monkeypatch.setattr(SimulatedWorkers, "pausing", lambda _: pause)
+    monkeypatch.setattr(pace, "MAX_TROUBLED", 1)
+    fleet = start()
+    fleet.cluster.kill("c0")
+    fleet.run_to_poll("c0")
+    fleet.text("/metrics")
+    fleet.cluster.kill("c1")
+    fleet.run_to_poll("c1")
+    fleet.text("/metrics?agent=c0")
+    pause.__enter__.assert_not_called()
+
+    fleet.text("/metrics")
+    pause.__enter__.assert_called_once()
 
 
 @pytest.mark.ci
