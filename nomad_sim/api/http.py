@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
+
+import msgspec
 
 from nomad_sim.versions import Version
 
@@ -69,11 +70,10 @@ Reply = ApiResponse | Pending | Stream
 
 def json_response(value: Any, request: ApiRequest) -> ApiResponse:
     """Return JSON as Nomad formats it, indented if ``pretty`` is set."""
-    pretty = "pretty" in request.parameters
-    text = json.dumps(
-        value, ensure_ascii=False, indent=4 if pretty else None, separators=None if pretty else (",", ":")
-    )
-    return ApiResponse(200, text.encode(), JSON)
+    body = msgspec.json.encode(value)
+    if "pretty" in request.parameters:
+        body = msgspec.json.format(body, indent=4)
+    return ApiResponse(200, body, JSON)
 
 
 def error_response(version: Version, status: int, text: str) -> ApiResponse:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
 from enum import Enum
+from typing import NamedTuple
 
 from nomad_sim.model import clients, gossip
 from nomad_sim.model.autopilot import Autopilot
@@ -25,13 +25,12 @@ class State(Enum):
     DEAD = "dead"
 
 
-@dataclass(frozen=True, slots=True)
-class Server:
+class Server(NamedTuple):
     """The server part of an agent."""
 
     raft: Raft
     gossip: Gossip
-    autopilot: Autopilot = field(default_factory=Autopilot)
+    autopilot: Autopilot = Autopilot()
     is_overloaded: bool = False
     """Whether the server applies no Raft entries and answers gossip late."""
 
@@ -41,8 +40,7 @@ class Server:
         return self.raft.is_ready
 
 
-@dataclass(frozen=True, slots=True)
-class Agent:
+class Agent(NamedTuple):
     """One agent: its setup, the state and start time of its process, and its server and client parts."""
 
     setup: Setup
@@ -102,8 +100,7 @@ def _restart_server(server: Server, setup: Setup, now: float, timing: Timing, dr
     A restart ends every fault of the server.
     """
     # Raft does not persist the commit index: the leader's next heartbeat restores it.
-    raft = replace(
-        server.raft,
+    raft = server.raft._replace(
         local_id=setup.raft_id,
         pre_vote=setup.version.pre_vote,
         state=FOLLOWER,

@@ -51,7 +51,7 @@ class Cluster:
 
     def reload(self, name: str, setup: Setup) -> None:
         """Reload the configuration of an agent, as on SIGHUP."""
-        self.world.put(replace(self.world.agents[name], setup=setup))
+        self.world.put(self.world.agents[name]._replace(setup=setup))
 
     def kill(self, name: str) -> None:
         """Kill the process of an agent, as SIGKILL does."""
@@ -88,7 +88,7 @@ class Cluster:
         self.kill(name)
         self.start(name)
         self.world.update_raft(name, state_machine=OVERLOADED)
-        self.world.put_server(name, replace(self.world.server(name), is_overloaded=True))
+        self.world.put_server(name, self.world.server(name)._replace(is_overloaded=True))
 
     def fill_disk(self, name: str) -> None:
         """Let a server store no new Raft entries, until ``free_disk`` or a restart."""
@@ -177,7 +177,7 @@ class Cluster:
     def _update_client(self, name: str, **changes: Any) -> None:
         agent = self.world.agents[name]
         if agent.client:
-            self.world.put(replace(agent, client=replace(agent.client, **changes)))
+            self.world.put(agent._replace(client=replace(agent.client, **changes)))
 
     def _reconnect(self, name: str) -> None:
         self.world.partitions = frozenset(pair for pair in self.world.partitions if name not in pair)
@@ -202,7 +202,7 @@ class Cluster:
             self.kill(name)
 
     def _set_state(self, name: str, state: State) -> None:
-        self.world.put(replace(self.world.agents[name], state=state))
+        self.world.put(self.world.agents[name]._replace(state=state))
 
     def _start_agent(self, agent: Agent, known: tuple[str, ...] = ()) -> None:
         """Add an agent and schedule its events; ``known`` are serf addresses of members from before a restart."""

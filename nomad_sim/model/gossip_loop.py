@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 
 from nomad_sim.model import gossip, node_loop, raft, raft_loop
 from nomad_sim.model.agents import Server
@@ -69,7 +68,7 @@ def _bootstrap(world: World, name: str) -> None:
         peers = tuple(Peer(voter.raft_id, voter.rpc_address) for voter in voters)
         for voter in voters:
             server = world.server(voter.member)
-            world.put_server(voter.member, replace(server, raft=raft.bootstrap(server.raft, peers)))
+            world.put_server(voter.member, server._replace(raft=raft.bootstrap(server.raft, peers)))
 
 
 def _has_no_log(world: World, name: str, other: str) -> bool:
@@ -81,7 +80,7 @@ def _observe(world: World, name: str) -> None:
     server = world.server(name)
     observed = _observed(world, name, server) if server.is_leader else Autopilot()
     if observed != server.autopilot:
-        world.put_server(name, replace(server, autopilot=observed))
+        world.put_server(name, server._replace(autopilot=observed))
 
 
 def _observed(world: World, name: str, leader: Server) -> Autopilot:

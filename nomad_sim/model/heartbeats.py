@@ -43,7 +43,7 @@ def _send_heartbeat(world: World, name: str) -> None:
         return
     accepted = _try_servers(world, agent, agent.client)
     after = accepted or clients.fail_heartbeat(agent.client, world.now, world.timing, world.draw)
-    world.put(replace(agent, client=after))
+    world.put(agent._replace(client=after))
     world.log(name, "client", _log_messages(agent.client, after, accepted=accepted is not None))
     schedule(world, name, after)
 
@@ -129,5 +129,5 @@ def pull_allocations(world: World, node: nodes.Node, count: int) -> None:
         if server
     )
     if agent.is_running and agent.client and is_reachable:
-        world.put(replace(agent, client=replace(agent.client, allocations=count)))
+        world.put(agent._replace(client=replace(agent.client, allocations=count)))
         world.log(agent.name, "client", (LogMessage("debug", "updated allocations", (("total", count),)),))

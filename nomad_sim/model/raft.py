@@ -7,7 +7,7 @@ it: pre-votes, non-voters, the leader lease, and no votes while a leader is know
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from nomad_sim.model.messages import (
     AppendEntries,
@@ -35,16 +35,15 @@ _REMOVED = LogMessage("info", "removed ourself, stepping down")
 _DISK_FULL = LogMessage("error", "failed to commit logs", (("error", "no space left on device"),))
 
 
-@dataclass(frozen=True, slots=True)
-class Progress:
+class Progress(NamedTuple):
     """A leader's view of a peer: the index up to which their logs match, and the time of the last response."""
 
     match_index: int
     last_contact: float
 
 
-@dataclass(frozen=True, slots=True)
-class Raft:
+# Each message copies this value several times, and a named tuple is copied much faster than a dataclass.
+class Raft(NamedTuple):
     """The Raft state of one server. Times are on the cluster's clock; ``deadline`` is the time of the next tick."""
 
     local_id: str
@@ -53,7 +52,7 @@ class Raft:
     deadline: float
     state: str = FOLLOWER
     term: int = 0
-    log: Log = field(default_factory=Log)
+    log: Log = Log()
     commit_index: int = 0
     voted_for: str | None = None
     leader: str | None = None
@@ -61,7 +60,7 @@ class Raft:
     votes: frozenset[str] = frozenset()
     pre_voting: bool = False
     """Whether the candidate requests pre-votes and has not incremented its term yet."""
-    peers: Mapping[str, Progress] = field(default_factory=dict)
+    peers: Mapping[str, Progress] = {}
     snapshot: tuple[int, int] = (0, 0)
     """Index and term of the last snapshot."""
     log_start: int = 0
@@ -108,8 +107,7 @@ class Raft:
         return tuple(peer.id for peer in self.log.configuration.peers if peer.id != self.local_id)
 
 
-@dataclass(frozen=True, slots=True)
-class Outcome:
+class Outcome(NamedTuple):
     """The result of a step: the new state, the messages to send by recipient, and the log messages to write."""
 
     raft: Raft
@@ -124,7 +122,7 @@ class Outcome:
 
 def bootstrap(raft: Raft, peers: tuple[Peer, ...]) -> Raft:
     """Return a server whose first log entry is the configuration with these ``peers``."""
-    return replace(raft, term=1, log=Log().append(1, peers=peers))
+    return raft._replace(term=1, log=Log().append(1, peers=peers))
 
 
 def tick(raft: Raft, now: float, draw: Draw) -> Outcome:
@@ -137,11 +135,11 @@ def tick(raft: Raft, now: float, draw: Draw) -> Outcome:
         )
     if not raft.can_acknowledge:
         return Outcome(raft)
-    leaderless = replace(raft, deadline=now + draw(raft.timing.election_timeout), leader=None)
+    leaderless = raft._replace(deadline=now + draw(raft.timing.election_timeout), leader=None)
     if not raft.is_voter:
         return Outcome(leaderless)
     log = LogMessage("warn", "heartbeat timeout reached, starting election", (("last-leader-id", raft.leader or ""),))
-    candidate = replace(leaderless, state=CANDIDATE, pre_voting=raft.pre_vote)
+    candidate = leaderless._replace(state=CANDIDATE, pre_voting=raft.pre_vote)
     return Outcome(candidate, logs=(log,) if raft.state == FOLLOWER else ()).then(
         lambda r: _start_election(r, now, draw)
     )
@@ -169,7 +167,7 @@ def propose(raft: Raft, now: float, draw: Draw, count: int = 1, peers: tuple[Pee
         return _step_down(raft, now, draw, _DISK_FULL)
     if raft.state_machine.is_blocking:
         return Outcome(raft)
-    appended = replace(raft, log=raft.log.append(raft.term, count, peers))
+    appended = raft._replace(log=raft.log.append(raft.term, count, peers))
     return _broadcast_heartbeat(_advance_commit(appended), now, draw, raft.others)
 
 
@@ -178,7 +176,7 @@ def take_snapshot(raft: Raft) -> Raft:
     can_write = not raft.has_full_disk and not raft.state_machine.is_hung
     if not can_write or raft.commit_index - raft.snapshot[0] < SNAPSHOT_THRESHOLD:
         return raft
-    return replace(raft, snapshot=(raft.commit_index, raft.log.term(raft.commit_index)))
+    return raft._replace(snapshot=(raft.commit_index, raft.log.term(raft.commit_index)))
 
 
 def can_change_peers(raft: Raft) -> bool:
@@ -189,8 +187,8 @@ def can_change_peers(raft: Raft) -> bool:
 
 def _start_election(raft: Raft, now: float, draw: Draw) -> Outcome:
     """Request a vote, or a pre-vote, from every other voter; a single voter wins immediately."""
-    candidate = raft if raft.pre_voting else replace(raft, term=raft.term + 1, voted_for=raft.local_id)
-    candidate = replace(candidate, votes=frozenset({raft.local_id}))
+    candidate = raft if raft.pre_voting else raft._replace(term=raft.term + 1, voted_for=raft.local_id)
+    candidate = candidate._replace(votes=frozenset({raft.local_id}))
     request = RequestVote(
         candidate.term + raft.pre_voting, raft.local_id, raft.log.last, raft.log.last_term, raft.pre_voting
     )
@@ -206,11 +204,11 @@ def _count_votes(raft: Raft, now: float, draw: Draw) -> Outcome:
     if len(raft.votes) < raft.log.configuration.majority:
         return Outcome(raft)
     if raft.pre_voting:
-        return _start_election(replace(raft, pre_voting=False), now, draw)
+        return _start_election(raft._replace(pre_voting=False), now, draw)
     if raft.has_full_disk:
         return _step_down(raft, now, draw, _DISK_FULL)
     peers = {peer: Progress(0, now) for peer in raft.others}
-    leader = replace(raft, state=LEADER, leader=raft.local_id, peers=peers, log=raft.log.append(raft.term))
+    leader = raft._replace(state=LEADER, leader=raft.local_id, peers=peers, log=raft.log.append(raft.term))
     log = LogMessage("info", "election won", (("term", raft.term), ("tally", len(raft.votes))))
     return Outcome(leader, logs=(log, LogMessage("info", "entering leader state", (("leader", raft.local_id),)))).then(
         lambda r: _broadcast_heartbeat(_advance_commit(r), now, draw)
@@ -236,7 +234,7 @@ def _on_request_vote(raft: Raft, request: RequestVote, now: float, draw: Draw) -
     is_up_to_date = (request.last_term, request.last_index) >= (raft.log.last_term, raft.log.last)
     granted = is_up_to_date and (request.is_pre_vote or voter.voted_for in (None, request.candidate))
     if granted and not request.is_pre_vote:
-        voter = replace(voter, voted_for=request.candidate, deadline=now + draw(raft.timing.election_timeout))
+        voter = voter._replace(voted_for=request.candidate, deadline=now + draw(raft.timing.election_timeout))
     term = request.term if granted else voter.term
     return Outcome(voter, ((request.candidate, VoteResponse(term, raft.local_id, granted, request.is_pre_vote)),))
 
@@ -247,7 +245,7 @@ def _on_vote_response(raft: Raft, vote: VoteResponse, now: float, draw: Draw) ->
     is_expected = raft.state == CANDIDATE and vote.granted and vote.is_pre_vote == raft.pre_voting
     if not is_expected or vote.term != raft.term + raft.pre_voting or not raft.log.configuration.is_voter(vote.voter):
         return Outcome(raft)
-    return _count_votes(replace(raft, votes=raft.votes | {vote.voter}), now, draw)
+    return _count_votes(raft._replace(votes=raft.votes | {vote.voter}), now, draw)
 
 
 def _on_append_entries(raft: Raft, heartbeat: AppendEntries, now: float, draw: Draw) -> Outcome:
@@ -258,8 +256,7 @@ def _on_append_entries(raft: Raft, heartbeat: AppendEntries, now: float, draw: D
         if raft.leader == heartbeat.leader
         else (LogMessage("info", "entering follower state", (("leader-id", heartbeat.leader),)),)
     )
-    follower = replace(
-        _update_term(raft, heartbeat.term, now, draw),
+    follower = _update_term(raft, heartbeat.term, now, draw)._replace(
         state=FOLLOWER,
         leader=heartbeat.leader,
         last_contact=now,
@@ -277,8 +274,8 @@ def _store_entries(raft: Raft, sent: AppendEntries) -> Raft:
     if (raft.has_full_disk and log is not raft.log) or raft.state_machine.is_blocking:
         return raft
     if not raft.log.last and sent.snapshot[0] > TRAILING_LOGS:
-        raft = replace(raft, snapshot=sent.snapshot, log_start=sent.snapshot[0])
-    return _commit(replace(raft, log=log), min(sent.commit_index, sent.log.last))
+        raft = raft._replace(snapshot=sent.snapshot, log_start=sent.snapshot[0])
+    return _commit(raft._replace(log=log), min(sent.commit_index, sent.log.last))
 
 
 def _acknowledged_index(raft: Raft, leader_log: Log) -> int:
@@ -292,7 +289,7 @@ def _commit(raft: Raft, index: int) -> Raft:
     if index <= raft.commit_index:
         return raft
     state_machine = raft.state_machine.receive(index - raft.commit_index)
-    return replace(raft, commit_index=index, state_machine=state_machine)
+    return raft._replace(commit_index=index, state_machine=state_machine)
 
 
 def _on_append_response(raft: Raft, response: AppendEntriesResponse, now: float, draw: Draw) -> Outcome:
@@ -306,7 +303,7 @@ def _on_append_response(raft: Raft, response: AppendEntriesResponse, now: float,
     ):
         return Outcome(raft)
     match_index = max(response.match_index, raft.peers[response.follower].match_index)
-    updated = replace(raft, peers={**raft.peers, response.follower: Progress(match_index, now)})
+    updated = raft._replace(peers={**raft.peers, response.follower: Progress(match_index, now)})
     leader = _advance_commit(updated)
     configuration = leader.log.configuration
     is_removed = configuration.peer(raft.local_id) is None and configuration.index <= leader.commit_index
@@ -317,7 +314,7 @@ def _broadcast_heartbeat(raft: Raft, now: float, draw: Draw, removed: tuple[str,
     """Send a heartbeat to every peer and to the peers ``removed``; start to track the progress of new peers."""
     heartbeat = AppendEntries(raft.term, raft.local_id, raft.log, raft.commit_index, raft.snapshot)
     peers = {peer: raft.peers.get(peer, Progress(0, now)) for peer in raft.others}
-    leader = replace(raft, peers=peers, deadline=now + draw(raft.timing.heartbeat_interval))
+    leader = raft._replace(peers=peers, deadline=now + draw(raft.timing.heartbeat_interval))
     return Outcome(leader, tuple((peer, heartbeat) for peer in dict.fromkeys((*raft.others, *removed))))
 
 
@@ -332,7 +329,7 @@ def _has_lease(raft: Raft, now: float) -> bool:
 
 def _step_down(raft: Raft, now: float, draw: Draw, reason: LogMessage) -> Outcome:
     deadline = now + draw(raft.timing.election_timeout)
-    follower = replace(raft, state=FOLLOWER, leader=None, last_contact=now, deadline=deadline)
+    follower = raft._replace(state=FOLLOWER, leader=None, last_contact=now, deadline=deadline)
     return Outcome(
         follower, logs=(reason, LogMessage("info", "entering follower state", (("follower", raft.local_id),)))
     )
@@ -344,8 +341,7 @@ def _update_term(raft: Raft, term: int, now: float, draw: Draw) -> Raft:
         return raft
     deadline = now + draw(raft.timing.election_timeout)
     last_contact = now if raft.state == LEADER else raft.last_contact
-    return replace(
-        raft,
+    return raft._replace(
         state=FOLLOWER,
         term=term,
         voted_for=None,

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from nomad_sim.model import raft
 from nomad_sim.model.messages import AppendEntries, Message, RequestVote
 from nomad_sim.model.network import Reach
@@ -32,7 +30,7 @@ def _tick(world: World, name: str) -> None:
 def _apply(world: World, name: str, outcome: raft.Outcome) -> None:
     """Store the new state of a server, write its log messages, and send its messages."""
     server = world.server(name)
-    world.put_server(name, replace(server, raft=raft.take_snapshot(outcome.raft)))
+    world.put_server(name, server._replace(raft=raft.take_snapshot(outcome.raft)))
     world.log(name, "nomad.raft", outcome.logs)
     if outcome.raft.deadline != server.raft.deadline:
         schedule(world, name)

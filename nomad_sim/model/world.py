@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import replace
 from typing import Any
 
 from nomad_sim.model import gossip, network
@@ -57,12 +56,12 @@ class World:
 
     def put_server(self, name: str, server: Server) -> None:
         """Replace the server part of an agent."""
-        self.put(replace(self.agents[name], server=server))
+        self.put(self.agents[name]._replace(server=server))
 
     def update_raft(self, name: str, **changes: Any) -> None:
         """Replace fields of a server's Raft state."""
         server = self.server(name)
-        self.put_server(name, replace(server, raft=replace(server.raft, **changes)))
+        self.put_server(name, server._replace(raft=server.raft._replace(**changes)))
 
     def put_nodes(self, region: str, nodes: Nodes) -> None:
         """Replace the nodes of a region."""
@@ -136,7 +135,7 @@ class World:
         server = self.server(name)
         after = update(server.gossip)
         if after is not server.gossip:
-            self.put_server(name, replace(server, gossip=after))
+            self.put_server(name, server._replace(gossip=after))
             self.log(name, "nomad", gossip.events(server.gossip, after))
 
     def log(self, name: str, module: str, messages: Iterable[LogMessage]) -> None:

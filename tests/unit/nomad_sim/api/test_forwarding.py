@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
 from nomad_sim.api.forwarding import RpcError, connection_refused, route_to_leader, route_to_server
@@ -265,6 +263,6 @@ def test_other_region_may_have_no_leader() -> None:
     cluster = api_of_two_regions().cluster
     world = cluster.world
     west = world.server("s1.west")
-    world.put_server("s1.west", replace(west, raft=replace(west.raft, leader=None)))
+    world.put_server("s1.west", west._replace(raft=west.raft._replace(leader=None)))
 
     assert route_leader(cluster, "s1.east", world.now - 6, "west") == RpcError("No cluster leader")

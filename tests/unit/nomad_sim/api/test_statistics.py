@@ -148,7 +148,7 @@ def test_raft_group_reflects_raft_state() -> None:
 def test_raft_group_has_index_and_term_of_snapshot() -> None:
     cluster = calm_cluster(servers=1)
     server = cluster.world.server("s1.global")
-    cluster.world.put_server("s1.global", replace(server, raft=replace(server.raft, snapshot=(8192, 7))))
+    cluster.world.put_server("s1.global", server._replace(raft=server.raft._replace(snapshot=(8192, 7))))
     group = stats_of(cluster, "s1.global")["raft"]
 
     assert (group["last_snapshot_index"], group["last_snapshot_term"]) == ("8192", "7")

@@ -47,7 +47,7 @@ def test_agent_has_the_parts_of_its_setup(setup: Setup) -> None:
 
 @pytest.mark.parametrize(("state", "runs"), [(State.RUNNING, True), (State.PAUSED, False), (State.DEAD, False)])
 def test_paused_and_dead_agents_are_not_running(state: State, runs: bool) -> None:
-    assert replace(new_agent(SERVER), state=state).is_running is runs
+    assert new_agent(SERVER)._replace(state=state).is_running is runs
 
 
 def test_new_server_is_a_follower_without_leader() -> None:
@@ -70,8 +70,7 @@ def test_restarted_server_keeps_only_log_term_vote_and_snapshot() -> None:
     before = new_agent(BOTH)
     assert before.server
     log = Log().append(1, peers=[Peer("id-s1", "a:4647")]).append(2, 9)
-    leader = replace(
-        before.server.raft,
+    leader = before.server.raft._replace(
         state=LEADER,
         term=2,
         log=log,
@@ -82,8 +81,8 @@ def test_restarted_server_keeps_only_log_term_vote_and_snapshot() -> None:
         last_contact=1.0,
         peers={"x": Progress(1, 1.0)},
     )
-    dead = replace(
-        before, server=replace(before.server, raft=leader, autopilot=Autopilot({"x": 1.0})), state=State.DEAD
+    dead = before._replace(
+        server=before.server._replace(raft=leader, autopilot=Autopilot({"x": 1.0})), state=State.DEAD
     )
 
     agent = restarted_agent(dead, BOTH)
@@ -123,7 +122,7 @@ def test_restarted_agent_follows_its_new_version() -> None:
 def test_restarted_client_keeps_its_registration() -> None:
     before = new_agent(CLIENT)
     assert before.client
-    agent = restarted_agent(replace(before, client=replace(before.client, registered=True, ttl=9.0)), CLIENT)
+    agent = restarted_agent(before._replace(client=replace(before.client, registered=True, ttl=9.0)), CLIENT)
 
     assert agent.server is None
     assert agent.client

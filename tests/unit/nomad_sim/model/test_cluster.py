@@ -413,7 +413,7 @@ def test_reload_replaces_only_the_setup() -> None:
     before = cluster.world.agents[S1]
     cluster.reload(S1, replace(before.setup, enable_debug=True))
 
-    assert cluster.world.agents[S1] == replace(before, setup=replace(before.setup, enable_debug=True))
+    assert cluster.world.agents[S1] == before._replace(setup=replace(before.setup, enable_debug=True))
 
 
 def test_unstable_network_forces_elections_until_healed() -> None:

@@ -16,7 +16,7 @@ S1, S2, S3 = NAMES = ("s1.global", "s2.global", "s3.global")
 def agents(**states: State) -> Mapping[str, Agent]:
     """Return three servers that know each other, and a client, with process states by the first part of their names."""
     servers = calm_cluster(clients=1).world.agents
-    return {name: replace(agent, state=states.get(name[:2], State.RUNNING)) for name, agent in servers.items()}
+    return {name: agent._replace(state=states.get(name[:2], State.RUNNING)) for name, agent in servers.items()}
 
 
 def partitioned(one: str, other: str) -> Partitions:
@@ -61,7 +61,7 @@ def test_server_without_members_reaches_only_itself() -> None:
 
 def test_server_with_other_encryption_is_excluded_from_gossip() -> None:
     servers = agents()
-    mixed = {**servers, S2: replace(servers[S2], setup=replace(servers[S2].setup, encrypted=True))}
+    mixed = {**servers, S2: servers[S2]._replace(setup=replace(servers[S2].setup, encrypted=True))}
 
     assert reach(mixed, frozenset(), S1, S2) is Reach.CONNECTED
     assert not can_gossip(mixed, frozenset(), S1, S2)
@@ -72,7 +72,7 @@ def test_server_with_other_encryption_is_excluded_from_gossip() -> None:
 
 def test_gossip_passes_if_encryption_is_the_same() -> None:
     servers = agents(s3=State.DEAD)
-    encrypted = {name: replace(agent, setup=replace(agent.setup, encrypted=True)) for name, agent in servers.items()}
+    encrypted = {name: agent._replace(setup=replace(agent.setup, encrypted=True)) for name, agent in servers.items()}
 
     for each in (servers, encrypted):
         assert can_gossip(each, frozenset(), S1, S2)

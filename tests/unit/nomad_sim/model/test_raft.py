@@ -38,7 +38,7 @@ def longest(bounds: Range) -> float:
 
 def new_follower(**changes: Any) -> Raft:
     """Return ``a`` right after bootstrap with ``b`` and ``c``."""
-    return replace(bootstrap(Raft("a", Timing(), True, NOW), PEERS), **changes)
+    return bootstrap(Raft("a", Timing(), True, NOW), PEERS)._replace(**changes)
 
 
 def new_leader(**changes: Any) -> Raft:
