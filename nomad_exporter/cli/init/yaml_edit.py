@@ -48,7 +48,7 @@ def edit_yaml(text: str, new: Mapping[str, Any]) -> str:
     old = parse_yaml(text)
     if new == old:
         return text
-    root: Any = yaml.compose(_aliases_as_words(text), Loader=yaml.SafeLoader)
+    root: Any = yaml.compose(_aliases_as_words(text), Loader=_LOADER)
     pieces = []
     position = 0
     for edit in _edit_mapping(text, root, old, new):
@@ -63,7 +63,7 @@ def _aliases_as_words(text: str) -> str:
     For an alias, PyYAML would return the node of the anchor, which is elsewhere in the text.
     """
     characters = list(text)
-    for token in yaml.scan(text, Loader=yaml.SafeLoader):
+    for token in yaml.scan(text, Loader=_LOADER):
         if isinstance(token, yaml.AliasToken):
             characters[token.start_mark.index] = "_"
     return "".join(characters)
