@@ -30,6 +30,7 @@ def test_only_a_workload_identity_is_a_web_token() -> None:
     ("payload", "validity"),
     [
         (b'{"iat": 1000, "exp": 4600, "sub": "global:default:nomad-exporter"}', Validity(1000, 4600)),
+        pytest.param(b'{"sub": "???", "iat": 1000, "exp": 4600}', Validity(1000, 4600), id="alphabet for URLs"),
         (b'{"iat": 1000}', None),
         (b'{"iat": "soon", "exp": "never"}', None),
         (b"no JSON", None),
