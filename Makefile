@@ -41,7 +41,8 @@ MARKERS_ci := not full
 PATHS_dev := tests/contract tests/unit
 PATHS_ci := tests
 # faulthandler starts a thread for each test. Only an unattended run needs it, and pytest-timeout still ends a hang.
-OPTIONS_dev := -o faulthandler_timeout=0
+# Keeping each file on one worker takes CPU time for each test, which pays only with the slow fixtures of ci.
+OPTIONS_dev := -o faulthandler_timeout=0 --dist worksteal
 # The tests of the simulator are all marked full, so collecting them would be wasted.
 WITHOUT_SIMULATOR := --ignore tests/unit/nomad_sim
 ifeq ($(PROFILE),ci)

@@ -412,6 +412,7 @@ def wait_for_more(outcomes: Sequence[object]) -> None:
     eventually(lambda: len(outcomes) > before + 4)
 
 
+@pytest.mark.ci
 def test_no_request_fails_during_repeated_rotations(files: Files, ca: trustme.CA, new_ca: trustme.CA) -> None:
     side = server_side(ca)
     new_ca.configure_trust(side)

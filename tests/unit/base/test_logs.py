@@ -194,6 +194,7 @@ def error_output(*statements: str) -> str:
     ],
     ids=["thread", "event loop", "finalizer"],
 )
+@pytest.mark.ci
 def test_uncaught_exception_is_an_internal_error(set_up: str, statement: str, fields: str) -> None:
     (line,) = error_output(set_up, statement).splitlines()
 

@@ -128,6 +128,7 @@ def test_response_that_nobody_reads_ends(impatient_server: RunningServer) -> Non
         assert len(read_to_the_end(client)) < 5_000_000
 
 
+@pytest.mark.ci
 def test_unread_responses_are_limited(tmp_path: Path) -> None:
     with running_server(str(tmp_path / "socket")) as server, contextlib.ExitStack() as stack:
         before = server.open_files()
@@ -171,6 +172,7 @@ def read_to_the_end(client: socket.socket) -> bytes:
 
 
 @pytest.mark.parametrize("size", [0, 500_000])
+@pytest.mark.ci
 def test_application_learns_that_its_client_has_left(server, size):
     with socket.create_connection(("127.0.0.1", server.port), PATIENCE) as client:
         client.sendall(b"GET /until-closed HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % size + bytes(size))

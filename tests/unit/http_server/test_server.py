@@ -46,6 +46,7 @@ def test_signal_ends_serve_but_not_the_program(number: signal.Signals, server: R
     assert server.wait() == (0, "served")
 
 
+@pytest.mark.ci
 def test_idle_connection_does_not_delay_the_stop(server: RunningServer) -> None:
     with contextlib.closing(server.connect()) as connection:
         connection.request("GET", "/")
@@ -71,6 +72,7 @@ def test_running_response_is_completed_after_a_stop(server: RunningServer) -> No
     assert server.wait() == (0, "served")
 
 
+@pytest.mark.ci
 def test_endless_response_does_not_delay_the_stop(server: RunningServer) -> None:
     with contextlib.closing(server.connect()) as connection:
         connection.request("GET", "/endless")

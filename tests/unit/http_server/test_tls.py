@@ -146,6 +146,7 @@ def test_plain_request_gets_an_explanation(folder: Path, server: RunningServer) 
         assert (response.status, response.read()) == (400, b"this port speaks HTTPS, not HTTP\n")
 
 
+@pytest.mark.ci
 def test_handshake_that_does_not_end_is_aborted(tmp_path: Path) -> None:
     write_credentials(tmp_path, CA)
     web_file = tmp_path / "web.yml"
@@ -156,6 +157,7 @@ def test_handshake_that_does_not_end_is_aborted(tmp_path: Path) -> None:
             assert read_status(client) == 0
 
 
+@pytest.mark.ci
 def test_watched_chain_has_the_issuer_but_no_cross_signature_of_the_root() -> None:
     root = ca_until(2060, name="Root")
     cross_signature = ca_until(2020, name="Root", parent=ca_until(2020, name="Old root"), key_of=root)

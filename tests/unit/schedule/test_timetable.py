@@ -329,7 +329,7 @@ def test_ramp_is_for_new_polls_only() -> None:
     assert "s1000" in {each.poll.name for each in simulation.timetable.take(simulation.now)}
 
 
-@pytest.mark.parametrize("number", [1500, 5000])
+@pytest.mark.parametrize("number", [1500, pytest.param(5000, marks=pytest.mark.ci)])
 @pytest.mark.parametrize(("before", "after"), [(5.0, 4.0), (4.0, 5.0), (60.0, 5.0), (5.0, 60.0)])
 @pytest.mark.slow
 def test_changed_interval_leaves_no_gap(number: int, before: float, after: float) -> None:
