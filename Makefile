@@ -7,8 +7,8 @@ INSTALLED := $(VENV)/installed
 RUNNABLE := $(VENV)/runnable
 DEV_TOOLS := $(VENV)/dev
 CONDA := $(VENV)/conda
-# Without --no-compile, pip also compiles thousands of modules that are never imported.
-INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --no-compile --constraint constraints.txt --editable
+# By default, pip compiles thousands of modules that are never imported. Unlike a flag, the variable covers setuptools.
+INSTALL := PIP_COMPILE=false $(BIN)/pip install --quiet --disable-pip-version-check --constraint constraints.txt --editable
 
 # pytest caches the assertions that it rewrites as bytecode, which saves half a minute.
 export PYTHONDONTWRITEBYTECODE :=

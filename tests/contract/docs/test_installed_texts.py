@@ -7,6 +7,8 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[3]
 PACKAGES = ("nomad_exporter", "nomad_sim")
 
@@ -30,6 +32,7 @@ def files(*patterns: str) -> list[Path]:
     return [path for package in PACKAGES for pattern in patterns for path in (ROOT / package).rglob(pattern)]
 
 
+@pytest.mark.ci
 def test_no_message_points_to_a_file_of_the_source() -> None:
     # Parsing is slow, so only the modules that may have such a message are parsed.
     suspects = [module for module in files("*.py") if SOURCE_FILE.search(module.read_text())]

@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
 
 def modules_after_import_of(module: str) -> str:
     program = f"import sys, {module}; print(*sys.modules)"
@@ -17,6 +19,7 @@ def test_command_line_loads_no_large_package() -> None:
     assert loaded & {"nomad_sim", "trustme", "requests", "uvicorn", "apscheduler", "prometheus_client"} == set()
 
 
+@pytest.mark.ci
 def test_exporter_of_one_agent_loads_neither_the_reads_of_jobs_nor_the_status_page() -> None:
     loaded = modules_after_import_of("nomad_exporter.app.process")
 

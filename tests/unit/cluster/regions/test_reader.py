@@ -206,6 +206,7 @@ def test_drained_and_stopped_client_is_down_and_not_eligible(monitor: Monitor) -
 
 
 @pytest.mark.parametrize("fault", [INTERNAL_ERROR, TIMED_OUT], ids=["error", "timeout"])
+@pytest.mark.ci
 def test_healthy_server_whose_list_fails_is_replaced_within_the_same_read(monitor: Monitor, fault: Any) -> None:
     monitor.faults["s1.global"] = fault
     monitor.cluster.drain("c2")

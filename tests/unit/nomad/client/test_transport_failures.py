@@ -249,6 +249,7 @@ def test_stalled_response_times_out(response: bytes) -> None:
 
 
 @pytest.mark.parametrize("source", ALL_SOURCES, ids=str)
+@pytest.mark.ci
 def test_body_of_maximum_size_is_read(source: Source[Any]) -> None:
     body = b"x" * MAIN_REQUESTS[source].body_limit
     with scripted(answer(body)) as address:

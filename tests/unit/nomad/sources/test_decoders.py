@@ -7,6 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 import nomad_exporter
 
 MODULES = sorted(Path(nomad_exporter.__file__).parent.rglob("*.py"))
@@ -31,12 +33,14 @@ for thread in threads:
 """
 
 
+@pytest.mark.ci
 def test_threads_may_decode_for_the_first_time_together() -> None:
     for _ in range(3):
         assert subprocess.run([sys.executable, "-c", FIRST_USE], check=False).returncode == 0
 
 
 # The crash above is rare, so the rule is checked too: a decoder that is built at import is safe.
+@pytest.mark.ci
 def test_types_are_decoded_by_decoders_built_at_import():
     late = re.compile(r"json\.decode\(.*type=|^[ ]+.*\bDecoder\(", re.MULTILINE)
 

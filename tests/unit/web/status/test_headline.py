@@ -192,6 +192,7 @@ def test_several_clusters_without_problems_are_counted():
 
 
 @pytest.mark.parametrize("kind", Kind)
+@pytest.mark.ci
 def test_every_kind_has_a_title_for_one_and_for_several(kind):
     [one] = problems_of(with_dead("c1"))
     one = replace(one, kind=kind)
