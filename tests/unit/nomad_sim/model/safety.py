@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 from itertools import combinations
 
 from nomad_sim.model.raft import CANDIDATE, LEADER, Raft
@@ -35,7 +34,7 @@ class SafetyProperties:
     def restarted(self, name: str) -> None:
         """Allow the commit index of a restarted server to fall back to that of its snapshot."""
         before = self._previous[name]
-        self._previous[name] = replace(before, commit_index=before.snapshot[0])
+        self._previous[name] = before._replace(commit_index=before.snapshot[0])
 
     def check(self, rafts: Mapping[str, Raft]) -> None:
         """Check every server that changed since the last call; call this after each step with all servers by name."""
