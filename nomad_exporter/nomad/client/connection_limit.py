@@ -49,7 +49,8 @@ class ConnectionLimit:
     """What is known about the connection limit of one agent. ``clock`` returns monotonic seconds.
 
     ``is_handshake_cut_off`` takes a deadline, and looks for that sign of the limit on a new connection.
-    While other agents have used up the ``budget``, an outage gets only one look for that sign, and its retries wait.
+    If other agents have used up the ``budget``, requests are not retried. If that sign is then missing once, it is not
+    looked for again until the agent responds or the budget has room.
     """
 
     def __init__(
@@ -83,7 +84,7 @@ class ConnectionLimit:
                     raise
                 # Look even while an earlier sign still counts, because most attempts get no answer if others compete.
                 if self._is_handshake_cut_off(deadline):
-                    self._allow_retries()
+                    self._record_sign_of_life()
                     self._reported_at = self._clock()
                 now = self._clock()
                 if now - self._reported_at <= MEMORY_SECONDS:
@@ -97,17 +98,17 @@ class ConnectionLimit:
             self._pause(RETRY_PAUSE_SECONDS)
 
     def _record(self, reply: Reply) -> Reply:
-        self._allow_retries()
+        self._record_sign_of_life()
         if is_at_connection_limit(reply):
             self._reported_at = self._clock()
         return reply
 
-    def _allow_retries(self) -> None:
-        """Record that the agent is alive, so that any retries were not in vain."""
+    def _record_sign_of_life(self) -> None:
+        """Allow retries again, and free any share of the budget that this agent has taken."""
+        if self._has_looked_in_vain and self._budget:
+            self._budget.give_back(self)
         self._has_looked_in_vain = False
         self._can_retry = True
-        if self._budget:
-            self._budget.give_back(self)
 
 
 def try_half_handshake(sock: socket.socket, context: ssl.SSLContext, server_name: str, deadline: float) -> bool:
