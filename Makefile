@@ -7,7 +7,8 @@ INSTALLED := $(VENV)/installed
 RUNNABLE := $(VENV)/runnable
 DEV_TOOLS := $(VENV)/dev
 CONDA := $(VENV)/conda
-# By default, pip compiles thousands of modules that are never imported. Unlike a flag, the variable covers setuptools.
+# By default, pip compiles thousands of modules that are never imported.
+# The flag --no-compile would not apply to the setuptools that pip installs for the build, so this sets a variable.
 INSTALL := PIP_COMPILE=false $(BIN)/pip install --quiet --disable-pip-version-check --constraint constraints.txt --editable
 
 # pytest caches the assertions that it rewrites as bytecode, which saves half a minute.
@@ -41,7 +42,7 @@ MARKERS_ci := not full
 PATHS_dev := tests/contract tests/unit
 PATHS_ci := tests
 # faulthandler starts a thread for each test. Only an unattended run needs it, and pytest-timeout still ends a hang.
-# Keeping each file on one worker takes CPU time for each test, which pays only with the slow fixtures of ci.
+# worksteal takes less CPU time than loadfile. It may set up a fixture twice, so ci with its slow fixtures avoids it.
 OPTIONS_dev := -o faulthandler_timeout=0 --dist worksteal
 # The tests of the simulator are all marked full, so collecting them would be wasted.
 WITHOUT_SIMULATOR := --ignore tests/unit/nomad_sim

@@ -88,11 +88,11 @@ class Workers:
 
     @contextmanager
     def pausing(self) -> Iterator[None]:
-        """Start no call that can wait while the block runs, so that the block gets more of the CPU time.
+        """Hold back the calls that were submitted with ``can_wait``, so that the block gets more CPU time.
 
-        The calls keep at least half of the time, however many blocks there are. A pause expires after
-        ``MAX_PAUSE_SECONDS``, which the next ``submit`` notices. After a pause, blocks have no effect for as long as
-        that pause has lasted. Only one thread at a time may call this.
+        The pause ends with the block, or at the first ``submit`` after ``MAX_PAUSE_SECONDS``. Pauses take at most half
+        of the time. For example, after a pause of three seconds, no pause can begin for another three seconds.
+        Only one thread at a time may call this.
         """
         began = self._clock()
         if began < self._earliest_pause:

@@ -295,8 +295,8 @@ INTERNAL_LIMITS = (
         "their intervals double whenever their number does, up to the intervals of a healthy client",
     ),
     Limit(
-        "clients in a minute whose [closed connections](../reference/health.md#agents-that-lock-the-exporter-out) "
-        "are retried in vain",
+        "clients whose [closed connections](../reference/health.md#agents-that-lock-the-exporter-out) "
+        "are retried without success within one minute",
         str(retry_budget.MAX_CLIENTS),
         "the others are checked for the connection limit once, and retried when it is their turn",
     ),
