@@ -17,7 +17,7 @@ from nomad_exporter.schedule import scheduler
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll, Timetable, TimetableEntry
 from nomad_exporter.schedule.workers import Workers
 
-MIN_TICK_SECONDS = 0.03
+MIN_TICK_SECONDS = 0.05
 """The minimum time between two ticks. Polls that become due sooner wait for the next tick, and start together."""
 
 _TICK = "tick"
