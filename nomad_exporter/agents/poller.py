@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
@@ -155,10 +156,7 @@ class Poller:
     max_leader_contact: float = Thresholds.max_leader_contact
     """A server that has not heard from its leader for longer than this gives an outdated answer to ``self``."""
     on_changes: Callable[[Sequence[Event]], None]
-    """Receives the changes of a reading, which may be none. It is not called if a reading only repeats an answer.
-
-    For a client that may rest, it is called only if there are changes.
-    """
+    """Receives the changes of a reading, which may be none. It is not called for a routine reading without changes."""
     on_behind: Callable[[Agent], None] = _ignore
     """Called for each server that seems behind its leader, or may still be catching up."""
     on_return: Callable[[Agent], None] = _ignore
@@ -194,9 +192,7 @@ class Poller:
             # Poll self before the health is recorded, so that no verdict joins the answers of two processes.
             self.poll(agent, SELF)
         changes = self.store.record(agent, reading)
-        # In a large fleet, new statistics arrive all the time, and would cause a check of all verdicts every second.
-        # If such statistics change a verdict, the next regular check finds that.
-        if changes or (not reading.rest and reading.outcome != before[source].answer):
+        if changes or not _is_routine(before, reading):
             self.on_changes(changes)
         self._follow_up(before, reading)
         if has_hung(reading, self.seconds):
@@ -253,6 +249,28 @@ class Poller:
         if entry and entry.snapshot.agent == agent:
             return entry.snapshot
         return Snapshot(agent)
+
+
+def _is_routine(before: Snapshot, reading: Reading[Any]) -> bool:
+    """Return whether a reading can wait for the next regular check of all verdicts.
+
+    The clients of a fleet report new statistics all the time, which would cause such a check every second.
+    """
+    previous_answer = before[reading.source].answer
+    if reading.rest or reading.outcome == previous_answer:
+        return True
+    if not before.agent.is_discovered_client:
+        return False
+    return _has_timely_heartbeat(previous_answer) and _has_timely_heartbeat(reading.outcome)
+
+
+def _has_timely_heartbeat(answer: object) -> bool:
+    """Return whether this is an answer to ``self`` in which the last heartbeat is younger than its TTL."""
+    if not isinstance(answer, AgentSelf):
+        return False
+    age = answer.numbers.get("client.last_heartbeat", math.inf)
+    ttl = answer.numbers.get("client.heartbeat_ttl", 0.0)
+    return age < ttl
 
 
 def _needs_self_at_once(before: Snapshot, after: Snapshot, health: Reading[Any]) -> bool:

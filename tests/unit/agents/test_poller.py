@@ -161,6 +161,33 @@ def test_agent_is_in_one_group(replies: Replies, group: PollGroup) -> None:
     assert {each for each in PollGroup if harness.poller.wants(AGENT, HEALTH, each)} == {PollGroup.ALL, group}
 
 
+@pytest.mark.parametrize(
+    ("age_before", "age", "is_reported"),
+    [
+        pytest.param("2s", "9s", False, id="heartbeat stays on time"),
+        pytest.param("2s", "17s", True, id="heartbeat becomes late"),
+        pytest.param("17s", "2s", True, id="heartbeat returns"),
+    ],
+)
+def test_statistics_of_a_discovered_client_are_reported_if_a_heartbeat_is_late(age_before, age, is_reported):
+    agent = replace(AGENT, is_discovered=True, roles=frozenset({Role.CLIENT}))
+    replies = {**CLIENT, SELF.path: self_with_heartbeat(age_before)}
+    poller = Harness(replies, agent).poller
+    poll_wanted(poller, agent)
+
+    reports = []
+    replies[SELF.path] = self_with_heartbeat(age)
+    replace(poller, on_changes=reports.append).poll(agent, SELF)
+
+    assert bool(reports) == is_reported
+
+
+def self_with_heartbeat(age):
+    body = json.loads(CLIENT[SELF.path].body)
+    body["stats"]["client"].update(last_heartbeat=age, heartbeat_ttl="15s")
+    return Reply(200, json.dumps(body).encode())
+
+
 def test_agent_of_unknown_role_is_not_polled_for_members() -> None:
     harness = Harness({**SERVER, SELF.path: REFUSED})
     poll_wanted(harness.poller, AGENT, [SELF, MEMBERS])
