@@ -10,6 +10,7 @@ from typing import Any, Protocol
 
 from msgspec import structs
 
+from nomad_exporter.agents.judge.ready import HEARTBEAT_TTL
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.node_name import with_node_name
 from nomad_exporter.agents.outdated import find_outdated, has_returned, is_first_answer_of_follower
@@ -156,7 +157,10 @@ class Poller:
     max_leader_contact: float = Thresholds.max_leader_contact
     """A server that has not heard from its leader for longer than this gives an outdated answer to ``self``."""
     on_changes: Callable[[Sequence[Event]], None]
-    """Receives the changes of a reading, which may be none. It is not called for a routine reading without changes."""
+    """Receives the changes of a reading, which may be none.
+
+    It is not called if a reading has no changes, and can wait for the next regular check of all verdicts.
+    """
     on_behind: Callable[[Agent], None] = _ignore
     """Called for each server that seems behind its leader, or may still be catching up."""
     on_return: Callable[[Agent], None] = _ignore
@@ -254,7 +258,8 @@ class Poller:
 def _is_routine(before: Snapshot, reading: Reading[Any]) -> bool:
     """Return whether a reading can wait for the next regular check of all verdicts.
 
-    The clients of a fleet report new statistics all the time, which would cause such a check every second.
+    The clients of a fleet report new statistics all the time. If each of these readings requested an early check, the
+    exporter would check the whole fleet every second.
     """
     previous_answer = before[reading.source].answer
     if reading.rest or reading.outcome == previous_answer:
@@ -269,7 +274,7 @@ def _has_timely_heartbeat(answer: object) -> bool:
     if not isinstance(answer, AgentSelf):
         return False
     age = answer.numbers.get("client.last_heartbeat", math.inf)
-    ttl = answer.numbers.get("client.heartbeat_ttl", 0.0)
+    ttl = answer.numbers.get(HEARTBEAT_TTL, 0.0)
     return age < ttl
 
 

@@ -49,8 +49,9 @@ class ConnectionLimit:
     """What is known about the connection limit of one agent. ``clock`` returns monotonic seconds.
 
     ``is_handshake_cut_off`` takes a deadline, and looks for that sign of the limit on a new connection.
-    If other agents have used up the ``budget``, requests are not retried. If that sign is then missing once, it is not
-    looked for again until the agent responds or the budget has room.
+
+    If other agents have used up the ``budget``, requests are not retried. Once ``is_handshake_cut_off`` has returned
+    False, it is then not called again until the agent responds or the budget has room.
     """
 
     def __init__(
