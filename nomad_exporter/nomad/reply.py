@@ -49,5 +49,5 @@ class Send(Protocol):
         """Send ``GET path`` with a timeout of ``seconds``, and read a body of at most ``body_limit`` bytes.
 
         With ``accepts_gzip``, the agent may compress the body. The reply has the decompressed body.
-        With ``with_jobs_token``, the agent's jobs token is sent instead of its usual token, if it has a jobs token.
+        With ``with_jobs_token``, the agent's jobs token is sent instead of its agent token, if it has a jobs token.
         """

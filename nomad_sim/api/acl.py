@@ -20,7 +20,7 @@ LIST_JOBS, READ_JOB_SCALING, READ_JOB = "list-jobs", "read-job-scaling", "read-j
 ALL_NAMESPACES = "*"
 
 MONITORING = frozenset({AGENT_READ, NODE_READ})
-"""The capabilities of the exporter's usual token, which clients receive."""
+"""The capabilities of the exporter's agent token, which clients receive."""
 JOB_READING = frozenset({LIST_JOBS, READ_JOB})
 """The capabilities of the exporter's jobs token."""
 JOB_COUNTING = frozenset({LIST_JOBS, READ_JOB_SCALING})

@@ -47,7 +47,7 @@ _NO_CERTIFICATES = Certificates()
 class _TokenKind(Enum):
     """Which of an agent's two tokens a request has."""
 
-    USUAL = auto()
+    AGENT = auto()
     JOBS = auto()
 
 
@@ -97,7 +97,7 @@ class Transport:
 
         A response body of more than ``body_limit`` bytes is a failure. With ``accepts_gzip``, the agent is asked to
         compress the body, and the limit applies both before and after decompression. With ``with_jobs_token``, the
-        agent's jobs token is sent instead of its usual token, if the agent has a jobs token.
+        agent's jobs token is sent instead of its agent token, if the agent has a jobs token.
         """
         deadline = time.monotonic() + seconds
         kind = self._choose_token(with_jobs_token=with_jobs_token)
@@ -136,7 +136,7 @@ class Transport:
     @property
     def token(self) -> Secret | None:
         """The token of the newest request, or None if it had no token. Requests with the jobs token do not count."""
-        return self._newest_token(_TokenKind.USUAL)
+        return self._newest_token(_TokenKind.AGENT)
 
     @property
     def jobs_token(self) -> Secret | None:
@@ -161,7 +161,7 @@ class Transport:
         # A listed client can have the file from the defaults of the configuration file, but must never receive it.
         if with_jobs_token and self.agent.credentials.jobs_token_file and not self.agent.is_client:
             return _TokenKind.JOBS
-        return _TokenKind.USUAL
+        return _TokenKind.AGENT
 
     def _get(self, path: str, kind: _TokenKind, limits: Limits) -> Reply:
         """Send one request. If the agent rejects the token and the token file has changed, send a second request."""

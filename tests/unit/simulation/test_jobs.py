@@ -212,7 +212,7 @@ def test_missing_jobs_token_fails_no_poll_unless_jobs_were_asked_for(world: Clus
     [(MONITOR, "not_monitored", {}), (COUNTS_TOKEN, "unread", HEALTHY)],
     ids=["agents and nodes", "counts"],
 )
-def test_rejected_jobs_token_is_reported_and_leaves_what_the_usual_token_shows(
+def test_rejected_jobs_token_is_reported_and_leaves_what_the_agent_token_shows(
     world: ClusterWithJobs, token: str, reason: str, states: Mapping[str, str]
 ) -> None:
     exporter = world.start_exporter(token, UNKNOWN_TOKEN)

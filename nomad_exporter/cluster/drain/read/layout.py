@@ -150,7 +150,7 @@ def _with_details(sessions: Sequence[JobSession], layout: Layout, node_ids: froz
     if isinstance(with_quota, Failure):
         return with_quota
     clients = _read_each(
-        sessions, sorted(node_ids), lambda session, each: session.get_with_usual_token(client_request(each))
+        sessions, sorted(node_ids), lambda session, each: session.get_with_agent_token(client_request(each))
     )
     if isinstance(clients, Failure):
         return clients

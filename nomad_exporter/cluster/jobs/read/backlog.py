@@ -181,7 +181,7 @@ def _with_pause(session: JobSession, queue: Queue) -> Queue:
         return queue
     if queue.pause_denied and session.began.since(queue.pause_denied) < RECHECK_SECONDS:
         return queue
-    is_paused = session.get_with_usual_token(IS_PAUSED)
+    is_paused = session.get_with_agent_token(IS_PAUSED)
     if is_denied(is_paused):
         return replace(queue, pause_denied=session.began)
     if isinstance(is_paused, Failure):

@@ -51,7 +51,7 @@ class JobSession:
     """Sends the requests of one read of jobs through a ``Session``.
 
     If there is a jobs token, every request about jobs has the jobs token. If that token fails, a request for the list
-    or for counts is repeated with the usual token, whose policy may still be that of an earlier release.
+    or for counts is repeated with the agent token, whose policy may still be that of an earlier release.
     """
 
     def __init__(self, session: Session, options: JobOptions) -> None:
@@ -63,23 +63,23 @@ class JobSession:
         self.began = session.began
         self.failure: Failure | None = None
         """The first failure that has left a gap in the answer."""
-        self._needs_usual_token: set[Capability] = set()
+        self._needs_agent_token: set[Capability] = set()
 
     def get(self, request: JobRequest[T]) -> T | Failure:
         """Send a request, and return its decoded reply. The reply of a server without a leader is a failure."""
-        if not self.has_jobs_token or request.capability in self._needs_usual_token:
+        if not self.has_jobs_token or request.capability in self._needs_agent_token:
             return self._get(request, with_jobs_token=False)
         outcome = self._get(request, with_jobs_token=True)
         if request.capability is Capability.READ_JOB or not is_token_at_fault(outcome):
             return outcome
         fallback = self._get(request, with_jobs_token=False)
         if is_token_at_fault(fallback):
-            return outcome  # The usual token is meant to be denied, so the jobs token is the one to repair.
+            return outcome  # The agent token is meant to be denied, so the jobs token is the one to repair.
         if not isinstance(fallback, Failure):
-            self._needs_usual_token.add(request.capability)
+            self._needs_agent_token.add(request.capability)
         return fallback
 
-    def get_with_usual_token(self, request: Request[T]) -> T | Failure:
+    def get_with_agent_token(self, request: Request[T]) -> T | Failure:
         """Send a request that is not about jobs, and so must not have the jobs token."""
         return self._session.get(request)
 

@@ -1,4 +1,4 @@
-"""The transport sends the jobs token only when it is asked to, and keeps it apart from the usual token."""
+"""The transport sends the jobs token only when it is asked to, and keeps it apart from the agent token."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def file(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def both(file: Path) -> Credentials:
-    return Credentials(Secret("usual"), jobs_token_file=file)
+    return Credentials(Secret("agent"), jobs_token_file=file)
 
 
 def tokens_sent_to(agent: RecordedAgent) -> list[str | None]:
@@ -49,12 +49,12 @@ def test_tokens_alternate_without_preparing_headers_again(both: Credentials) -> 
         for with_jobs_token in (False, True, False, True):
             wire.get(SELF.path, PATIENCE, with_jobs_token=with_jobs_token)
 
-    assert tokens_sent_to(agent) == ["usual", "jobs", "usual", "jobs"]
+    assert tokens_sent_to(agent) == ["agent", "jobs", "agent", "jobs"]
     assert prepare.call_count == 2
-    assert wire.token == Secret("usual")
+    assert wire.token == Secret("agent")
 
 
-def test_jobs_token_never_replaces_a_missing_usual_token(both: Credentials) -> None:
+def test_jobs_token_never_replaces_a_missing_agent_token(both: Credentials) -> None:
     with RecordedAgent(SERVER) as agent, transport(agent.address, replace(both, token=None)) as wire:
         wire.get(SELF.path, PATIENCE, with_jobs_token=True)
         wire.get(SELF.path, PATIENCE)
@@ -63,11 +63,11 @@ def test_jobs_token_never_replaces_a_missing_usual_token(both: Credentials) -> N
     assert wire.token is None
 
 
-def test_usual_token_replaces_a_missing_jobs_token() -> None:
-    with RecordedAgent(SERVER) as agent, transport(agent.address, Credentials(Secret("usual"))) as wire:
+def test_agent_token_replaces_a_missing_jobs_token() -> None:
+    with RecordedAgent(SERVER) as agent, transport(agent.address, Credentials(Secret("agent"))) as wire:
         wire.get(SELF.path, PATIENCE, with_jobs_token=True)
 
-    assert tokens_sent_to(agent) == ["usual"]
+    assert tokens_sent_to(agent) == ["agent"]
 
 
 def test_listed_client_never_receives_the_jobs_token(both: Credentials) -> None:
@@ -76,7 +76,7 @@ def test_listed_client_never_receives_the_jobs_token(both: Credentials) -> None:
         with closing(Transport(client, fresh_credentials(), Network())) as wire:
             wire.get(SELF.path, PATIENCE, with_jobs_token=True)
 
-    assert tokens_sent_to(agent) == ["usual"]
+    assert tokens_sent_to(agent) == ["agent"]
 
 
 def test_rejected_jobs_token_is_read_again_at_once(both: Credentials, file: Path) -> None:
@@ -101,4 +101,4 @@ def test_missing_file_fails_only_the_requests_for_jobs(both: Credentials, file: 
     detail = "jobs_token_file must be the path of a file with the token (No such file or directory)"
     assert failure == Failure(FailureReason.CREDENTIALS, detail)
     assert isinstance(reply, Reply)
-    assert tokens_sent_to(agent) == ["usual"]
+    assert tokens_sent_to(agent) == ["agent"]

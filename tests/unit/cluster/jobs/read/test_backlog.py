@@ -134,7 +134,7 @@ def test_failed_request_is_reported_and_ends_no_backlog(server, path):
 
 
 @pytest.mark.parametrize("is_paused", [True, False])
-def test_pause_is_read_with_the_usual_token(server, is_paused):
+def test_pause_is_read_with_the_agent_token(server, is_paused):
     server.token = {"*": {"operator:read"}}
     server.jobs_token = {"*": EVERYTHING}
     server.is_paused = is_paused

@@ -283,11 +283,11 @@ def test_namespace_that_a_new_policy_opens_appears_although_no_index_moves(serve
     assert server.read(after=job_list.MAX_LIST_AGE).namespaces == {"shop": frozenset()}
 
 
-@pytest.mark.parametrize("usual_token", [{}, {"default": EVERYTHING}, {"*": CORE}], ids=["none", "narrow", "counts"])
-def test_every_request_has_the_jobs_token_whatever_the_usual_token_may_read(server, usual_token):
+@pytest.mark.parametrize("agent_token", [{}, {"default": EVERYTHING}, {"*": CORE}], ids=["none", "narrow", "counts"])
+def test_every_request_has_the_jobs_token_whatever_the_agent_token_may_read(server, agent_token):
     server.put("web")
     server.put("cart", namespace="shop")
-    server.token = usual_token
+    server.token = agent_token
     server.jobs_token = {"*": {"list-jobs", "read-job"}}
     jobs = server.read(has_jobs_token=True)
     assert jobs.namespaces == {"default": frozenset(), "shop": frozenset()}
@@ -295,7 +295,7 @@ def test_every_request_has_the_jobs_token_whatever_the_usual_token_may_read(serv
     assert all(with_jobs_token for _, with_jobs_token in server.requests)
 
 
-def test_usual_token_lists_the_jobs_if_the_jobs_token_may_not(server):
+def test_agent_token_lists_the_jobs_if_the_jobs_token_may_not(server):
     server.put("web")
     server.token = {"*": CORE}
     server.jobs_token = {"*": {"read-job"}}
@@ -310,13 +310,13 @@ def test_rejected_jobs_token_is_not_tried_for_each_job(server):
     assert len(server.paths_with("/scale")) == 11
 
 
-def test_usual_token_never_stands_in_for_read_job(server):
+def test_agent_token_never_stands_in_for_read_job(server):
     server.put("web")
     server.token = {"*": EVERYTHING}
     assert not server.read_job("web", has_jobs_token=True).has_details
 
 
-def test_unusable_file_of_the_jobs_token_is_the_failure_unless_the_usual_token_may_list(server, monkeypatch):
+def test_unusable_file_of_the_jobs_token_is_the_failure_unless_the_agent_token_may_list(server, monkeypatch):
     missing = Failure(FailureReason.CREDENTIALS, "file is missing")
     send = server.send
 
