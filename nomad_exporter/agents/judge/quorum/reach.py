@@ -25,7 +25,11 @@ GOSSIP_SECONDS = 90.0
 def find_unreachable(
     authoritative: View, leader: RaftServer | None, lost: Mapping[RaftServer, Loss], lookup: ServerLookup
 ) -> frozenset[RaftServer]:
-    """Return the voters that seem ``lost`` because they do not respond, although the witnesses contradict that."""
+    """Return the voters that seem ``lost`` because they do not respond, although the witnesses contradict that.
+
+    They do so if their leader would have no quorum without the silent voters, if they still reach a silent leader, or
+    if gossip calls a silent voter alive after ``GOSSIP_SECONDS``.
+    """
     silent = {voter for voter, loss in lost.items() if loss is Loss.UNRESPONSIVE}
     # A witness whose log stands still shows that a majority runs, but not that the majority takes writes.
     if not silent or all(view.replication and view.replication.is_still for view in lookup.witnesses):

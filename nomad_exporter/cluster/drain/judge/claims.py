@@ -1,6 +1,11 @@
 """The *claims*: all allocations that Nomad may place during a drain, whether or not the drain is the cause.
 
-A claim is an upper limit. So it can turn a yes into unknown, but never into a no.
+A claim is an upper limit. So it can turn a yes into unknown, but never into a no. These are counted:
+
+- The allocations and canaries that a job lacks, if it is on the client, has an evaluation or is being deployed.
+- A replacement for each allocation on the client, including batch work, but not system jobs.
+- A replacement for each allocation that a deployment may update or roll back, or that has crashed recently.
+- One run of a periodic job that launches within ``DRAIN_SECONDS``. Only a token with ``list-jobs`` shows these jobs.
 """
 
 from __future__ import annotations
