@@ -37,6 +37,7 @@ job "nomad-exporter" {
       provider = "nomad"
       port     = "http"
 
+      # If the port requires TLS or a password, point this check at the port of --web.probe-listen-address.
       check {
         type     = "http"
         path     = "/-/healthy"

@@ -1,6 +1,12 @@
 # Runs an exporter on every client. Each exporter monitors the agent of its own node.
+# Add the name of your cluster to the env block, such as NOMAD_EXPORTER_NOMAD_CLUSTER = "production".
+# A drain also stops the exporter on that node, unless you drain with -ignore-system.
+#
 # If your cluster has ACLs, attach the read-only policy to this job first:
 #   nomad acl policy apply -namespace default -job nomad-exporter nomad-exporter-nodes policy.hcl
+# Pass -namespace and -job whenever you apply the policy again, or Nomad detaches it from the job.
+# Before Nomad 1.11.1, a server with ACLs does not accept a workload identity for /v1/agent/self.
+# If such servers are also clients, keep this job off them with a constraint.
 
 variable "image" {
   description = "Image of the exporter, for example registry.example.org/nomad-exporter:VERSION"
@@ -33,6 +39,7 @@ job "nomad-exporter" {
       provider = "nomad"
       port     = "http"
 
+      # If the port requires TLS or a password, point this check at the port of --web.probe-listen-address.
       check {
         type     = "http"
         path     = "/-/healthy"
@@ -62,6 +69,11 @@ job "nomad-exporter" {
       }
 
       # The exporter uses the task's workload identity as its token.
+      # For an identity that expires (Nomad 1.7 or later), add these lines to the block:
+      #   name = "exporter"
+      #   aud  = ["nomadproject.io"]
+      #   ttl  = "1h"
+      # Then add NOMAD_EXPORTER_NOMAD_TOKEN_FILE = "${NOMAD_SECRETS_DIR}/nomad_exporter.jwt" to the env block.
       identity {
         file = true
       }

@@ -17,6 +17,7 @@ job "nomad-exporter-servers" {
     count = 2
 
     # Prefer two clients. A constraint would leave this job degraded in a cluster with one client.
+    # If no second client has room, both exporters share a client, and Nomad does not separate them later.
     spread {
       attribute = "${node.unique.id}"
       weight    = 100
@@ -34,6 +35,7 @@ job "nomad-exporter-servers" {
       provider = "nomad"
       port     = "http"
 
+      # If the port requires TLS or a password, point this check at the port of --web.probe-listen-address.
       check {
         type     = "http"
         path     = "/-/healthy"

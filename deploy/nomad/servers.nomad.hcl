@@ -1,12 +1,19 @@
 # Runs two exporters. Each monitors all servers and the state of your jobs, and tells whether a server is safe to stop.
 # Before you run this job, set the addresses and the network of your servers in the first template below.
+# That template is the exporter's configuration file. Under defaults, add a name such as "cluster: production".
+# The job runs in the node pool "default", unless you add a node_pool.
+#
 # If your cluster has ACLs, also create one token with policy.hcl and one with jobs-policy.hcl.
 # Store both tokens in a Nomad variable:
-#   nomad var put nomad/jobs/nomad-exporter-servers token=@nomad-token jobs_token=@nomad-jobs-token
+#   nomad var put -out=none nomad/jobs/nomad-exporter-servers token=@nomad-token jobs_token=@nomad-jobs-token
+#
 # If your cluster has TLS, write https in the addresses, and uncomment the lines that end with "# TLS".
 # Store the TLS files in a second variable:
 #   nomad var put -out=none nomad/jobs/nomad-exporter-servers/exporter \
 #     ca=@nomad-agent-ca.pem cert=@global-cli-nomad.pem key=@global-cli-nomad-key.pem
+# If your region is not "global", also set region under defaults.
+# If your agents do not set verify_https_client, leave out cert and key, in the variable and in this job.
+# To renew a token or a TLS file, repeat the whole command with -force.
 
 variable "image" {
   description = "Image of the exporter, for example registry.example.org/nomad-exporter:VERSION"
@@ -18,6 +25,7 @@ job "nomad-exporter-servers" {
     count = 2
 
     # Prefer two clients. A constraint would leave this job degraded in a cluster with one client.
+    # If no second client has room, both exporters share a client, and Nomad does not separate them later.
     spread {
       attribute = "${node.unique.id}"
       weight    = 100
@@ -35,6 +43,7 @@ job "nomad-exporter-servers" {
       provider = "nomad"
       port     = "http"
 
+      # If the port requires TLS or a password, point this check at the port of --web.probe-listen-address.
       check {
         type     = "http"
         path     = "/-/healthy"

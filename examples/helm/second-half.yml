@@ -11,6 +11,7 @@ config:
   poll: {jobs: false}
 
 # The rules merge only exporters with the same label job. By default, each release would have its own.
+# If your values have relabelings, copy them into this file, because Helm replaces a list instead of merging it.
 serviceMonitor: &one-scrape-job
   endpoint:
     relabelings: [{targetLabel: job, replacement: nomad-exporter}]

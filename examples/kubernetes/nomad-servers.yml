@@ -16,6 +16,9 @@
 #     --from-file=cert.pem=global-server-nomad.pem --from-file=key.pem=global-server-nomad-key.pem
 #   kubectl create secret generic nomad-exporter-tls --from-file=ca.pem=nomad-agent-ca.pem \
 #     --from-file=cert.pem=global-cli-nomad.pem --from-file=key.pem=global-cli-nomad-key.pem
+#
+# With ACLs, mount the agent token into the exporter's container, and pass its path as --nomad.token-file.
+# With ACLs but no TLS, also set --nomad.discover-allow to the network of the Services.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: nomad-server, labels: {app: nomad-server}}
