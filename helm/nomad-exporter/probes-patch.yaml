@@ -6,6 +6,8 @@
 #     - path: probes-patch.yaml
 #       target: {kind: StatefulSet, name: nomad-server}
 #
+# If Nomad does not listen on 127.0.0.1:4646, add a flag such as '--nomad.address=http://$(POD_IP):4646'.
+#
 # add-probes.sh fills in the same lines. Each null removes a field that an existing probe may have.
 apiVersion: apps/v1
 kind: StatefulSet

@@ -5,6 +5,7 @@
 
 # Content of the exporter's configuration file, whose keys are in `docs/reference/configuration.md`.
 # The exporter applies a change without a restart.
+# It is stored in a ConfigMap, so the chart refuses tokens and passwords here.
 config:
   defaults: {}
   #  cluster: production
@@ -210,7 +211,8 @@ networkPolicy:
   # Create a NetworkPolicy that restricts who may connect to the exporter. Outgoing connections are not restricted.
   enabled: false
   # Peers that may connect, in the format of a NetworkPolicy's `from`.
-  # The default admits every Pod in the release's namespace. If Prometheus runs in another namespace, add it here.
+  # The default admits every Pod in the release's namespace.
+  # If Prometheus or the ingress controller runs in another namespace, add it here.
   from: [{podSelector: {}}]
 
 # Names and labels
