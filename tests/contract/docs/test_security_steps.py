@@ -1,10 +1,11 @@
-"""The manual's ACL policies and its steps to mutual TLS, as a user copies them."""
+"""The manual's ACL policies and its steps to a password and to mutual TLS, as a user copies them."""
 
 from __future__ import annotations
 
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -26,6 +27,8 @@ GUIDE = (DOCS / "guide/connect.md").read_text()
 REFERENCE = (DOCS / "reference/security.md").read_text()
 STEPS = REFERENCE.partition("\n## From nothing to mutual TLS\n")[2].partition("\n## ")[0]
 BLOCKS = re.findall(r"```(sh|yaml)\n(.+?)```", STEPS, re.DOTALL)
+PASSWORD_STEPS = GUIDE.partition("\n## Protect the exporter's port\n")[2].partition("\n## ")[0]
+HASH_COMMAND, PASSWORD_CONFIG, PASSWORD_REQUEST = re.findall(r"```(?:sh|yaml)\n(.+?)```", PASSWORD_STEPS, re.DOTALL)
 PASSWORD = "correct-horse"
 
 OPTIONAL_KEYS = {"password": r"basic_auth_users:\n.*\n", "certificate": r"  client_.*\n"}
@@ -40,11 +43,14 @@ class Shell:
     def __init__(self, folder: Path) -> None:
         self.folder, self.hash, self.port = folder, "", str(free_port())
         self.groups: list[int] = []
+        # This port is bound but does not listen, so it refuses the exporter's polls.
+        self.dead_agent = socket.socket()
+        self.dead_agent.bind(("127.0.0.1", 0))
         self.environment = environment(
             {
                 "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
                 "NOMAD_EXPORTER_WEB_LISTEN_ADDRESS": f"127.0.0.1:{self.port}",
-                "NOMAD_ADDR": "http://127.0.0.1:1",
+                "NOMAD_ADDR": f"http://127.0.0.1:{self.dead_agent.getsockname()[1]}",
             }
         )
 
@@ -83,6 +89,7 @@ class Shell:
                 os.killpg(group, signal.SIGTERM)
             except ProcessLookupError:
                 continue
+        self.dead_agent.close()
 
 
 @pytest.fixture
@@ -116,6 +123,19 @@ def test_policy_of_the_token_that_clients_receive_reveals_no_specification() -> 
 
 
 @pytest.mark.ci
+def test_steps_add_a_password(shell: Shell) -> None:
+    require_tool("curl")
+    [flag] = re.findall(r"`(--web\.config\.file\S+)`", PASSWORD_STEPS)
+
+    shell.hash = shell.run(HASH_COMMAND).strip()
+    shell.write(PASSWORD_CONFIG)
+    shell.run(f"nomad-exporter {flag} &")
+
+    assert shell.run(PASSWORD_REQUEST) == "healthy\n"
+    assert not shell.succeeds(without([CURL_FLAGS["password"]], PASSWORD_REQUEST))
+
+
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "left_out", [(), ("password",), ("certificate",), ("password", "certificate")], ids=lambda names: "+".join(names)
 )
@@ -123,13 +143,13 @@ def test_steps_lead_to_the_chosen_protections(shell: Shell, left_out: tuple[str,
     for tool in ("openssl", "curl", "promtool"):
         require_tool(tool)
     [request] = [block for _, block in BLOCKS if block.startswith("curl")]
+    shell.hash = shell.run(HASH_COMMAND).strip()
 
     for language, block in BLOCKS:
         if language == "yaml":
             shell.write(without([OPTIONAL_KEYS[name] for name in left_out], block))
             continue
         output = shell.run(block)
-        shell.hash = output.strip() if "bcrypt" in block else shell.hash
         if block == request:
             assert output == "healthy\n"
 
