@@ -71,17 +71,31 @@ _GROUPS = {
 }
 """The headings of the metrics page, by the origin of a family; other origins are sources, and their own heading."""
 
+_CORE_GROUPS = ("Raft", "Gossip (serf)", "Client", "Runtime")
+"""The groups with which the metrics page begins."""
+
+
+def core_metrics() -> str:
+    """Return one table for each core group of metric families."""
+    tables = _metric_tables()
+    return format_sections((heading, tables[heading]) for heading in _CORE_GROUPS)
+
 
 def metrics() -> str:
-    """Return one table for each group of metric families, and one for the exporter's own."""
+    """Return one table for each group outside the core, and one for the exporter's own families."""
+    sections = [(heading, table) for heading, table in _metric_tables().items() if heading not in _CORE_GROUPS]
+    own = format_table(("Metric", "Type", "Labels", "Meaning"), _own_metrics())
+    return format_sections([*sections, ("Exporter", own)])
+
+
+def _metric_tables() -> dict[str, str]:
+    """Return the table of each group of metric families, by its heading."""
     groups: dict[str, list[Row]] = {heading: [] for heading in _GROUPS.values()}
     for family in FAMILIES:
         origin = _origin(family)
         groups.setdefault(_GROUPS.get(origin, origin.capitalize()), []).append(_metric(family))
     head = ("Metric", "Type", "Labels", "Meaning", "Origin")
-    sections = [(heading, format_table(head, rows)) for heading, rows in groups.items() if rows]
-    own = format_table(("Metric", "Type", "Labels", "Meaning"), _own_metrics())
-    return format_sections([*sections, ("Exporter", own)])
+    return {heading: format_table(head, rows) for heading, rows in groups.items() if rows}
 
 
 def essential_metrics() -> str:
@@ -95,12 +109,12 @@ def exported_kinds() -> list[Kind]:
 
 
 def problem_kinds() -> str:
-    """Return the table of these kinds, each with its usual severity on the status page."""
+    """Return the table of these kinds, each with its usual state on the status page."""
     rows = [
         (f"`{kind.label}`", kind.value.severity, kind.value.of_one.format(names="NAME", regions="REGION", place=""))
         for kind in exported_kinds()
     ]
-    return format_table(("`kind`", "Severity", "Title"), rows)
+    return format_table(("`kind`", "State", "Title"), rows)
 
 
 def _origin(family: Family[Any]) -> str:

@@ -18,6 +18,7 @@ import yaml
 
 from tools.docs.alerts import alerts
 from tools.docs.exporter import (
+    core_metrics,
     essential_metrics,
     failure_reasons,
     internal_limits,
@@ -70,7 +71,7 @@ PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "reference/discovery.md": {"long intervals": long_intervals},
     "reference/performance.md": {"limits": limits},
     "development/benchmarks.md": {"internal limits": internal_limits},
-    "reference/metrics.md": {"essential metrics": essential_metrics, "metrics": metrics},
+    "reference/metrics.md": {"core metrics": core_metrics, "essential metrics": essential_metrics, "metrics": metrics},
     "reference/problems.md": {"waits": waits, "kinds": problem_kinds},
     "reference/jobs.md": {"states": job_states, "causes": job_causes},
     "troubleshooting.md": {

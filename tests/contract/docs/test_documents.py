@@ -238,9 +238,9 @@ def test_verdict_example_is_real() -> None:
 
 
 def test_restart_proofs_are_documented() -> None:
-    section = TEXTS["docs/reference/metrics.md"].partition("### Restart proofs")[2].partition("\n## ")[0]
+    [sentence] = re.findall(r"The log field `proof` (.+)", TEXTS["docs/reference/metrics.md"])
 
-    assert re.findall(r"^\| `(\w+)`", section, re.MULTILINE) == ["refused", *PROOFS]
+    assert re.findall(r"`(\w+)`", sentence) == ["refused", *PROOFS]
 
 
 def test_log_events_are_documented() -> None:
