@@ -6,4 +6,13 @@
 - ``jobs/``: whether the jobs run as they should, and why not
 - ``drain/``: whether the services on a client could be rescheduled if the client were drained
 - ``pace.py``: how often the clients of a very large fleet are polled
+
+To add a subject beside nodes and jobs:
+
+1. Create a package with ``read/``, ``judge/`` and ``subject.py``, and name it in the layers of ``pyproject.toml``.
+2. Add its settings to ``config/settings.py``, and its ``SubjectMetrics`` to its own ``metrics.py``.
+3. Wire it as ``app/node_subject.py`` does, and list it in ``app/exporter.py`` and ``tools/catalogue.py``.
+4. Make its verdicts available in ``knowledge.py`` and ``situation.py`` of ``problems/situation/``.
+5. Add its kinds of problems, and list their finder in ``problems/finders/all_problems.py``.
+6. If it has events, compare them in ``problems/situation/watch.py``, and list them in ``tools/public/declared.py``.
 """

@@ -1,4 +1,12 @@
-"""Lasting faults of servers, clients and the access to them, and the alerts that each must raise."""
+"""Lasting faults of servers, clients and the access to them, and the alerts that each must raise.
+
+For a new alert, add a case to ``INCIDENTS``. Write its delays as literal numbers, so that they check the table of
+alerts independently. Only the daily run plays all cases, so play yours with a word of its name:
+``.venv/bin/pytest tests/contract/alerts/test_server_rules.py -k WORD``.
+
+If the simulation cannot cause the fault, or the alert is about jobs, write a test in ``tests/contract/alerts/``
+instead. An alert needs no incident in the demo, where its name would stay public for ever.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,22 @@
 """Let incidents happen on real Nomad clusters, and check what the exporter reports and who is notified.
 
-The drill needs Linux, Prometheus, Alertmanager, and a nomad program on the PATH or in the variable NOMAD.
+The drill needs Linux, and Nomad 1.4 or later on the PATH or in the variable NOMAD.
 The incidents with Consul are left out unless a consul program is on the PATH or in the variable CONSUL.
-The scenario network needs root, nftables and iproute2.
+Consul 1.7.3 works with Nomad 1.4.
+The default scenarios take about 65 minutes. Their delays are real time, so use an idle machine.
+
+scenarios:
+  reports     Checks what the exporter says about broken jobs, in about seven minutes.
+  histories   Searches for wrong answers about random jobs. Needs bash, and about 50 MB for each running history.
+  network     Searches for wrong answers about servers that are cut off, in about an hour.
+              Needs nftables, iproute2, and root with CAP_SYS_ADMIN. To repeat a round, add --seed NUMBER --rounds 1.
+  all others  Check who is notified. Need prometheus, and alertmanager or prometheus-alertmanager, on the PATH.
+
+While checks-without-acls runs, every user of this machine can run commands as you through its Nomad agents.
+Play it only on a machine that you do not share.
+
+After a failure, repeat the scenario with --save. If it writes a timeline.txt, read that file first.
+All processes end with the drill, also after Ctrl-C.
 The exit code is 1 if an expectation was missed, and 2 if the drill could not run.
 """
 
@@ -152,7 +166,9 @@ def parse_arguments() -> argparse.Namespace:
     """Return the arguments of the command line."""
     usual = [REPORTS, *(scenario.name for scenario in (*FAULT_SCENARIOS, *CHECK_SCENARIOS))]
     on_request = [HISTORIES, NETWORK, NORMAL_WORK, WITHOUT_ACLS.name]
-    parser = argparse.ArgumentParser(prog="python -m tools.drill_nomad", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m tools.drill_nomad", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     selection = parser.add_mutually_exclusive_group()
     selection.add_argument(
         "--scenarios",
