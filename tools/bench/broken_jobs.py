@@ -1,4 +1,13 @@
-"""How soon the exporter explains many jobs that break at once, and what that costs, beside the same jobs at rest."""
+"""How soon the exporter explains many jobs that break at once, and what that costs, beside the same jobs at rest.
+
+The task of each broken service crashes in all its allocations, and crashes again before each read.
+
+- ``reads to states``: the reads until each of these jobs is reported as broken
+- ``s to causes``: the time until ``/metrics`` has each cause, including a whole interval of waiting for the next read
+- ``requests/read``, ``kB/read``: one later read of jobs, and the two reads of checks that follow it
+- ``CPU ms in 30 s``: the exporter's CPU time for that read, two scrapes and the polls of the server
+- ``probe``: the time for one request to ``/health/jobs``, in the 10 s after the beginning of another read
+"""
 
 from __future__ import annotations
 

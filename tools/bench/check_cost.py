@@ -2,6 +2,13 @@
 
 The whole exporter runs in one thread on a simulated clock, so it never waits for an interval. Its requests are real,
 and the server answers them in other threads, whose CPU time is not counted.
+
+The exporter has the default intervals, and monitors one server without ACLs. Each request takes 2 ms of simulated time.
+In the rows *changing*, deployments replace one allocation a second.
+
+- ``requests/min``, ``kB/min``: all requests to Nomad and Consul, and their responses as they are sent, with headers
+- ``all known s``: the time from the start until ``/metrics`` has the state of each job and no unknown result
+- ``oldest result s``: the highest age that any result has reached
 """
 
 from __future__ import annotations

@@ -1,4 +1,20 @@
-"""What a discovered fleet with mutual TLS costs while Prometheus scrapes it, also when its clients fail."""
+"""What a discovered fleet with mutual TLS costs while Prometheus scrapes it, also when its clients fail.
+
+The exporter has the default settings. The region is busy, so the exporter fetches the whole list of nodes every time.
+
+- ``cores``: the share of a core that the exporter takes, including the scrapes
+- ``peak MB``: the highest resident memory since the exporter's start, in MiB
+- ``health late p99 s``: how late the newest poll of an agent's health has started, which may still be its first poll
+- ``server late max ms``: by how much the longest gap between two polls of the server's health exceeds their interval
+- ``nodes kB in 15 s``: what the server sends for the list of nodes
+- ``ready s``: the time from the exporter's start until it has polled every agent once
+- ``dead s``, ``frozen s``: the time until the last of ``FAILING_CLIENTS`` is not ready, in steps of ``CHECK_SECONDS``
+- ``all reported s``: the time until a scrape has a problem for each client or node that has failed
+
+The cost of a handshake, and so that of the start and of an outage, depends on the system's OpenSSL. The agents choose
+the group X25519. If the system offers P-384 first, each attempt to connect costs about 1 ms more. A limit of 20,000
+open files leaves 2,250 of 20,000 clients without an open connection, so they get a handshake for each poll.
+"""
 
 from __future__ import annotations
 

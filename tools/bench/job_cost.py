@@ -1,4 +1,14 @@
-"""What jobs cost, beside the same exporter without jobs."""
+"""What jobs cost, beside the same exporter without jobs.
+
+Each row is one exporter with all ACL capabilities for jobs, which monitors one server without nodes. All exporters run
+at the same time, so a scrape can wait for a core. ``job_model.py`` has the mix of jobs, none of which has service
+checks. Each change scales one service. In the row *all broken*, every job is a service that finds no client.
+
+- ``kB in 15 s``: all that the server sends, including headers and its answers to the other polls
+- ``added MB``: the peak of the resident memory, minus that of the exporter without jobs
+
+A measurement takes one minute, so the figures at rest lack the list of jobs that is read every ten minutes.
+"""
 
 from __future__ import annotations
 

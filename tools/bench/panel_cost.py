@@ -1,4 +1,8 @@
-"""How long a real Prometheus takes to answer each panel of the dashboards about a large fleet, beside a plain graph."""
+"""How long a real Prometheus takes to answer each panel of the dashboards about a large fleet, beside a plain graph.
+
+Each series has three hours of constant samples in memory. So the queries take longer with a real fleet, and also if two
+exporters monitor the same agents. The times do not include drawing.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""What the polls of listed agents cost, and the means by which all tables measure an exporter."""
+"""What the polls of listed agents cost, and the means by which all tables measure an exporter.
+
+The polls are measured alone first. Then the exporter is scraped while it gets fifty probes a second.
+
+- ``cores``: the share of a core that the polls take
+- ``late``: how long after its scheduled time a poll starts
+- ``probe``: the time for one request to ``/health/live``
+- ``ready s``: the time from the exporter's start until it has polled every agent once
+"""
 
 from __future__ import annotations
 

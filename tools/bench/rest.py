@@ -1,4 +1,7 @@
-"""What an exporter costs that monitors one agent, beside other builds at the same time."""
+"""What an exporter costs that monitors one agent, beside other builds at the same time.
+
+``start, CPU s`` is the CPU time from the start of the process to the end of its first scrape, with compiled bytecode.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""What each rule costs a real Prometheus that has run for a day."""
+"""What each rule costs a real Prometheus that has run for a day.
+
+Scraped series have a sample every 15 seconds, and records have one at the interval of their group. Values are constant,
+except for timestamps, and all samples stay in memory. Each rule is sent as a query, and counts as often as it is due.
+
+- ``samples/min``: Prometheus' own count, which has the results of a subquery, but not the samples behind them
+- ``CPU s/min``: with an ``evaluation_interval`` of 15 seconds. It includes sending the results instead of storing them.
+- ``CPU s/min at 1m``: with Prometheus' default interval
+- ``of one query``: the ratio of ``CPU s/min`` to one ``REFERENCE``
+"""
 
 from __future__ import annotations
 
