@@ -174,7 +174,7 @@ groups:
           summary: >-
             The jobs of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not read, so their state is unknown.
           description: >-
-            A job that is down raises no NomadJobDown. First look: `curl -s localhost:9441/health/jobs` on the exporter,
+            A job that is down raises no NomadJobDown. First look: `curl -s localhost:9441/health/jobs` on the exporter's machine,
             which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobsUnread'
 
@@ -202,8 +202,8 @@ groups:
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }} {{ . | first | label "summary" }}{{ end }}
             {{- end }}
           description: >-
-            Alerts that need these facts cannot fire. First look: `curl -s localhost:9441/` on the exporter, which names
-            the remedy.
+            Alerts that need these facts cannot fire. First look: `curl -s localhost:9441/` on the exporter's machine,
+            which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobsIncomplete'
 
   # DEPRECATED. No alert and no dashboard reads anything from here to the end of the file. The records stay for your own

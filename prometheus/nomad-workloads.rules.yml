@@ -120,7 +120,7 @@ groups:
             Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
             {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} restarted {{ $value }} times in an hour.
           description: >-
-            Nomad restarts a task on the same client until its allocation fails, and may show the job as running meanwhile.
+            Find the cause in the task's events, even if Nomad shows the job as running.
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
             -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
             {{- with printf `topk(1, nomad:task_restarting:count{nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q, task_group=%q, task=%q})`
@@ -343,8 +343,7 @@ groups:
             Memory is lacking: they need {{ . | first | value | printf "%.0f" }} MiB. {{ end -}}
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
             -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            under Placement Failure. If there is none, Nomad's count may be wrong: run
-            `nomad system reconcile summaries -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+            under Placement Failure.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsQueued'
 
       # An allocation is also pending between two restarts of its task, which has its own alert.
@@ -369,8 +368,7 @@ groups:
             A task may wait for a template, an image, a volume or its next restart.
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
             -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            then the events of a pending allocation. If there is none, Nomad's count is wrong: run
-            `nomad system reconcile summaries -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+            then the events of a pending allocation.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsPending'
 
       # Telemetry cannot tell a job that somebody has stopped from a job that Nomad has given up, but the exporter can.
@@ -396,7 +394,7 @@ groups:
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             has not recovered from failed allocations: {{ $value }} in the last day.
           description: >-
-            Telemetry does not tell how many allocations should run, or whether Nomad will replace the failed ones.
+            It is unknown whether Nomad will replace the failed allocations.
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
             -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             then the events of a failed allocation.
@@ -421,7 +419,7 @@ groups:
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             lost allocations with their client: {{ $value }} in 15 minutes.
           description: >-
-            If the client is only cut off, they may still run there, beside any replacements.
+            If the client is only cut off, the allocations may still run there, beside any replacements.
             First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`, then
             `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
             -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
@@ -449,7 +447,7 @@ groups:
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             has allocations on disconnected clients, and not all have a replacement. Unknown allocations: {{ $value }}.
           description: >-
-            Nomad does not know whether they still run. If the job must not run twice, start no copy before you know.
+            Nomad does not know whether the allocations still run. If the job must not run twice, start no copy before you know.
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
             -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             which names their nodes.
@@ -496,7 +494,7 @@ groups:
             Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has
             {{ $value | humanizePercentage }} of its memory left.
           description: >-
-            The kernel may kill tasks. Nomad's scheduler does not consider how much memory is really in use.
+            The kernel may kill tasks. Make the client ineligible until you have freed some memory.
             First look: `nomad node status -self -stats` on the client.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeMemoryLow'
 
@@ -517,9 +515,8 @@ groups:
             Disk {{ $labels.disk }} of client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             is {{ $value | printf "%.0f" }}% full.
           description: >-
-            Tasks may fail when the space or the inodes run out. Nomad's scheduler does not consider how full a disk is.
-            If this disk holds the allocations, Nomad deletes the logs of failed allocations at once, by default above 80% of
-            the space or 70% of the inodes.
+            Free some space or inodes before tasks fail. If this disk holds the allocations, Nomad may already be deleting
+            the logs of failed tasks.
             First look: `df -h; df -i` on the client.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDiskLow'
 
@@ -548,8 +545,8 @@ groups:
             Server {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has a slow disk:
             a write to its Raft log takes {{ $value | printf "%.0f" }} ms on average.
           description: >-
-            Every change in the region waits for the disks of the leader and of a majority of the servers. Running tasks
-            are not affected. First look: `iostat -x 5 3` on the server.
+            Changes in the region may be delayed. Find out what keeps the disk busy.
+            First look: `iostat -x 5 3` on the server.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadServerDiskSlow'
 
       # Many programs have these series, but only the targets from the exporter's /sd have both labels.
@@ -570,7 +567,7 @@ groups:
             Agent {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} uses
             {{ $value | humanizePercentage }} of its limit of open files.
           description: >-
-            At the limit, an agent accepts no new connections, and a client cannot start tasks.
+            At the limit, an agent accepts no new connections, and a client cannot start tasks. Raise the limit.
             First look: `sudo lsof -nP -p "$(systemctl show -p MainPID --value nomad)"` on the agent's machine.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentOpenFilesHigh'
 
@@ -697,7 +694,7 @@ groups:
           summary: >-
             Prometheus cannot scrape {{ $value }} of the running agents of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
           description: >-
-            Alerts that need their telemetry cannot fire. The alerts from the exporter's metrics do not need these scrapes.
+            Alerts that need their telemetry cannot fire.
             First look: the error of each target in Prometheus, under Status.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryMissing'
 
@@ -716,10 +713,8 @@ groups:
           summary: >-
             The telemetry of the leader of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} lacks series about jobs.
           description: >-
-            NomadAllocationsQueued, NomadAllocationsPending, NomadAllocationsFailing, NomadAllocationsLost and
-            NomadAllocationsUnknown need these series. First look: the `telemetry` block of the servers. `prefix_filter` and
-            `filter_default` must let nomad.nomad.job_summary, nomad.nomad.job_status and nomad.nomad.heartbeat pass, and
-            `use_node_name` must not be combined with `disable_hostname`.
+            The alerts about allocations need these series. First look: the `telemetry` block of the servers.
+            Its filters must allow nomad.nomad.job_summary, nomad.nomad.job_status and nomad.nomad.heartbeat.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'
 
       - alert: NomadTelemetryIncomplete
@@ -737,8 +732,8 @@ groups:
           summary: >-
             The telemetry of the leader of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} lacks series about evaluations.
           description: >-
-            NomadEvaluationsWaiting cannot fire. First look: the `telemetry` block of the servers. `prefix_filter` and
-            `filter_default` must let nomad.nomad.broker pass, and `use_node_name` must not be combined with `disable_hostname`.
+            NomadEvaluationsWaiting cannot fire. First look: the `telemetry` block of the servers.
+            Its filters must allow nomad.nomad.broker.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'
 
       - alert: NomadTelemetryIncomplete
@@ -757,10 +752,8 @@ groups:
             Clients of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} whose telemetry lacks series about their machine:
             {{ $value }}.
           description: >-
-            NomadNodeMemoryLow and NomadNodeDiskLow need these series. If a filter hides nomad.client.allocs, too,
-            NomadTaskRestarting and NomadTaskOutOfMemory cannot fire. First look: the `telemetry` block of the clients. It needs
-            `publish_node_metrics = true`, `prefix_filter` and `filter_default` must let nomad.client pass, and
-            `use_node_name` must not be combined with `disable_hostname`.
+            NomadNodeMemoryLow and NomadNodeDiskLow need these series. First look: the `telemetry` block of the clients.
+            It needs `publish_node_metrics = true`, and its filters must allow nomad.client.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'
 
       - alert: NomadTelemetryIncomplete
@@ -779,8 +772,7 @@ groups:
             The servers or the clients of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not scraped with the labels
             that the rules need, and some of Nomad's telemetry arrives without these labels.
           description: >-
-            The alerts about allocations and evaluations need the telemetry of the servers. The alerts about tasks, memory
-            and disks need the telemetry of the clients. First look: the scrape job of Nomad's telemetry, which must set the
+            Alerts that need this telemetry cannot fire. First look: the scrape job of Nomad's telemetry, which must set the
             labels agent, nomad_cluster and nomad_region from the exporter's /sd.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'
 

@@ -145,10 +145,9 @@ groups:
             {{ with printf `topk(5, group by (agent, member) (nomad_problem_start_timestamp_seconds{kind="agent_silent", cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Dead servers and a split network look the same, so ask on other servers' machines
-            whether the cluster has a leader. First look: `nomad server members`.
-            If there is a leader, check only the network and the servers' disks. Otherwise start the servers that are down, and restart no server that runs.
-            If too many servers are lost for good, follow https://developer.hashicorp.com/nomad/docs/manage/outage-recovery
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs.
+            First look: `nomad server members` on each server's machine.
+            If one shows a leader, check only the network and the disks. Otherwise start the servers that are down.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadQuorumLost'
 
       # An exporter that has seen a leader within the time of an election is right. A pending alert may be left
@@ -177,9 +176,8 @@ groups:
             {{ with printf `topk(5, group by (agent, member) (nomad_problem_start_timestamp_seconds{kind="agent_silent", cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs. The servers
-            elect a leader when most of them reach each other. Ask on several machines, because the exporter may see only one side of a split network.
-            First look: `nomad server members`.
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs. Start the servers that are down.
+            First look: `nomad server members` on each server's machine, because the network may be split.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoLeader'
 
       # The leader still sends its heartbeats, so the servers start no election by themselves. Another exporter prevents
@@ -217,8 +215,7 @@ groups:
             {{- else -}}
             Restart no server but the leader.
             {{- end }}
-            First look: `nomad server members`,
-            which names the leader.
+            First look: `nomad server members`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderHangs'
 
       # An exporter that still finds an agent ready is right.
@@ -244,10 +241,9 @@ groups:
             state of Nomad is unknown. Polls fail because of an expired or rejected certificate, credentials, DNS, a proxy
             or an internal error.
           description: >-
-            The exporter will soon report all agents as not ready, and a load balancer that asks the exporter will stop using
-            them. If the CA has expired, the agents cannot connect to each other either. Do not restart Nomad.
-            Reload it only when all agents have valid files, because a reload closes the connections that still work.
-            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
+            Load balancers that ask the exporter will drop all agents. Do not restart Nomad.
+            Reload it only when all agents have valid certificates.
+            First look: `curl -s localhost:9441/` on the exporter's machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllPollsFailing'
 
       - alert: NomadAgentNotLive
@@ -294,7 +290,6 @@ groups:
             {{- end }}
           description: >-
             The agent, its machine or the network to it may be down. First look: `systemctl status nomad` on its machine.
-            If the agent works there, check the firewall between the exporter and its HTTP port (4646).
             Restart a running server only if this command on the exporter's machine allows it:
             `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentNotLive'
@@ -328,7 +323,7 @@ groups:
             not reach the leader or has no vote, although the cluster has a leader.
             {{- end }}
           description: >-
-            Stop no other server, because the quorum cannot rely on this one.
+            Stop no other server.
             {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind="agent_not_ready", remedy!=""}`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
             {{ . | first | label "remedy" }}
@@ -359,8 +354,7 @@ groups:
             Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             responds, but does not keep up with the Raft log.
           description: >-
-            Stop no other server, because the quorum cannot rely on this one. Its disk may be full or slow, or the network
-            from the leader may lose large packets.
+            The server's disk may be full or slow. Stop no other server, because the quorum cannot rely on this one.
             First look: `df -h` on this server.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadApplyLag'
 
@@ -402,8 +396,7 @@ groups:
           description: >-
             Either two clusters have this name, or the cluster was bootstrapped twice. Stop no server before you know which
             leader has your Nomad jobs.
-            First look: `nomad operator api -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' '/v1/status/peers?stale'` on each leader,
-            which lists its Raft peers.
+            First look: `nomad operator api -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' '/v1/status/peers?stale'` on each leader.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTwoLeaders'
 
       # Every exporter must see the conflict, because an exporter that sees only some of the servers may be wrong.
@@ -429,8 +422,7 @@ groups:
             voters, so the exporter cannot tell whether a server may stop.
           description: >-
             Two clusters may have this name, or a server may belong to another cluster. Stop no server before that is clear.
-            First look: `nomad operator api -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' '/v1/status/peers?stale'` on each server,
-            which lists its Raft peers.
+            First look: `nomad operator api -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' '/v1/status/peers?stale'` on each server.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadConflictingViews'
 
       - alert: NomadLeaderFlapping
@@ -498,7 +490,6 @@ groups:
           description: >-
             A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server.
             First look: `nomad server members -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
-            If it lists all your servers as alive, one of them is a non-voter.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadVotersMissing'
 
       - alert: NomadServerFailed
@@ -605,7 +596,7 @@ groups:
             Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
             not encrypt its gossip, although another server of the cluster does.
           description: >-
-            First look: `nomad server members`. Add the gossip key as `encrypt` to the block `server`, which needs a restart.
+            Add the gossip key as `encrypt` to the block `server`, which needs a restart.
             Restart a running server only if this command on the exporter's machine allows it:
             `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadGossipEncryptionOff'
@@ -819,9 +810,9 @@ groups:
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver | query -}}
             {{ . | sortByLabel "agent" | first | label "remedy" }}
             {{- else -}}
-            Nomad places no allocation there that needs this driver. Repair what the driver depends on, such as
-            the Docker daemon. Do not restart Nomad instead, because that can hide the fault.
-            First look: `curl -s localhost:9441/` on the exporter's machine, which shows the driver's own message.
+            Repair what the driver depends on, such as the Docker daemon.
+            Do not restart Nomad, because that can hide the fault.
+            First look: `curl -s localhost:9441/` on the exporter's machine.
             {{- end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDriverUnhealthy'
 
@@ -1073,7 +1064,7 @@ groups:
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
             them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
             {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Do not restart the clients. Open their HTTP
-            port to the exporter or, if they are behind NAT, leave them out with --nomad.discover-filter.
+            port to the exporter, or leave them out with --nomad.discover-filter.
             First look: `curl -s 'localhost:9441/?role=client&state=not_live'` on the exporter's machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsUnreachable'
 
@@ -1103,8 +1094,8 @@ groups:
             {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }} fail with the reason {{ $labels.reason }}.
             {{- end }}
           description: >-
-            The exporter lacks some of the data that it needs, and has no evidence that these agents are dead. Do not restart
-            them for this alert. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
+            Do not restart the agents, because these failures do not show that they are dead.
+            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPollFailing'
 
       # A cluster without ACLs is a choice, but a single agent without them is a mistake.
@@ -1124,7 +1115,7 @@ groups:
             Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has
             ACLs disabled, although another agent of the cluster has them enabled.
           description: >-
-            The agent may accept requests without a token. Set `enabled = true` in its block `acl`, which needs a restart.
+            The agent may accept requests without a token. Set `acl { enabled = true }`, which needs a restart.
             Restart a running server only if this command on the exporter's machine allows it:
             `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAclOff'
@@ -1150,7 +1141,8 @@ groups:
             $labels.job $labels.nomad_cluster (or $labels.nomad_region "unknown") $labels.agent | query -}}
             {{ . | first | label "remedy" }}
             {{- else -}}
-            After the expiry, nobody can connect to an agent that depends on this certificate.
+            Renew the certificate. If a CA has expired, reload no agent before all agents have the new files.
+            First look: `curl -s localhost:9441/` on the exporter's machine.
             {{- end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCertificateExpiring'
 
@@ -1187,6 +1179,7 @@ groups:
             {{ . | first | label "remedy" }}
             {{- else -}}
             Replace the files of the certificate and its key. No restart is needed.
+            First look: `curl -s localhost:9441/` on the exporter's machine.
             {{- end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
 
@@ -1218,8 +1211,8 @@ groups:
             A token of the exporter for {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
             {{- end }}
           description: >-
-            Without its tokens, the exporter cannot read the agents or the jobs. Write a new token to the token's file.
-            No restart is needed. First look: `nomad acl token self`, with the expiring token in NOMAD_TOKEN.
+            Write a new token to the token's file. No restart is needed.
+            First look: `nomad acl token self`, with the expiring token in NOMAD_TOKEN.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterTokenExpiring'
 
       # No other alert about the cluster can fire, unless another exporter polls its agents.
@@ -1271,8 +1264,8 @@ groups:
             No seed of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} answers. After a restart, the exporter
             would find no agent.
           description: >-
-            Discovery goes on through the servers that the exporter already knows. Do not restart the exporter before a seed
-            answers. First look: `curl -s localhost:9441/` on the exporter's machine, which names the seed.
+            Start the seed's agent, or correct its address. Do not restart the exporter before that.
+            First look: `curl -s localhost:9441/` on the exporter's machine, which names the seed.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadSeedsDown'
 
       # Either a network is missing from the configuration, or a stranger has joined the cluster.
@@ -1315,7 +1308,6 @@ groups:
             Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} had a problem of the kind {{ $labels.kind }}.
             {{- end }}
           description: >-
-            No other alert stands for this problem.
             First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadOtherProblem'
 
@@ -1660,9 +1652,8 @@ groups:
           summary: >-
             Prometheus scrapes no exporter of {{ with $labels.nomad_cluster }}the cluster {{ . }} in {{ end }}the scrape job {{ $labels.job }}, so the state of Nomad is unknown.
           description: >-
-            Until an exporter is back, no other alert about its agents or jobs can begin or end.
-            First look: `systemctl status nomad-exporter` on the exporter's machine.
-            If you have removed or renamed {{ if $labels.nomad_cluster }}this cluster{{ else }}this scrape job{{ end }} on purpose, the alert ends after a day. To silence it, run
+            Start the exporter. First look: `systemctl status nomad-exporter` on its machine.
+            If you have removed or renamed {{ if $labels.nomad_cluster }}this cluster{{ else }}this scrape job{{ end }} on purpose, silence the alert:
             `amtool silence add --alertmanager.url=http://localhost:9093 --duration=1d --comment=removed alertname=NomadExporterDown
             '{{ printf "job=%q" $labels.job | reReplaceAll `'` `'\''` }}'
             '{{ printf "nomad_cluster=%q" $labels.nomad_cluster | reReplaceAll `'` `'\''` }}'`.
@@ -1736,7 +1727,7 @@ groups:
             {{ if printf `nomad_internal:exporter_without_alerts:info{%s, cause="too_old"}` $exporters | query -}}
             These rules need version 0.6.0 or later, so upgrade the exporter. First look: `nomad-exporter --version`.
             {{- else if printf `nomad_internal:exporter_without_alerts:info{%s, cause="no_metrics"}` $exporters | query -}}
-            If Prometheus keeps only listed metrics, add nomad_alert_.* to that list. An exporter that keeps restarting lacks these metrics, too.
+            If Prometheus keeps only listed metrics, add nomad_alert_.* to that list.
             First look: `curl -s localhost:9441/metrics | grep -c ^nomad_alert_` on the exporter's machine.
             {{- else -}}
             Some of what the exporter says is out of date. Restart the exporter, not Nomad.
