@@ -54,7 +54,8 @@ def _reasons_text() -> Response:
 def runbooks(_: Site, request: Request, __: Instant) -> Response:
     """Return the runbooks of all alerts: HTML for browsers, Markdown for other clients.
 
-    ``?alert=NAME`` selects one runbook. Raises HTTPError for an unknown alert.
+    ``?alert=NAME`` selects one runbook, and ``?alert=Notices`` the advice for problems that have no alert.
+    Raises HTTPError for an unknown alert.
     """
     alert = _selected_alert(request)
     is_html = accepts_html(request)
@@ -92,7 +93,7 @@ def _runbooks_html() -> Response:
 
 @cache
 def _runbooks_by_alert() -> Mapping[str, str]:
-    """Return the Markdown section of each alert, by the name of the alert."""
+    """Return the Markdown section of each alert and of the notices, by its heading."""
     sections = {}
     for section in re.split(r"^(?=## )", _read("runbooks.md"), flags=re.MULTILINE):
         heading = re.match(r"## (\w+)\n", section)

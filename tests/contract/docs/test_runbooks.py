@@ -8,7 +8,9 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter.output.metrics.formats import Format
-from nomad_exporter.problems.record.alert_table import ALL_ROWS
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.record.alert_table import ALL_ROWS, OTHER_PROBLEM
+from nomad_exporter.problems.traits import NEVER
 from nomad_exporter.web.routes import ROUTES
 from nomad_exporter.web.self_metrics import SelfMetrics
 from tools.catalogue import FAMILY_NAMES
@@ -17,7 +19,8 @@ from tools.rules import WORKLOAD_RULES, load_alerts, load_job_alerts
 
 ROOT = Path(__file__).parents[3]
 TEXT = (ROOT / "docs" / "runbooks.md").read_text()
-SECTIONS = dict(re.findall(r"^## (\w+)\n(.*?)(?=^## |\Z)", to_text(TEXT), re.MULTILINE | re.DOTALL))
+RUNBOOKS, NOTICES = to_text(TEXT).split("\n## Notices\n")
+SECTIONS = dict(re.findall(r"^## (\w+)\n(.*?)(?=^## |\Z)", RUNBOOKS, re.MULTILINE | re.DOTALL))
 """Each runbook as the exporter serves it, with the parts that it borrows from other runbooks."""
 
 NAMES_OF_ALERTS = {alert["alert"] for alert in load_alerts()}
@@ -41,6 +44,20 @@ def test_section_has_its_parts_and_a_command(alert: str) -> None:
     assert positions == sorted(positions)
     assert "```sh\n" in SECTIONS[alert]
     assert ":** as for" not in SECTIONS[alert]
+
+
+def test_runbook_of_other_problems_names_each_of_its_kinds() -> None:
+    runbook = SECTIONS[OTHER_PROBLEM.name]
+
+    assert [kind for kind in OTHER_PROBLEM.kinds if f"`{kind.label}`" not in runbook] == []
+
+
+def test_last_section_lists_the_kinds_that_raise_no_alert() -> None:
+    first_cells = re.findall(r"^\| (.+?) \|", NOTICES, re.MULTILINE)
+    listed = re.findall(r"`(\w+)`", " ".join(first_cells))
+
+    assert sorted(listed) == sorted(kind.label for kind in Kind if kind.value.wait == NEVER)
+    assert "\n## " not in NOTICES
 
 
 def test_table_has_one_row_for_each_alert_with_a_link_to_its_section() -> None:

@@ -59,6 +59,11 @@ def test_alert_selects_its_section(name: str) -> None:
     assert text.count("\n## ") == 0
 
 
+def test_notices_are_found_like_an_alert() -> None:
+    assert runbooks("?alert=Notices").body.startswith(b"## Notices\n")
+    assert "Notices" in anchors(runbooks(accept=BROWSER).body.decode())
+
+
 def test_browser_is_sent_to_the_section() -> None:
     response = runbooks("?alert=nomadquorumlost", accept=BROWSER)
 
