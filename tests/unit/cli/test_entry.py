@@ -495,8 +495,30 @@ def test_help_lists_options_by_section(name: str, flag: str, capsys: pytest.Capt
     assert headings == (
         ["General", "Agent", "Discovery", "Consul", "Polling", "Verdicts"]
         if name
-        else ["Agent", "Discovery", "Consul", "Polling", "Verdicts", "Web", "Logging", "General", "Commands"]
+        else [
+            "Commands",
+            "Examples",
+            "Agent",
+            "Discovery",
+            "Consul",
+            "Polling",
+            "Verdicts",
+            "Web",
+            "Logging",
+            "General",
+        ]
     )
+
+
+def test_first_screen_of_help_has_the_commands_and_ten_real_flags(capsys: pytest.CaptureFixture[str]) -> None:
+    command().main(["--help"], prog_name="nomad-exporter", standalone_mode=False, terminal_width=78)
+
+    lines = capsys.readouterr().out.splitlines()
+    terms = re.findall(r"^  (\S.*?)  ", "\n".join(lines[:24]), re.MULTILINE)
+    commands, flags = terms[:3], terms[3:]
+    assert commands == list(COMMANDS)
+    assert len(flags) == 10
+    assert [flag for flag in flags if f"  {flag}  " not in "\n".join(lines[24:])] == []
 
 
 @pytest.mark.parametrize("name", ["", "check"])
