@@ -77,7 +77,9 @@ def _first_page(frame: Frame, site: Site, clusters: Collection[str]) -> Response
     if not accepts_html(request):
         links = frame.links.to_scrape_and_probe(frame.routes, row.machine) if row else []
         endpoints = {link.text: frame.links.spell_out(link) for link in links}
-        return render_text(overview, facts, changes, now, endpoints=endpoints, shared_names=names.shared)
+        return render_text(
+            overview, facts, changes, now, endpoints=endpoints, base_url=site.base_url, shared_names=names.shared
+        )
     return frame.render("status.html", overview=overview, facts=facts, changes=changes)
 
 
@@ -121,7 +123,7 @@ def _job_page(frame: Frame, site: Site, clusters: Collection[str], selection: Jo
         )
         if accepts_html(frame.links.request):
             return frame.render("job.html", page=job_page)
-        return render_job_text(job_page)
+        return render_job_text(job_page, site.base_url)
     similar = list_jobs(site, regions, found or matching_jobs(jobs, _words_of(selection.job)), 1, frame.now)
     page = respond_with_lists(frame, _ask_to_choose("job", str(selection), found), jobs=similar)
     return page._replace(status_code=400 if found else 404)

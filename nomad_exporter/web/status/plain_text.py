@@ -39,11 +39,12 @@ def render_text(
     now: Instant,
     *,
     endpoints: Mapping[str, str],
+    base_url: str,
     shared_names: Container[str] = (),
 ) -> Response:
     """Return the page: the headline, the problems, the clusters, the notices, the agents, and then the past.
 
-    A page with only one agent ends with the ``facts`` and the ``endpoints`` of that agent.
+    A page with only one agent has the ``facts`` and the ``endpoints`` of that agent before the notices.
     """
     reports = [
         build_report(evaluation, Question.READY, now, is_proven=evaluation.is_readiness_known, shared=shared_names)
@@ -51,21 +52,21 @@ def render_text(
     ]
     sections = [
         [_status_line(overview.tone, str(overview.headline))],
-        _problems_section("Problems:", overview.problems),
+        _problems_section("Problems:", overview.problems, base_url),
         [*_cluster_lines(overview), *_jobs_lines(overview)],
-        _problems_section("Notices:", overview.notices),
+        _section("Values:", _fact_lines(overview, facts.general)),
+        *(_section(f"{title}:", _value_lines(values)) for title, values in facts.stats.items()),
+        _section("Scrape and probe:", _value_lines(endpoints)),
+        _problems_section("Notices:", overview.notices, base_url),
         report_lines(Question.READY, worst_first(reports)),
         _section(LEGEND, _strip_lines(overview, shared_names)),
         _ended_section(overview.ended),
         _section("Recent changes:", map(_change_line, changes)),
-        _section("Values:", _fact_lines(overview, facts.general)),
-        *(_section(f"{title}:", _value_lines(values)) for title, values in facts.stats.items()),
-        _section("Scrape and probe:", _value_lines(endpoints)),
     ]
     return _join(sections)
 
 
-def render_job_text(page: JobPage) -> Response:
+def render_job_text(page: JobPage, base_url: str) -> Response:
     """Return the page of a job: its status, its problems, its values, and then its past."""
     job = page.row.job
     values = {**page.facts, **{f"Group {group.name}": group.text for group in page.groups}}
@@ -73,8 +74,8 @@ def render_job_text(page: JobPage) -> Response:
         values["Deployment"] = page.deployment
     sections = [
         [_status_line(page.tone, f"{job.name}: {job.status.text}: {job.summary}")],
-        _problems_section("Problems:", page.problems),
-        _problems_section("Notices:", page.notices),
+        _problems_section("Problems:", page.problems, base_url),
+        _problems_section("Notices:", page.notices, base_url),
         _section("Values:", _value_lines(values)),
         _section(LEGEND, [_strip_line(job.name, job.status.text, page.row.strip)]),
         _ended_section(page.ended),
@@ -119,7 +120,7 @@ def _jobs_lines(overview: Overview) -> Iterator[str]:
         yield printable(f"Jobs of {region.place}: {numbers}")
 
 
-def _problems_section(title: str, problems: ProblemList) -> list[str]:
+def _problems_section(title: str, problems: ProblemList, base_url: str) -> list[str]:
     """Return the title and the lines of each group. Return nothing if there is no problem."""
     if not problems.groups:
         return []
@@ -127,15 +128,16 @@ def _problems_section(title: str, problems: ProblemList) -> list[str]:
     for group in problems.groups:
         indent = "  " * (1 + 2 * group.depth)
         # A vertical bar in an ID must stay, or a command would be about another node or job.
-        lines += [indent + printable(line) for line in _group_lines(group)]
+        lines += [indent + printable(line) for line in _group_lines(group, base_url)]
     if problems.omitted:
         lines.append(f"  {problems.omitted} more not listed")
     return lines
 
 
-def _group_lines(group: ProblemGroup) -> Iterator[str]:
+def _group_lines(group: ProblemGroup, base_url: str) -> Iterator[str]:
     lead = "as a result, " if group.depth else ""
-    yield f"{lead}{group.alert_severity}: {group.title}"
+    alerting = f" ({group.alerting})" if group.alerting else ""
+    yield f"{lead}{group.severity}: {group.title}{alerting}"
     for row in group.rows:
         duration = f" ({row.duration})" if row.duration else ""
         yield f"  {row.name}{duration}: {row.problem.message}"
@@ -145,6 +147,7 @@ def _group_lines(group: ProblemGroup) -> Iterator[str]:
         yield f"  {group.omitted} more"
     if group.advice:
         yield f"  Remedy: {group.advice}"
+    yield f"  Runbook: {base_url}/runbooks?alert={group.runbook}"
 
 
 def _ended_section(ended: EndedList) -> list[str]:

@@ -13,8 +13,9 @@ from nomad_exporter.agents.judge.tone import Tone, worst_tone
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import NEVER, Severity
 from nomad_exporter.web.status.headline import title
+from nomad_exporter.web.status.runbooks import runbook_of
 from nomad_exporter.web.status.times import duration_text
 
 MAX_PROBLEMS = 10
@@ -52,8 +53,13 @@ class ProblemGroup:
 
     title: str
     severity: Severity
-    alert_severity: Severity
-    """The word beside the title. ``severity`` decides only the colour."""
+    """The state, which decides the colour."""
+
+    alerting: str
+    """Who is notified if the problems last, as in ``alerts as warning``. Empty for notices."""
+
+    runbook: str
+    """A heading of ``/runbooks``."""
 
     reason: str
     """An entry of ``/reasons``, or empty."""
@@ -110,7 +116,8 @@ class _Key(NamedTuple):
 
     kind: Kind
     severity: Severity
-    alert_severity: Severity
+    alerting: str
+    runbook: str
     is_recurring: bool
     reason: str
     advice: str
@@ -159,7 +166,8 @@ def arrange(
             group = ProblemGroup(
                 title=title(members[key], has_several_regions=has_several_regions),
                 severity=key.severity,
-                alert_severity=key.alert_severity,
+                alerting=key.alerting,
+                runbook=key.runbook,
                 reason=key.reason,
                 advice="" if has_advice_of_cause else key.advice,
                 depth=depth,
@@ -172,10 +180,26 @@ def arrange(
 
 
 def _key(problem: Problem) -> _Key:
-    advice = problem.remedy.advice if problem.remedy else ""
-    cause = _key(problem.cause) if problem.cause else None
-    reason = str(problem.reason or "")
-    return _Key(problem.kind, problem.severity, problem.alert_severity, problem.returns > 0, reason, advice, cause)
+    return _Key(
+        kind=problem.kind,
+        severity=problem.severity,
+        alerting=_alerting(problem),
+        runbook=runbook_of(problem),
+        is_recurring=problem.returns > 0,
+        reason=str(problem.reason or ""),
+        advice=problem.remedy.advice if problem.remedy else "",
+        cause=_key(problem.cause) if problem.cause else None,
+    )
+
+
+def _alerting(problem: Problem) -> str:
+    if problem.severity is Severity.NOTICE:
+        return ""
+    if problem.about.is_muted:
+        return "muted"
+    if problem.wait == NEVER:
+        return "no alert"
+    return f"alerts as {problem.alert_severity}"
 
 
 def _root(key: _Key) -> _Key:

@@ -44,19 +44,20 @@ def test_job_that_is_down_has_finding_age_cause_and_remedy() -> None:
     region = read(given_up(), after=read(service("shop/payments"), ago=900), ago=250)
     remedy = judge_job(given_up(), NOW.wall).remedy_in("global")
 
-    assert page_of(region).splitlines()[:9] == [
+    assert page_of(region).splitlines()[:10] == [
         "Status: critical: Job shop/payments is down",
         "",
         "Problems:",
-        "  warning: Job shop/payments is down",
+        "  critical: Job shop/payments is down (alerts as warning)",
         f"    shop/payments (for 4m): 0 of 2 running; {GIVEN_UP}.",
         "      nomad job status -region=global -namespace=shop payments",
         f"    Remedy: {remedy.advice}",
+        "    Runbook: /runbooks?alert=NomadJobDown",
         "",
         "Jobs of default/global: 1 job in the namespace shop: 1 down",
     ]
     row = f"shop/payments for 4m · 0 of 2 running; {GIVEN_UP}. {remedy.command}"
-    assert f"✖ Job shop/payments is down warning {row} What to do: {remedy.advice}" in html_text(region)
+    assert f"✖ Job shop/payments is down alerts as warning {row} What to do: {remedy.advice}" in html_text(region)
     assert f"<code>{remedy.command}</code>" in page_of(region, accept="text/html")
 
 

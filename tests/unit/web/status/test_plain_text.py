@@ -12,6 +12,7 @@ from nomad_exporter.web.status.facts import MachineFacts
 from nomad_exporter.web.status.plain_text import MAX_WIDTH, render_text
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of
+from tests.support.region_jobs import given_up, read
 from tests.support.sentences import CLIENT_IS_READY, NO_KNOWN_LEADER, SAFE_TO_STOP, SERVER_IS_READY
 from tests.support.situations import overview_of, with_dead
 
@@ -66,11 +67,18 @@ def test_worst_agent_comes_first() -> None:
 
 def test_effect_is_indented_below_its_cause() -> None:
     overview = overview_of(with_dead("s3"))
-    lines = render_text(overview, MachineFacts({}, {}), [], NOW, endpoints={}).body.decode().splitlines()
+    lines = render_text(overview, MachineFacts({}, {}), [], NOW, endpoints={}, base_url="").body.decode().splitlines()
 
     cause, effect = (line for line in lines[1:] if "warning: " in line)
-    assert cause == f"  warning: {overview.problems.groups[0].title}"
-    assert effect == f"      as a result, warning: {overview.problems.groups[1].title}"
+    assert cause == f"  warning: {overview.problems.groups[0].title} (alerts as warning)"
+    assert effect == f"      as a result, warning: {overview.problems.groups[1].title} (alerts as warning)"
+
+
+def test_link_to_the_runbook_begins_with_the_base_url() -> None:
+    overview = overview_of(with_dead(), jobs=[read(given_up())])
+    text = render_text(overview, MachineFacts({}, {}), [], NOW, endpoints={}, base_url="/nomad").body.decode()
+
+    assert "\n    Runbook: /nomad/runbooks?alert=NomadJobDown\n" in text
 
 
 def test_rejected_token_is_unknown_as_in_a_check() -> None:
@@ -86,13 +94,14 @@ def test_text_selects_agents() -> None:
     assert handle(site_of(store), get("/?agent=c3"), NOW).status_code == 404
 
 
-def test_problems_come_first_then_clusters_notices_and_agents() -> None:
+def test_problems_come_first_then_clusters_values_notices_and_agents() -> None:
     blocks = "\n".join(lines_of(store_of(*LEADER))).split("\n\n")
-    _, problems, clusters, notices, agent_line, *_ = blocks
+    _, problems, clusters, values, _raft, _serf, _runtime, _addresses, notices, agent_line, *_ = blocks
     first, nodes, servers, _ = clusters.splitlines()
 
     assert problems.startswith("Problems:\n")
     assert "\n    Remedy: " in problems
+    assert values.startswith("Values:\n")
     assert notices.startswith("Notices:\n")
     assert first.startswith("Cluster default/global: unknown: The cluster has a leader and 3 voters (not monitored")
     assert nodes == "  Nodes of default/global: unknown"

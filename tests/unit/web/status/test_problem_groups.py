@@ -9,6 +9,7 @@ import pytest
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.region_nodes import NodesGap
+from nomad_exporter.problems.traits import NEVER, Severity
 from nomad_exporter.web.status.problem_groups import MAX_ALL_PROBLEMS, MAX_PROBLEMS, arrange
 from tests.support.node_lists import REGION, down, judged
 from tests.support.pages import NOW
@@ -44,6 +45,20 @@ def test_problems_share_their_advice_and_keep_their_commands():
     [group] = arrange(problems, NOW, has_several_regions=False).groups
     assert group.advice == problems[0].remedy.advice
     assert [row.command for row in group.rows] == [problem.remedy.command for problem in problems]
+
+
+def test_page_promises_no_alert_for_a_problem_that_raises_none():
+    [dead] = problems_of(with_dead("c1"))
+    problems = [
+        dead,
+        replace(dead, own_severity=Severity.CRITICAL),
+        replace(dead, about=dead.about._replace(is_muted=True)),
+        replace(dead, own_wait=NEVER),
+        replace(dead, own_severity=Severity.NOTICE),
+    ]
+
+    groups = arrange(problems, NOW, has_several_regions=False).groups
+    assert [group.alerting for group in groups] == ["alerts as warning", "alerts as critical", "muted", "no alert", ""]
 
 
 def test_effect_does_not_repeat_the_remedy_of_its_cause():

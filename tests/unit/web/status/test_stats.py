@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SELF
 from nomad_exporter.web.status.stats import agent_stats
 from tests.support.html_pages import html_of, text_of
 from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of
@@ -42,6 +43,13 @@ def test_addresses_begin_with_the_base_url(target):
 
     assert b" https://example.org/nomad/metrics\n" in handle(site, get(target), NOW).body
     assert "Metrics https://example.org/nomad/metrics " in text_of(html_of(site, target))
+
+
+@pytest.mark.parametrize("target", ["/", "/?agent=a1"])
+def test_values_come_before_the_notices(target):
+    text = text_of(html_of(site_of(store_of(*LEADER, failed(AUTOPILOT, FailureReason.DECODE))), target))
+
+    assert text.index("Raft State") < text.index("Details of a1") < text.index("Notices")
 
 
 def test_addresses_select_the_agent_among_several():

@@ -1,0 +1,42 @@
+"""The link from a problem to its runbook."""
+
+from dataclasses import replace
+
+import pytest
+
+from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import About, Problem
+from nomad_exporter.problems.traits import NEVER
+from nomad_exporter.web.status.runbooks import NOTICES, runbook_of
+from tests.support.html_pages import html_of
+from tests.support.node_lists import REGION
+from tests.support.pages import NOW, get, handle, site_of, store_of
+
+UNREADY = Problem(kind=Kind.AGENT_NOT_READY, region=REGION, message="", remedy=None)
+
+
+def test_every_kind_has_a_runbook_that_is_served():
+    site = site_of(store_of())
+    html = html_of(site, "/runbooks")
+
+    for kind in Kind:
+        runbook = runbook_of(UNREADY.as_kind(kind))
+        assert f'id="{runbook}"' in html
+        assert handle(site, get(f"/runbooks?alert={runbook}"), NOW).status_code == 200
+        assert (runbook == NOTICES) == (kind.value.wait == NEVER)
+
+
+@pytest.mark.parametrize(
+    ("changes", "runbook"),
+    [
+        ({"kind": Kind.QUORUM_LOST}, "NomadQuorumLost"),
+        ({"kind": Kind.NO_LEADER}, "NomadNoLeader"),
+        ({"kind": Kind.NODE_LOST}, "NomadNodeDown"),
+        ({"reason": VerdictReason.RAFT_APPLY_LAG}, "NomadApplyLag"),
+        ({"reason": VerdictReason.NO_LEADER}, "NomadLeaderContactLost"),
+        ({"reason": VerdictReason.NO_LEADER, "about": About(is_only_client=True)}, "NomadOtherProblem"),
+    ],
+)
+def test_problem_with_several_alerts_gets_the_closest_runbook(changes, runbook):
+    assert runbook_of(replace(UNREADY, **changes)) == runbook
