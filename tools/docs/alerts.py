@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from nomad_exporter.base import durations
+from nomad_exporter.problems.finders.nodes import REBOOT_SECONDS
 from nomad_exporter.problems.record import alert_conditions
 from nomad_exporter.problems.record.alert_table import ALL_ROWS, OTHER_PROBLEM, AlertRow, RuleRow
 from nomad_exporter.problems.record.all_clear import SETTLE
 from tools.docs.markdown import format_table
+from tools.docs.waits import EVIDENCE
 from tools.rules import Rule, load_alerts
 
 
@@ -62,8 +64,23 @@ def _resolves_after(rule: Rule) -> str:
 
 
 def _fires_after(rule: Rule) -> str:
-    seconds = _find_row(rule).fires_after
-    return "confirmation" if seconds is None else _format_wait(seconds)
+    waits = _possible_waits(_find_row(rule))
+    shortest = _format_wait(min(waits))
+    longest = _format_wait(max(waits))
+    return shortest if shortest == longest else f"{shortest} to {longest}"
+
+
+def _possible_waits(row: RuleRow) -> list[float]:
+    """Return the fixed wait of an alert, or else all waits after which its problems can be confirmed."""
+    if row.fires_after is not None:
+        return [row.fires_after]
+    if not isinstance(row, AlertRow):
+        raise TypeError(f"{row.name} must have a wait, because Prometheus judges it")
+    if row.begins is alert_conditions.are_most_losses_confirmed:
+        return [REBOOT_SECONDS, alert_conditions.MOST_CLIENTS_SECONDS]
+    by_evidence = [each.seconds for each in EVIDENCE if set(each.kinds) & set(row.kinds)]
+    by_kind = [kind.value.wait for kind in row.kinds if kind.value.wait is not None]
+    return by_evidence + by_kind
 
 
 def _format_wait(seconds: float) -> str:
