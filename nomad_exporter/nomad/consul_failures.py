@@ -18,17 +18,15 @@ _CHECK_ADDRESS = (
 
 CONSUL_REMEDIES: Mapping[FailureReason, str] = {
     FailureReason.DNS: (
-        "Check that the host name in --consul.address resolves on the machine or in the pod of the exporter. "
-        "Then correct the address or the DNS configuration."
+        "Check that the host name in --consul.address resolves on the machine or in the pod of the exporter."
     ),
     FailureReason.PROXY: _CHECK_ADDRESS,
     FailureReason.REFUSED: (
         "Check that Consul is running, and that --consul.address has the right host and port. Consul listens only on "
-        "127.0.0.1 unless its client_addr is set. Then start Consul or correct the address."
+        "127.0.0.1 unless its client_addr is set."
     ),
     FailureReason.UNREACHABLE: (
-        "Check --consul.address, and the routes, firewalls and network policies between the exporter and Consul. "
-        "Then correct the address or open the path."
+        "Check --consul.address, and the routes, firewalls and network policies between the exporter and Consul."
     ),
     FailureReason.RESET: (
         "Check Consul's log for a restart, and that --consul.address has the port and the scheme of Consul's HTTP API. "
@@ -40,26 +38,20 @@ CONSUL_REMEDIES: Mapping[FailureReason, str] = {
     ),
     FailureReason.TIMEOUT: (
         "Check Consul's log and load, the connection of the Consul agent to its servers (consul members), and the "
-        "firewalls between the exporter and Consul. Then restore the connection or reduce the load. "
-        "No setting gives Consul more than 4 seconds."
+        "firewalls between the exporter and Consul."
     ),
     FailureReason.TLS: (
-        "Check that --consul.address starts with https:// only if Consul has TLS on that port. Then set "
-        "--consul.ca-file to the CA of Consul's certificate, and --consul.server-name to a name in that certificate, "
-        "such as localhost or server.dc1.consul. "
-        "If Consul sets verify_incoming, also set --consul.cert-file and --consul.key-file."
+        "Check that --consul.address starts with https:// only if that port has TLS. Set --consul.ca-file to Consul's "
+        "CA, and --consul.server-name to a name in Consul's certificate. If Consul sets verify_incoming, also set "
+        "--consul.cert-file and --consul.key-file."
     ),
     FailureReason.CERTIFICATE_EXPIRED: (
-        "Check the expiry times of Consul's certificate and of its CA, or of --consul.cert-file if the message names "
-        "the client certificate (openssl x509 -noout -enddate -in FILE). "
-        "Renew the expired certificate, then reload Consul; the exporter reads its own files again. "
-        "If none has expired, correct the clock of Consul or the exporter."
+        "Check whether Consul's certificate, its CA or --consul.cert-file has expired (openssl x509 -noout -enddate "
+        "-in FILE). Renew the expired certificate. If Consul uses that certificate, reload Consul."
     ),
     FailureReason.CREDENTIALS: (
-        "Check that the files of --consul.token-file, --consul.ca-file, --consul.cert-file and --consul.key-file are "
-        "complete, and readable by the exporter. Variables such as CONSUL_CACERT also set these files. "
-        "If the message names no file and no setting, check the permissions of Consul's socket and the firewall. "
-        "Then correct the file or the permissions; the next read uses them."
+        "Check that the exporter may read the file in the message, and that the file is complete. If the message names "
+        "no file or setting, check Consul's socket and the firewall."
     ),
     FailureReason.UNAUTHORIZED: (
         f"Check that the Consul token exists, has not expired, and has the rules {CONSUL_POLICY}. "
@@ -67,18 +59,16 @@ CONSUL_REMEDIES: Mapping[FailureReason, str] = {
     ),
     FailureReason.REDIRECT: _CHECK_ADDRESS,
     FailureReason.STATUS: (
-        "Check Consul's log, and the status in the message. With 500, check that the Consul agent reaches its servers "
-        "(consul members), and that they have a leader (consul operator raft list-peers). With 429 or 503, raise "
-        "Consul's limits on connections and requests. With 400 or 404, check that --consul.address leads to Consul."
+        "Check Consul's log. With the status 500, check that the Consul agent reaches its servers (consul members), "
+        "and that they have a leader. With 400 or 404, check --consul.address."
     ),
     FailureReason.GATEWAY: (
-        "Check Consul's process and log, then the log of the gateway in front of Consul and its route to Consul. "
-        "Then start Consul or repair the gateway, or set --consul.address to a Consul agent itself."
+        "Check Consul's process and log, then the log of the gateway in front of Consul and its route to Consul."
     ),
     FailureReason.PROTOCOL: _CHECK_ADDRESS,
     FailureReason.TOO_LARGE: (
-        "Check that Consul listens at --consul.address. If it does, your datacenter exceeds a limit of the exporter "
-        "that no setting changes, so please report the number of its checks as a bug."
+        "Check that Consul listens at --consul.address. If it does, your datacenter exceeds a fixed limit of the "
+        "exporter. Please report the number of its checks as a bug."
     ),
     FailureReason.DECODE: (
         "Check that Consul listens at --consul.address. "

@@ -197,6 +197,7 @@ class FailureRow:
     """The meaning of a reason, and what to do: first the check, then the fix. Both are plain text, not Markdown."""
 
     meaning: str
+    """Only ``/reasons`` and the manual show the meaning, so rare causes belong here."""
     remedy: str
 
 
@@ -204,7 +205,7 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
     FailureReason.DNS: FailureRow(
         "The host name of the agent could not be resolved.",
         "Check the host name in the address for a typo, and that the name resolves on the machine or in the pod of the "
-        "exporter. Then correct the address or the DNS configuration.",
+        "exporter.",
     ),
     FailureReason.PROXY: FailureRow(
         "The proxy set by --nomad.proxy could not be reached, or refused to forward the poll.",
@@ -212,66 +213,59 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
         "For an agent with TLS, the proxy must allow CONNECT to that port.",
     ),
     FailureReason.REFUSED: FailureRow(
-        "The agent refused the connection (nothing listens at its address, or its Unix socket does not exist).",
-        "Check that the address has the host and the port of the agent's HTTP API (4646 by default), and that the "
-        "agent runs (systemctl status nomad). Then correct the address or start the agent. "
-        "An agent that is starting opens its HTTP port only after its first setup.",
+        "Nothing listens at the agent's address, or its Unix socket does not exist. An agent that is starting opens "
+        "its HTTP port only after its first setup.",
+        "Check that the agent runs (systemctl status nomad). If it does, correct the address, which needs the port of "
+        "the agent's HTTP API (4646 by default).",
     ),
     FailureReason.UNREACHABLE: FailureRow(
         "The address of the agent cannot be reached (no route, or not a usable address).",
-        "Check the address, routes, firewalls and network policies between the exporter and the agent. "
-        "Then correct the address or open the path.",
+        "Check the address, routes, firewalls and network policies between the exporter and the agent.",
     ),
     FailureReason.RESET: FailureRow(
-        "The connection was closed before the response was complete.",
-        "Check the agent's log for a restart. If a proxy between the exporter and the agent closes connections, bypass "
-        "the proxy. If the agent has too many connections from the exporter's address, raise Nomad's limit "
-        "http_max_conns_per_client.",
+        "The connection was closed before the response was complete. The agent may have restarted, or reached its "
+        "limit http_max_conns_per_client.",
+        "Check the agent's log for a restart (journalctl -u nomad). If a proxy in front of the agent closes "
+        "connections, bypass the proxy.",
     ),
     FailureReason.CONNECTION_LIMIT: FailureRow(
-        "The agent runs, but has too many connections from the exporter's address. Within the last minute, it has "
-        "returned 429, or has answered a TLS handshake and closed the connection without waiting for the rest.",
-        "Check which program on the exporter's machine holds connections to the agent (ss -tnp). Behind NAT or a "
-        "proxy, the connections of other machines count, too. Then stop or move that program, or raise "
-        "http_max_conns_per_client in the agent's block limits. A restart of the agent alone does not help.",
+        "The agent runs, but has too many connections from the exporter's address. Behind NAT or a proxy, the "
+        "connections of other machines count, too.",
+        "Check which program on the exporter's machine holds connections to the agent (ss -tnp). Stop that program, or "
+        "raise the agent's limits.http_max_conns_per_client. A restart of the agent alone does not help.",
     ),
     FailureReason.TIMEOUT: FailureRow(
-        "The agent sent no complete response within --poll.timeout.",
-        "Check the agent's log and load. On a client, also check its connection to the servers: with ACLs on, a "
-        "client that cannot reach a server cannot validate a token and does not answer /v1/agent/self. "
-        "If the agent answers its health check and only larger responses time out, check whether the network to the "
-        "exporter loses large packets, as with a wrong MTU. "
-        "Then restore the connection, reduce the load, or raise --poll.timeout.",
+        "The agent sent no complete response within --poll.timeout. With ACLs, a client that reaches no server cannot "
+        "validate a token, and does not answer /v1/agent/self. If only large responses time out, the network may lose "
+        "large packets, as with a wrong MTU.",
+        "Check the agent's load and log (journalctl -u nomad). If the agent is only slow, raise --poll.timeout.",
     ),
     FailureReason.TLS: FailureRow(
-        "The exporter and the agent did not agree on TLS (certificate rejected, or plain HTTP on one side).",
-        "Check that the agent's address starts with https:// only if the agent has TLS on. "
-        "Then set --nomad.ca-file to the CA of the agent's certificate, and --nomad.server-name to a name in that "
-        "certificate, such as server.global.nomad. "
-        "If the agent sets verify_https_client, also set --nomad.cert-file and --nomad.key-file.",
+        "A certificate was rejected, or only one side uses TLS.",
+        "Check that the address starts with https:// only if the agent has TLS on. Then check --nomad.ca-file and "
+        "--nomad.server-name. If the agent sets verify_https_client, also set --nomad.cert-file and --nomad.key-file.",
     ),
     FailureReason.CERTIFICATE_EXPIRED: FailureRow(
-        "The agent's certificate, the certificate of its CA, or the exporter's client certificate has expired.",
-        "Check the expiry times of the agent's certificate and of its CA, or of --nomad.cert-file if the message names "
-        "the client certificate (openssl x509 -noout -enddate -in FILE). "
-        "Renew the expired certificate, then reload the agent; the exporter reads its own files again. "
-        "If a CA has expired, reload no agent until all have new files, because only open connections still work. "
-        "If none has expired, correct the clock of the agent or the exporter.",
+        "The agent's certificate, the certificate of its CA, or the exporter's client certificate (--nomad.cert-file) "
+        "has expired. Otherwise the clock of the agent or the exporter is wrong. The exporter reads its own renewed "
+        "files without a reload.",
+        "Check what has expired (openssl x509 -noout -enddate -in FILE). If a CA has expired, reload no agent until "
+        "all have new files, because only open connections still work. Otherwise renew the certificate, and reload the "
+        "agent that uses it.",
     ),
     FailureReason.CREDENTIALS: FailureRow(
         "The agent was not polled: a credential file cannot be used, or the connection is not permitted.",
-        "Check that the file in the message is complete, and that the exporter may read it. Then correct the file or "
-        "its permissions. The next poll reads a new file.",
+        "Check that the file in the message is complete, and that the exporter may read it. The next poll reads a new "
+        "file.",
     ),
     FailureReason.UNAUTHORIZED: FailureRow(
-        "The agent rejected the token, or the token lacks a permission. A server that has just started rejects every "
-        "token until it has replayed its Raft log.",
-        "Check that the token exists, has not expired, and has the right policy: agent:read for /v1/agent/self, "
-        "node:read for /v1/agent/members, node:read for /v1/nodes, "
-        "and operator:read for /v1/operator/autopilot/health. "
-        "Jobs are read with the token of --nomad.jobs-token-file, which needs list-jobs for /v1/jobs, and read-job for "
-        "/v1/allocations and everything else about jobs. "
-        f"Extend the policy or replace the token. {RUN_INIT}",
+        "The agent rejected the token, or the token lacks a permission. The agent token needs agent:read for "
+        "/v1/agent/self, node:read for /v1/agent/members, node:read for /v1/nodes, and operator:read for "
+        "/v1/operator/autopilot/health. The jobs token needs list-jobs for /v1/jobs, and read-job for /v1/allocations "
+        "and everything else about jobs. A server that has just started rejects every token until it has replayed its "
+        "Raft log.",
+        "Check that the token exists, has not expired, and has the right policy (nomad acl token self). Otherwise "
+        f"replace the token. {RUN_INIT}",
     ),
     FailureReason.REDIRECT: FailureRow(
         "The agent returned a redirect, which the exporter never follows.",
@@ -279,30 +273,26 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
         "Then set the address of the agent itself.",
     ),
     FailureReason.STATUS: FailureRow(
-        "The agent returned an unexpected HTTP status.",
-        "Check the agent's log, and the status in the message. With 404, correct the address, or upgrade a Nomad that "
-        "lacks the endpoint (/v1/agent/health exists since Nomad 0.7). With 429, raise the rate limit of the "
-        "gateway in front of the agent. With 500 from a client, check why no "
-        "server responds to that client. With 500 from /v1/operator/autopilot/health, raise raft_protocol to 3 on "
-        "every server, or unset --poll.autopilot.",
+        "The agent returned an unexpected HTTP status. With 404, the address is wrong or Nomad is too old. With 429, a "
+        "gateway limits the rate of requests. With 500 from a client, probably no server responds to that client. With "
+        "500 from /v1/operator/autopilot/health, raise raft_protocol to 3 on every server, or unset --poll.autopilot.",
+        "Check the agent's log (journalctl -u nomad). With the status 404, check that the address leads to Nomad's "
+        "HTTP API.",
     ),
     FailureReason.GATEWAY: FailureRow(
         "A gateway in front of the agent (a proxy or load balancer) returned 502, 503 or 504 without a response of "
         "Nomad. The agent is probably down, so this counts as no response.",
-        "Check the agent's process and log, then the gateway's log and its route to the agent. "
-        "Then start the agent or repair the gateway, or set the address of the agent itself.",
+        "Check that the agent runs (systemctl status nomad), then the gateway's log and its route to the agent.",
     ),
     FailureReason.PROTOCOL: FailureRow(
-        "The response is not valid HTTP, has a compression that the exporter did not ask for, or has a damaged gzip "
-        "stream. The exporter asks for gzip only for the lists of a region, such as its nodes and jobs.",
+        "The response is not valid HTTP, or its compression is unexpected or damaged.",
         "Check what listens at the agent's address: Nomad's HTTP API has port 4646 by default. "
         "Then correct the address, or bypass a proxy that alters responses.",
     ),
     FailureReason.TOO_LARGE: FailureRow(
         "The response is larger than the exporter accepts, or lists too many servers, nodes or jobs.",
-        "Check that a Nomad agent listens at this address. If another service listens there, correct the address. "
-        "Otherwise your cluster exceeds a limit of the exporter that no setting changes, so please report the size of "
-        "the response as a bug.",
+        "Check that a Nomad agent listens at this address. If so, your cluster exceeds a fixed limit of the exporter. "
+        "Please report the size of the response as a bug.",
     ),
     FailureReason.DECODE: FailureRow(
         "The response is not what a Nomad agent returns from this endpoint.",
@@ -311,10 +301,9 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
     ),
     FailureReason.OTHER_AGENT: FailureRow(
         "A Nomad agent with another ID answers at the address that discovery has for the agent. Its answers are "
-        "discarded.",
+        f"discarded. If you cannot change the advertised address, {LIST_THE_AGENT}",
         "Check whether the machine was replaced. If it was, wait a minute until discovery has found the new agent. "
-        "Otherwise the address that the agent advertises leads the exporter to another agent. In that case, correct "
-        f"the agent's advertise.http, or {LIST_THE_AGENT}",
+        "Otherwise correct the agent's advertise.http.",
     ),
     FailureReason.INTERNAL: FailureRow(
         "The poll failed because of the exporter itself: it lacks open files or threads, or has a bug.",

@@ -14,19 +14,14 @@ from typing import NamedTuple
 HTTP_PORT = 4646
 """Nomad's default port for its HTTP API."""
 
-RUN_INIT = "To get the policy and the commands that create the token, run nomad-exporter init DIR with the same flags."
+RUN_INIT = "For the steps, run nomad-exporter init DIR with the same flags."
 """The last sentence of a remedy that asks for a token."""
 
-MOVE_THE_SETTINGS = (
-    "That file replaces the --nomad flags and their variables, so move them there. Put the seed's address and the "
-    "keys allow, filter and servers_only under discover. Put the other settings under defaults."
-)
+MOVE_THE_SETTINGS = "That file replaces the --nomad flags and their variables, so move them there."
 """The sentence that must follow any advice to list agents or seeds. Without it, the user would lose discovery."""
 
-LIST_THE_AGENT = (
-    f"list the agent's name, address, role and any server_name under agents in --config.file. {MOVE_THE_SETTINGS}"
-)
-"""The end of a remedy for an agent that discovery cannot reach by its own rules. It continues a sentence."""
+LIST_THE_AGENT = f"list the agent under agents in --config.file. {MOVE_THE_SETTINGS}"
+"""What to do about an agent that discovery cannot reach by its own rules. It continues a sentence."""
 
 _SETTING = re.compile(r"(?P<flag>--nomad\.[a-z-]+)( \([\w ]+ in --config\.file\))?")
 """Matches a flag in a remedy, together with the hint at its key."""
@@ -51,11 +46,10 @@ class MistakeRow(NamedTuple):
 
 
 def _wrong_port(port: int, purpose: str) -> MistakeRow:
-    # The port is only a hint, because the HTTP API can be moved to any port.
     return MistakeRow(
         f"Cannot reach Nomad at http://HOST:{port}",
         f"Use the port of Nomad's HTTP API, {HTTP_PORT} by default, because {port} is Nomad's default port for "
-        f"{purpose}. If you have moved the HTTP API to {port}, check that the agent runs.",
+        f"{purpose}.",
     )
 
 
@@ -90,9 +84,8 @@ class Mistake(Enum):
     )
     WRONG_CA = MistakeRow(
         "cannot verify agent certificate: unable to get local issuer certificate",
-        "Set --nomad.ca-file (ca_file in --config.file) to the CA that has signed the agent's certificate, because the "
-        "present CA does not verify that certificate. The agent's configuration names its CA in tls.ca_file. "
-        "If an intermediate CA has signed the certificate, add that CA to the file.",
+        "Set --nomad.ca-file (ca_file in --config.file) to the CA that has signed the agent's certificate, including "
+        "any intermediate CA. The agent's configuration names its CA in tls.ca_file.",
     )
     WRONG_NAME = MistakeRow(
         "mismatch, certificate is not valid for",
@@ -102,19 +95,17 @@ class Mistake(Enum):
     NO_CLIENT_CERTIFICATE = MistakeRow(
         "agent requires a client certificate",
         "Set --nomad.cert-file and --nomad.key-file (cert_file and key_file in --config.file) to a client certificate "
-        "and its key, because the agent requires one. To create both, run nomad tls cert create -cli in the folder of "
-        "Nomad's CA.",
+        "and its key. To create both, run nomad tls cert create -cli in the folder of Nomad's CA.",
     )
     WRONG_CLIENT_CERTIFICATE = MistakeRow(
         "agent does not trust the CA of the client certificate",
         "Set --nomad.cert-file and --nomad.key-file (cert_file and key_file in --config.file) to a client certificate "
-        "from the agent's CA, because the agent rejects the present certificate. To create one, run nomad tls cert "
-        "create -cli in the folder of that CA.",
+        "from the agent's CA. To create one, run nomad tls cert create -cli in the folder of that CA.",
     )
     NO_TOKEN_FILE = MistakeRow(
         "cannot find the token file",
         "Correct the path in --nomad.token-file (token_file in --config.file), or create that file with the token's "
-        "Secret ID in it. The setting takes a path, not the token itself. The next poll reads a new file.",
+        "Secret ID in it. The setting takes a path, not the token itself.",
     )
     NO_SUCH_FILE = MistakeRow(
         "must be the path of",
@@ -128,11 +119,9 @@ class Mistake(Enum):
     # Nomad answers "Permission denied" both to an unknown token and to a token without the permission.
     TOKEN_REJECTED = MistakeRow(
         "token rejected, or without permission",
-        "Check that this cluster knows the token, and which policies the token has (nomad acl token self). "
-        "The exporter needs the token's Secret ID, not its Accessor ID. "
-        "The token of --nomad.token-file or NOMAD_TOKEN needs agent:read and node:read, and with --poll.autopilot also "
-        "operator:read. "
-        f"The token of --nomad.jobs-token-file needs list-jobs and read-job. {RUN_INIT}",
+        "Check that this cluster knows the token (nomad acl token self). Use its Secret ID, not its Accessor ID. The "
+        "token of --nomad.token-file or NOMAD_TOKEN needs agent:read and node:read, and operator:read for "
+        "--poll.autopilot. The jobs token needs list-jobs and read-job.",
     )
 
     @property

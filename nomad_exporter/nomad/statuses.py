@@ -51,9 +51,8 @@ TOKEN_ERRORS = (
 """What Nomad's errors about the token itself contain, in lower case."""
 
 IDENTITY_REMEDY = (
-    "Before Nomad 1.11.1, a server does not accept a workload identity for /v1/agent/self, even if it is also a "
-    "client. Upgrade the server, or set --nomad.token-file to a file with the Secret ID of an ACL token that may read "
-    f"agents and nodes. {RUN_INIT}"
+    "Before Nomad 1.11.1, a server does not accept a workload identity for /v1/agent/self. Upgrade the server, or put "
+    f"an agent token in --nomad.token-file. {RUN_INIT}"
 )
 """The remedy if a server takes a workload identity for a malformed Secret ID."""
 

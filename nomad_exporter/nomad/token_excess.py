@@ -40,16 +40,16 @@ EXCESS_TEXTS: Mapping[Excess, ExcessText] = {
     Excess.MANAGEMENT: ExcessText(
         "the token that clients receive is a management token",
         "Whoever is root on a client can take over the cluster with it.",
-        "Give the exporter a token with policy.hcl in --nomad.token-file, and for jobs a token with jobs-policy.hcl in "
-        "--nomad.jobs-token-file. Then replace the management token wherever it is used, and delete it. "
-        "To get both policies, run nomad-exporter init DIR.",
+        "Give the exporter its own tokens in --nomad.token-file and --nomad.jobs-token-file. Then replace the "
+        "management token wherever it is used, and delete it. To get the policies of both tokens, run nomad-exporter "
+        "init DIR.",
     ),
     Excess.LIST_JOBS: ExcessText(
         "the token that clients receive may list jobs",
         "Whoever is root on a client can use it to work out the specifications of jobs, including their env.",
         "If this exporter monitors jobs, first give it a token with jobs-policy.hcl in --nomad.jobs-token-file. Then "
-        "remove the namespace rules from the policies of the token that clients receive. "
-        "To get jobs-policy.hcl, run nomad-exporter init DIR.",
+        "remove the namespace rules from the policies of the agent token. To get jobs-policy.hcl, run nomad-exporter "
+        "init DIR.",
     ),
 }
 

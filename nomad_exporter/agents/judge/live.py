@@ -21,7 +21,6 @@ from nomad_exporter.agents.judge.verdict import (
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
-from nomad_exporter.nomad.mistakes import LIST_THE_AGENT
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.reports.remedy import Remedy
@@ -29,19 +28,15 @@ from nomad_exporter.output.reports.remedy import Remedy
 ANSWERED_BY_ANOTHER = "A gateway or another service responded in place of Nomad, so nothing is known of the agent"
 
 _NEVER_REACHED_SERVER = Remedy(
-    "Check that the agent runs (systemctl status nomad), because the servers need up to a minute to notice a failure. "
-    "If it works on its own machine, do not restart it: its HTTP API is not reachable from here. Check addresses.http, "
-    "advertise.http and the firewall. If no server answers, name a server as the seed, instead of a client or a load "
-    f"balancer. If this server has another address, {LIST_THE_AGENT}"
+    "Check that the agent runs (systemctl status nomad). If it works on its own machine, do not restart it. Check "
+    "addresses.http, advertise.http and the firewall. If no server answers, name a server as the seed."
 )
 """The remedy if a discovered server has never answered at its address."""
 
 _NEVER_REACHED_CLIENT = Remedy(
-    "Check that the agent runs (systemctl status nomad), because the servers may need minutes to notice a failure. "
-    "If it works on its own machine, do not restart it: its HTTP API is not reachable from here. Check addresses.http, "
-    "advertise.http and the firewall. If the client is behind NAT, leave it out with --nomad.discover-filter "
-    "(filter in --config.file). The exporter then still reports what the servers say about its node. "
-    f"If it has another address, {LIST_THE_AGENT}"
+    "Check that the agent runs (systemctl status nomad). If it works on its own machine, do not restart it. Check "
+    "addresses.http, advertise.http and the firewall. If the client is behind NAT, leave it out with "
+    "--nomad.discover-filter (filter in --config.file)."
 )
 """The remedy if a discovered client has never answered at its address."""
 

@@ -32,9 +32,8 @@ HEALTH_MESSAGES = {
 """For each role, the lower-case phrases in Nomad's message about a failed health check, and the reasons they mean."""
 
 NOT_STORING = Remedy(
-    "Check the server's disk first (df -h), then its log. Free the disk or repair it, then restart the server. If the "
-    "disk works, check whether the network from the leader loses large packets (MTU). Stop no "
-    "other server until this one is ready."
+    "Check the server's disk first (df -h), then its log. If the disk is full or broken, repair it, then restart the "
+    "server. Stop no other server until this one is ready."
 )
 """The remedy if a server stores no new entries."""
 
@@ -49,8 +48,7 @@ NOT_COMMITTING = Remedy(
 
 COMPARE_WITH_LEADER = Remedy(
     "Stop no follower. Compare commit_index on each server's own machine (nomad agent-info). If the leader's does not "
-    "rise within 75 seconds, check the leader's disk first. If only a follower is behind, check its disk and the "
-    "network from the leader."
+    "rise within 75 seconds, check the leader's disk first. Otherwise check the follower that is behind."
 )
 """The remedy if the commit index of a follower stands still, and the exporter does not see the leader."""
 

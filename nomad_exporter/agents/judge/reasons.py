@@ -11,6 +11,7 @@ from dataclasses import KW_ONLY, dataclass
 from enum import StrEnum
 
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
+from nomad_exporter.nomad.mistakes import LIST_THE_AGENT
 from nomad_exporter.output.reports.remedy import NO_REMEDY
 from nomad_exporter.output.reports.report import OK_REASON
 
@@ -89,6 +90,7 @@ class ReasonRow:
     questions: tuple[Question, ...]
     """The questions that the reason may answer."""
     meaning: str
+    """Only ``/reasons`` and the manual show the meaning, so rare causes belong here."""
     remedy: str
     _: KW_ONLY
     yes: tuple[Question, ...] = ()
@@ -107,71 +109,63 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     VerdictReason.NOT_A_VOTER: ReasonRow(
         _QUORUM,
         "The agent is a client, and no quorum depends on it. The verdict says nothing about the client's allocations.",
-        "None for the servers. If allocations must move first, ask whether they have a place elsewhere (nomad-exporter "
-        "check drain --agent NAME). Then drain the node on its own machine (nomad node drain -enable -self).",
+        "If allocations must move first, ask whether they have a place elsewhere (nomad-exporter check drain --agent "
+        "NAME). Then drain the node on its own machine (nomad node drain -enable -self).",
         yes=_QUORUM,
     ),
     VerdictReason.STARTING: ReasonRow(
         _ALL,
-        "Not every poll that the verdict needs has ended. The exporter or the agent has just started, or a probe has "
-        "just begun to ask about a client of a large fleet. Nothing proves that the agent is dead, so the agent counts "
-        "as live; nothing else is known about it.",
+        "The exporter or the agent has just started, or a probe has just begun to ask about a client of a large fleet. "
+        "Until its polls have ended, the agent counts as live.",
         "Wait a few seconds. If the reason persists, check the exporter's log for failed polls.",
         yes=_LIVE,
     ),
     VerdictReason.NOT_DISCOVERED: ReasonRow(
         _ALL,
-        "The exporter does not know the agents that the question is about. Either no address for discovery has "
-        "answered since the exporter started, or the exporter is not allowed to contact the agents that it has found. "
-        "Nomad itself may work.",
+        "No seed has answered since the exporter started, or the exporter is not allowed to contact the agents that it "
+        "has found. Nomad itself may work.",
         "Wait a few seconds. If the reason persists, fix the failure or the refusal that the status page names. Stop "
         "no server meanwhile.",
         is_conclusive=False,
     ),
     VerdictReason.EXPORTER_STALLED: ReasonRow(
         _ALL,
-        "The exporter has stopped polling the agent. The fault is the exporter's, so the agent counts as live; nothing "
-        "else is known about it.",
+        "The exporter has stopped polling the agent. The agent counts as live, although nothing is known about it.",
         "Check /-/healthy and the log of the exporter, then restart the exporter, not the agent.",
         yes=_LIVE,
     ),
     VerdictReason.UNRESPONSIVE: ReasonRow(
         (Question.LIVE, Question.READY),
-        "The agent refuses or closes connections, or its polls time out. One failed poll makes the agent not ready; "
-        "--verdict.failure-threshold failed polls in a row make it not live.",
-        "Check the agent's process (systemctl status nomad) and log. Start the agent if it does not run, and restart "
-        "it if it hangs. If it works on its own machine, do not restart it, but check the network from the exporter.",
+        "The agent refuses or closes connections, or its polls time out. One failed poll makes the agent not ready. "
+        "After --verdict.failure-threshold failed polls in a row, it is not live. If discovery has the wrong address, "
+        f"{LIST_THE_AGENT}",
+        "Check the agent's process (systemctl status nomad). Start the agent if it is down, and restart it if it "
+        "hangs. If it works on its own machine, do not restart it, but check the network.",
     ),
     VerdictReason.POLL_ERROR: ReasonRow(
         (Question.LIVE, Question.READY),
-        "A poll that the verdict needs failed, although the agent may be healthy: for example, a certificate or the "
-        "token was rejected, a host name was not resolved, or the response was not Nomad's. After such a failure, the "
-        "agent normally stays live. It stops being live only if a proxy or load balancer has returned 502, 503 or 504 "
-        "for --verdict.failure-threshold polls in a row.",
+        "A poll failed although the agent may be healthy, as with a rejected certificate or token. The agent stays "
+        "live, unless a proxy or load balancer returns 502, 503 or 504 for --verdict.failure-threshold polls in a row.",
         "Fix the failure of the poll that the message names. The exporter's log has its remedy. Restarting the agent "
         "does not help, unless the agent is down behind a proxy or load balancer.",
         is_conclusive=False,
     ),
     VerdictReason.SEVERAL_AGENTS: ReasonRow(
         (Question.READY, Question.QUORUM),
-        "It is not clear which agent the answers are about. Usually, different agents answer at the agent's address in "
-        "turn, as behind a load balancer, or another agent answers at the address of a discovered agent. "
-        "The quorum verdict also has this reason if you ask about a client that has the same name as a server. Then "
-        "rename the client, or ask an exporter that monitors the server under this name.",
-        "Check what the agent's address refers to. Then set the address of one agent, not of a load balancer, and list "
-        "every other agent with an address of its own. The reason ends with a reload that changes the address, or "
-        f"after the same agent has answered {RECOVERY_ANSWERS} polls of /v1/agent/self in a row (five minutes by "
-        "default).",
+        "Different agents answer at the agent's address in turn, or another agent answers at the address of a "
+        "discovered agent. The reason ends with a reload that changes the address, or after the same agent has "
+        f"answered {RECOVERY_ANSWERS} polls of /v1/agent/self in a row (five minutes by default). The quorum verdict "
+        "also has this reason for a client that has the name of a server. To ask about that client, rename it.",
+        "Set the address of one agent, not of a load balancer. List every other agent with an address of its own.",
         is_conclusive=False,
     ),
     VerdictReason.NO_LEADER: ReasonRow(
         (Question.READY, Question.QUORUM),
-        "The server knows no leader, or the leader that it knows is not healthy: for example, it responds but applies "
-        "nothing.",
-        "Ask on another server's machine whether the cluster has a leader (nomad server members). If it has, this "
-        "server is cut off: check the RPC port (4647), the gossip port (4648), the gossip key and the certificates. "
-        "Otherwise bring back the servers that are down or cut off. Do not restart servers that are running. But if "
-        "/health/quorum says that the leader applies nothing, restart only that leader.",
+        "The server knows no leader, or its leader is not healthy. A wrong gossip key or certificate can cut a server "
+        "off. If /health/quorum says that the leader applies nothing, restart only that leader.",
+        "Ask on another server's machine whether the cluster has a leader (nomad server members). If it has, check "
+        "this server's ports 4647 and 4648. Otherwise bring back the missing servers. Do not restart servers that are "
+        "running.",
     ),
     VerdictReason.LEADER_UNREACHABLE: ReasonRow(
         _READY,
@@ -182,21 +176,20 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     VerdictReason.SERVERS_UNREACHABLE: ReasonRow(
         _READY,
         "The client cannot reach a server: it knows none, it cannot validate a token, or its last heartbeat is older "
-        "than its TTL plus --verdict.heartbeat-grace.",
+        "than its TTL plus --verdict.heartbeat-grace. Nomad's own health check may still report the client as healthy.",
         "Check that the servers are up (nomad server members), then the network from the client to their RPC port "
-        "(4647). Nomad's own health check may still report the client as healthy.",
+        "(4647).",
     ),
     VerdictReason.UNHEALTHY: ReasonRow(
         _READY,
-        "The agent reports itself as unhealthy, for the cause quoted in the message.",
+        "The agent reports itself as unhealthy.",
         "Check the agent's log (journalctl -u nomad) for the cause quoted in the message.",
     ),
     VerdictReason.NOT_YET_VOTER: ReasonRow(
         _READY,
-        "The server is not a voter in its own Raft configuration, or has not caught up with its leader since its "
-        "start. After a restart, this is normal for about 15 seconds. During an upgrade migration of Nomad Enterprise "
-        "it is normal for longer: new servers of a newer version (or ap_version tag) wait as non-voters until there "
-        "are enough of them.",
+        "The server is not a voter, or has not caught up with its leader since its start. After a restart, this is "
+        "normal for about 15 seconds. During an upgrade migration of Nomad Enterprise, new servers wait as non-voters "
+        "until there are enough of them.",
         "Wait 15 seconds, or for the end of an upgrade migration. If the reason persists, check whether the server is "
         "a peer (nomad operator api /v1/status/peers), then the leader's log.",
     ),
@@ -207,12 +200,11 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     ),
     VerdictReason.RAFT_APPLY_LAG: ReasonRow(
         _READY,
-        "The server responds, but does not keep up with its leader. It may be unable to store what the leader commits, "
-        "as with a full disk. Or its state machine hangs, or has more than --verdict.max-apply-lag committed entries "
-        "left to apply. Or its commit index has stood still for more than a minute. "
-        "Such a server does not count as a healthy voter.",
-        "Wait if the server has just started. If the reason persists, check the server's disk (df -h), its log, its "
-        "load and the network from its leader. Stop no other server until this one is ready.",
+        "The server responds, but does not keep up with its leader, so it does not count as a healthy voter. Its disk "
+        "may be full, or the network from the leader may lose large packets (MTU). Its state machine may hang, or be "
+        "more than --verdict.max-apply-lag entries behind.",
+        "Wait if the server has just started. Otherwise check its disk (df -h), its log and its load. Stop no other "
+        "server until this one is ready.",
     ),
     VerdictReason.NOT_REGISTERED: ReasonRow(
         _READY,
@@ -229,37 +221,34 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     ),
     VerdictReason.CONFLICTING_VIEWS: ReasonRow(
         _QUORUM,
-        "Healthy servers reported different leaders or voters in two polls in a row, or more than four sets of voters "
-        "at once.",
-        "If a server has just returned or was just elected, ask again in 15 seconds. "
-        "If the servers belong to several Nomad clusters, give each cluster its own name. To do that, set the key "
-        "cluster in each agent's entry in --config.file. If they belong to one cluster, compare the peers on each "
-        "server (nomad operator api '/v1/status/peers?stale'). If the peers differ, the cluster may have split in two: "
-        "stop no server until the servers agree.",
+        "Healthy servers report different leaders or voters. That is normal for 15 seconds after an election or the "
+        "return of a server. Otherwise the cluster may have split in two.",
+        "Stop no server until the servers agree. If this lasts 15 seconds, compare the peers on each server (nomad "
+        "operator api '/v1/status/peers?stale'). If you monitor several clusters, set the key cluster of each agent in "
+        "--config.file.",
     ),
     VerdictReason.QUORUM_LOST: ReasonRow(
         _QUORUM,
         "So many voters have stopped responding or storing Raft entries that the rest is not a quorum. The cluster "
         "takes no writes until more voters return, unless the voters are cut off only from the exporter.",
-        f"{ASK_ELSEWHERE} Otherwise bring back the voters that do not respond, and do not restart a server that only "
-        f"lacks a leader. {LAST_RESORT}",
+        f"{ASK_ELSEWHERE} Otherwise bring back the voters that do not respond. Do not restart the others. "
+        f"{LAST_RESORT}",
     ),
     VerdictReason.INSUFFICIENT_EVIDENCE: ReasonRow(
         _QUORUM,
-        "The exporter cannot confirm that enough voters are healthy, although they may be. This happens if a poll has "
-        "no recent answer, if the leader is not monitored, or if a server seems to be behind the leader. It also "
-        "happens if a voter is known only from gossip, which can be 47 seconds out of date.",
-        "Ask again in a few seconds. If the reason persists, check that every server responds (nomad server members) "
-        "before you stop the server. For a lasting fix, monitor every server with a token for node:read. Do not base a "
-        "restart on --poll.autopilot or --verdict.trust-gossip alone, because both count a dead server as healthy for "
-        "a while.",
+        "The exporter cannot confirm that enough voters are healthy. A poll may have no recent answer, or a server may "
+        "seem to be behind the leader. A voter may also be known only from gossip, which can be 47 seconds out of "
+        "date. To avoid that, monitor every server with a token for node:read.",
+        "Ask again in a few seconds. Before you stop the server, check that every server responds (nomad server "
+        "members). Do not rely on --poll.autopilot or --verdict.trust-gossip alone, because both count a dead server "
+        "as healthy for a while.",
         is_conclusive=False,
     ),
     VerdictReason.WOULD_LOSE_QUORUM: ReasonRow(
         _QUORUM,
         "Without the server, too few healthy voters would remain. A cluster with only one or two voters cannot spare "
-        "any voter.",
-        "Do not stop the server until the other voters are healthy again, or new servers are added. If the cluster is "
-        "meant to have only one server, restart that server without this check, when no job needs to start.",
+        "any voter. If the cluster is meant to have only one server, restart that server without this check, when no "
+        "job needs to start.",
+        "Do not stop the server until the other voters are healthy again, or new servers are added.",
     ),
 }

@@ -18,7 +18,6 @@ from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import DOWN, Node
 from nomad_exporter.cluster.nodes.read.source import read_matching_nodes, read_nodes_index
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.mistakes import LIST_THE_AGENT
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources.node import NodeDetails, concerns_only_one_node, read_node_details
 from nomad_exporter.nomad.versions import major_and_minor
@@ -35,7 +34,7 @@ If there are more, the nodes that were lost first are left out, and are not poll
 _FILTER_REMEDY = "Correct or remove --nomad.discover-filter. To see what is wrong: nomad node status -filter {}"
 _TOO_MANY_REMEDY = (
     "The region has more nodes than discovery reads. Set --nomad.discover-servers-only (servers_only in the file), and "
-    f"--poll.jobs to keep the jobs. To monitor a client, {LIST_THE_AGENT}"
+    "--poll.jobs to keep the jobs."
 )
 _NOMAD_TOO_OLD = Failure(
     FailureReason.STATUS,

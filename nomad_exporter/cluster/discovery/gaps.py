@@ -26,9 +26,8 @@ NO_SEED_REMEDY = (
 )
 
 CLONE_REMEDY = (
-    "The machines were probably made from an image that contains Nomad's data_dir. Drain the node, and stop Nomad on "
-    "these machines. On all but one, delete the folder client in data_dir. Then start Nomad on all of them, make the "
-    "node eligible again, and remove data_dir from the image."
+    "Drain the node, and stop Nomad on these machines. On all but one, delete the folder client in data_dir. Then "
+    "start Nomad on all of them, and make the node eligible again. Keep data_dir out of your machine images."
 )
 
 

@@ -20,8 +20,7 @@ OTHER_CLUSTER = Failure(
     FailureReason.OTHER_AGENT,
     "this address and the known servers belong to different Nomad clusters or regions",
     remedy=(
-        "The known agents stay monitored. Correct the address of the seed, or the load balancer or DNS name behind "
-        "it. If you want to monitor the other cluster instead, remove the old seeds and restart the exporter."
+        "The known agents stay monitored. Correct the address of the seed, or the load balancer or DNS name behind it."
     ),
 )
 

@@ -27,7 +27,7 @@ class _Row(NamedTuple):
 
 _MAKE_ROOM = Remedy(
     "Add or free a suitable client, or change what the job asks for, and ask again. If you drain anyway, Nomad stops "
-    "the allocations by the drain's deadline although nothing replaces them, and then calls the drain complete."
+    "the allocations by the drain's deadline although nothing replaces them."
 )
 
 _END_DEPLOYMENT = Remedy(

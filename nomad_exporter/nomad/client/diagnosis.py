@@ -11,8 +11,6 @@ from nomad_exporter.nomad.mistakes import LIST_THE_AGENT, WRONG_PORTS, Mistake, 
 _AT_WRONG_PORT = (FailureReason.REFUSED, FailureReason.RESET, FailureReason.TIMEOUT, FailureReason.PROTOCOL)
 """The reasons that a port for RPC or gossip can cause. A server closes the connection, and a client does not listen."""
 
-_FOR_OWN_TLS_SETTINGS = f"If the agent needs TLS settings of its own, {LIST_THE_AGENT}"
-
 
 def diagnose(failure: Failure, agent: Agent, *, has_replied: bool) -> Failure:
     """Return the failure with its mistake, in words that name each setting as the user has set it.
@@ -26,10 +24,11 @@ def diagnose(failure: Failure, agent: Agent, *, has_replied: bool) -> Failure:
     remedy = general_remedy
     if agent.is_discovered and not agent.is_at_seed and failure.reason is FailureReason.TLS:
         remedy = _tls_remedy_after_discovery(agent, failure.mistake)
-    elif agent.proxy_variable and failure.is_unconnected and not (has_replied or agent.is_discovered):
+    elif not has_replied and _may_need_proxy(failure, agent):
         remedy = (
-            f"If the command nomad needs the proxy in {agent.proxy_variable} for this address, pass that URL to "
-            f"--nomad.proxy, because the exporter ignores the variable. {general_remedy}"
+            "Check the address, and that the agent runs. If the command nomad needs the proxy in "
+            f"{agent.proxy_variable} for this address, pass that URL to --nomad.proxy, because the exporter ignores "
+            "the variable."
         )
     remedy = in_users_words(remedy, agent.origins)
     if remedy == general_remedy:
@@ -50,6 +49,13 @@ def _find_mistake(failure: Failure, agent: Agent, *, has_replied: bool) -> Mista
     return failure.mistake
 
 
+def _may_need_proxy(failure: Failure, agent: Agent) -> bool:
+    """Return whether a proxy variable, which the exporter ignores, is the best explanation of a failure."""
+    if not agent.proxy_variable or agent.is_discovered:
+        return False
+    return failure.is_unconnected and failure.mistake not in WRONG_PORTS.values()
+
+
 def _with_origin(detail: str, agent: Agent) -> str:
     """Return a detail that begins with the key of a setting, with the user's flag or variable in place of the key."""
     key, _, problem = detail.partition(" ")
@@ -61,16 +67,15 @@ def _tls_remedy_after_discovery(agent: Agent, mistake: Mistake | None) -> str:
     """Return the remedy for a TLS failure of a discovered agent, whose address and server name discovery chooses."""
     if mistake is Mistake.WRONG_NAME:
         return (
-            f"Discovery requires a certificate with the name {agent.tls.server_name}. If the certificates of all "
-            "agents share a name of your own, set --nomad.server-name (server_name in --config.file) to that name. "
-            f"Otherwise {LIST_THE_AGENT}"
+            f"Discovery requires a certificate with the name {agent.tls.server_name}. If all certificates share a name "
+            "of your own, set --nomad.server-name (server_name in --config.file) to that name. Otherwise "
+            f"{LIST_THE_AGENT}"
         )
     if mistake is Mistake.NEEDS_HTTPS:
-        return f"The agent has TLS on, unlike the seed. Give both the same tls.http, or {LIST_THE_AGENT}"
+        return "The agent has TLS on, unlike the seed. Give both the same tls.http."
     if mistake and mistake is not Mistake.NEEDS_HTTP:
-        return f"{mistake.remedy} {_FOR_OWN_TLS_SETTINGS}"
+        return mistake.remedy
     return (
         "Check that the agent has TLS on (tls.http), and that --nomad.ca-file has the CA of the agent's certificate. "
-        "If the agent sets verify_https_client, also set --nomad.cert-file and --nomad.key-file. "
-        f"{_FOR_OWN_TLS_SETTINGS}"
+        "If the agent sets verify_https_client, also set --nomad.cert-file and --nomad.key-file."
     )

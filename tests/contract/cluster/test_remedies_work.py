@@ -2,6 +2,8 @@
 
 A case has a ``fault``, the words that its remedy ``says``, and what a user then does. The exporter runs in process,
 with real sockets and TLS, against one simulated server and one simulated client.
+
+Most remedies leave it to the manual that an agent can be listed. Cases that list an agent follow the manual's steps.
 """
 
 from __future__ import annotations
@@ -19,6 +21,7 @@ from typing import NamedTuple
 import pytest
 import trustme
 
+from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, VerdictReason
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.base.clock import now
 from nomad_exporter.cli.errors import ERRORS
@@ -129,7 +132,7 @@ CASES = [
     Case(
         "client's API is elsewhere, and is listed",
         ACLS.change("c1", listens=ELSEWHERE),
-        ("If it has another address", LISTS),
+        ("If the client is behind NAT",),
         list_the_agent("c1", f"http://{ELSEWHERE}:PORT"),
     ),
     Case(
@@ -141,13 +144,13 @@ CASES = [
     Case(
         "client's API with TLS is elsewhere",
         TLS.change("c1", listens=ELSEWHERE),
-        ("name, address, role and any server_name", LISTS),
+        ("If the client is behind NAT",),
         list_the_agent("c1", f"https://{ELSEWHERE}:PORT", server_name="client.global.nomad"),
     ),
     Case(
         "server's API is elsewhere, and is listed",
         CLIENT_AS_SEED.change("s1", listens=ELSEWHERE),
-        ("If this server has another address", LISTS),
+        ("If no server answers",),
         list_the_agent("s1", f"http://{ELSEWHERE}:PORT"),
     ),
     Case(
@@ -165,7 +168,7 @@ CASES = [
     Case(
         "client advertises a host name, and is listed",
         ACLS.change("c1", advertises="c1.example.org"),
-        ("It advertises a host name", LISTS),
+        ("It advertises a host name",),
         list_the_agent("c1", f"http://{C1}:PORT"),
     ),
     Case(
@@ -399,6 +402,10 @@ def coverage_of(exporter):
     """Return the agents that are polled, and the statuses of the questions about agents and jobs."""
     agents = sorted(entry.snapshot.agent.key for entry in exporter.site.store.entries())
     return agents, [handle(exporter.site, get(path), now()).status_code for path in ("/health/ready", "/health/jobs")]
+
+
+def test_reason_of_a_silent_agent_says_how_to_list_it():
+    assert LISTS in VERDICT_REASONS[VerdictReason.UNRESPONSIVE].meaning
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)

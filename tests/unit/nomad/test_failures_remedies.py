@@ -12,16 +12,20 @@ def test_every_reason_has_a_remedy() -> None:
     assert list(FAILURE_REASONS) == list(FailureReason)
 
 
-def test_remedy_names_the_permission_of_each_source() -> None:
-    remedy = FAILURE_REASONS[FailureReason.UNAUTHORIZED].remedy
+def test_meaning_names_the_permission_of_each_source() -> None:
+    meaning = FAILURE_REASONS[FailureReason.UNAUTHORIZED].meaning
 
     assert all(
-        f"{source.permission} for {MAIN_REQUESTS[source].path}" in remedy for source in ALL_SOURCES if source.permission
+        f"{source.permission} for {MAIN_REQUESTS[source].path}" in meaning
+        for source in ALL_SOURCES
+        if source.permission
     )
 
 
 def test_expired_certificate_is_to_be_renewed() -> None:
-    assert "Renew the expired certificate" in FAILURE_REASONS[FailureReason.CERTIFICATE_EXPIRED].remedy
+    remedy = FAILURE_REASONS[FailureReason.CERTIFICATE_EXPIRED].remedy
+
+    assert remedy.index("If a CA has expired, reload no agent") < remedy.index("Otherwise renew the certificate")
 
 
 @pytest.mark.parametrize("reason", FailureReason)

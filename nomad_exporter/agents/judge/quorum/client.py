@@ -103,13 +103,13 @@ _NOT_A_VOTER = quorum_verdict(
 )
 
 _ASK_ABOUT_THE_SERVER = (
-    "Before you stop the server, ask an exporter or a check whose agent of this name is the server's HTTP API. To ask "
-    "about the client, give it another name. If the server is gone for good, remove it from gossip."
+    "Before you stop the server, ask an exporter that monitors the server under this name. To ask about the client, "
+    "give it another name. If the server is gone for good, remove it from gossip."
 )
 
 _IDENTIFY_THE_VOTERS = (
     "Compare the voters ({list_peers}) with gossip (nomad server members). Start a voter that is missing in gossip, or "
-    "remove it from Raft if it is gone for good. If both lists agree, check why polls of members fail."
+    "remove it from Raft if it is gone for good."
 )
 
 

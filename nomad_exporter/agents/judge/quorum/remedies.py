@@ -12,7 +12,6 @@ from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.ready import COMPARE_WITH_LEADER
 from nomad_exporter.agents.judge.reasons import ASK_ELSEWHERE, LAST_RESORT
 from nomad_exporter.base.text import format_list
-from nomad_exporter.nomad.mistakes import LIST_THE_AGENT
 from nomad_exporter.nomad.models import RaftServer
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 
@@ -28,16 +27,15 @@ LIST_EVERY_SERVER = Remedy(
 
 REPAIR_EACH_SERVER = Remedy(
     "Stop no server that works. Check the disk (df -h) and the log of each server. Repair those that store or apply "
-    "nothing, one after the other. If the disks work, check whether the network between the servers loses large "
-    "packets (MTU)."
+    "nothing, one after the other."
 )
 """The remedy if every server responds, and too few acknowledge entries."""
 
 
 ACCEPT_THE_OUTAGE = Remedy(
-    "With only one server, the answer is always no. While the server is stopped, Nomad schedules nothing, but running "
-    "tasks normally keep running. If you accept that, restart the server without this check (systemctl restart nomad). "
-    "An agent that runs with -dev stops its tasks and forgets all jobs."
+    "While the only server is stopped, Nomad schedules nothing, but tasks normally keep running. If you accept that, "
+    "restart the server without this check (systemctl restart nomad). An agent that runs with -dev stops its tasks and "
+    "forgets all jobs."
 )
 """The remedy if the only server of a cluster is healthy."""
 
@@ -70,9 +68,8 @@ def running_voters_remedy(state: QuorumState) -> Remedy | None:
         return None
     names = format_names(state, state.disputed_in_gossip)
     return Remedy(
-        f"Compare nomad server members on each server, and check the gossip port (4648, TCP and UDP) of {names}. "
-        "After a partition, gossip can keep a returned server as leaving. If that lasts, restart the returned server "
-        "when /health/quorum allows it."
+        f"Compare nomad server members on each server, and check the gossip port (4648, TCP and UDP) of {names}. If "
+        "gossip keeps a returned server as leaving, restart that server when /health/quorum allows it."
     )
 
 
@@ -81,8 +78,8 @@ def blocked_leader_remedy(state: QuorumState, leader: RaftServer) -> Remedy:
     name = state.names[leader]
     return Remedy(
         f"Open {leader.address} to the other servers and the clients: check the firewall, advertise.rpc and the TLS "
-        f"certificate of {name}. Restart no other machine. If you cannot repair that, test that the followers reach "
-        f"each other's RPC port, and then stop {name}, so that they elect another leader."
+        f"certificate of {name}. Restart no other machine. Stop {name} only if the followers reach each other's RPC "
+        "port."
     )
 
 
@@ -92,9 +89,8 @@ def silent_voters_remedy(state: QuorumState) -> Remedy | None:
     if not silent:
         return None
     return Remedy(
-        f"Stop no server. Check that Nomad runs on {format_names(state, silent)} (systemctl status nomad), because "
-        "gossip needs up to a minute to notice a failure. If Nomad runs there, let the exporter reach its HTTP API, "
-        f"or {LIST_THE_AGENT}"
+        f"Stop no server. Check that Nomad runs on {format_names(state, silent)} (systemctl status nomad). If Nomad "
+        "runs there, let the exporter reach its HTTP API."
     )
 
 
@@ -112,10 +108,7 @@ def lost_quorum_remedy(state: QuorumState) -> Remedy:
     if state.may_be_hidden:
         sentences = [ASK_ELSEWHERE, "Otherwise stop no server that works."]
     if absent:
-        sentences.append(
-            f"Bring back {format_names(state, absent)}: check Nomad there (systemctl status nomad), then the network "
-            "from the other servers and from the exporter."
-        )
+        sentences.append(f"Bring back {format_names(state, absent)} (systemctl status nomad).")
     stuck = _lost_voters(state, Loss.LAGGING, Loss.HANGING)
     if stuck:
         sentences.append(f"Check the disk (df -h) and the log of {format_names(state, stuck)}.")
@@ -141,8 +134,7 @@ def shortage_remedy(state: QuorumState) -> Remedy | None:
     if stuck:
         names = format_names(state, stuck)
         return Remedy(
-            f"Do not stop the server. Check the disk (df -h) and the log of {names}, then restart {names} first. "
-            "If the disk works, check whether the network from the leader loses large packets (MTU)."
+            f"Do not stop the server. Check the disk (df -h) and the log of {names}, then restart {names} first."
         )
     # Autopilot soon removes a dead server from the voters. That must not change the advice.
     silent = [state.names[voter] for voter in _lost_voters(state, Loss.UNRESPONSIVE)] or state.absent

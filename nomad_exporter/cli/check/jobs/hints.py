@@ -100,4 +100,4 @@ def mention_region(report: Report, hint: Place, regions_read: Collection[str]) -
     if report.reason is not SelectionReason.UNKNOWN_JOB or hint.region in ("", *regions_read):
         return report
     advice = f"NOMAD_REGION is {hint.region}, so check that --nomad.address or NOMAD_ADDR is an agent of that region."
-    return report._replace(remedy=Remedy(f"{advice} {report.remedy.advice}"))
+    return report._replace(remedy=Remedy(f"{advice} Also check the spelling of the job's ID."))

@@ -32,9 +32,8 @@ JUDGING_SHARE = 0.05
 """The share of an attempt's time that is kept for judging the jobs, of which there can be thousands."""
 
 JOBS_TOKEN_REMEDY = Remedy(
-    "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job. "
-    "The exporter sends that token only to servers, so give the address of a server, or add --nomad.discover. "
-    f"{RUN_INIT}"
+    "Set --nomad.jobs-token-file to a file with a valid token that has list-jobs and read-job. Only servers receive "
+    f"that token, so give the address of a server, or add --nomad.discover. {RUN_INIT}"
 )
 
 _OBSTACLE_REMEDIES: Mapping[Obstacle, Remedy] = {

@@ -25,7 +25,6 @@ from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.mistakes import RUN_INIT
 from nomad_exporter.nomad.versions import major_and_minor
 
 K = TypeVar("K")
@@ -46,9 +45,8 @@ _TOO_BUSY = Failure(
 _NARROW_TOKEN = Failure(
     FailureReason.UNAUTHORIZED,
     "no valid token has the capability read-job in all namespaces",
-    remedy='Set --nomad.jobs-token-file to a file with a token that has read-job in the namespace "*", because the '
-    "jobs of any namespace can take up room. The exporter sends that token only to servers, so give the address of a "
-    f"server, or add --nomad.discover. {RUN_INIT}",
+    remedy='Set --nomad.jobs-token-file to a file with a token that has read-job in the namespace "*". Only servers '
+    "receive that token, so give the address of a server, or add --nomad.discover.",
 )
 
 

@@ -330,4 +330,4 @@ def test_client_that_was_never_reached_is_not_to_be_restarted():
     wire = watcher.wire
     watcher.wire = lambda agent: wire(seed("127.0.9.9").agent if agent.name == "c1" else agent)
 
-    assert b"not reachable from here" in watcher.run().get("/health/ready?agent=c1").body
+    assert b"do not restart it. Check addresses.http" in watcher.run().get("/health/ready?agent=c1").body

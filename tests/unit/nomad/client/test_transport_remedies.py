@@ -76,6 +76,13 @@ def test_port_is_blamed_only_if_nothing_shows_that_it_is_right(
     assert diagnose(Failure(FailureReason.RESET, "closed"), agent, has_replied=has_replied).mistake is mistake
 
 
+@pytest.mark.parametrize(("port", "advice"), [(4646, "needs the proxy in HTTP_PROXY"), (4647, "Use the port of")])
+def test_ignored_proxy_is_blamed_unless_the_port_looks_wrong(port: int, advice: str) -> None:
+    agent = Agent("s1", Address("http", "127.0.0.1", port), proxy_variable="HTTP_PROXY")
+
+    assert advice in failure_remedy(diagnose(Failure(FailureReason.REFUSED, "refused"), agent, has_replied=False))
+
+
 def test_bad_client_certificate_is_a_missing_one_if_none_is_set() -> None:
     rejected = Failure(FailureReason.TLS, "rejected", mistake=Mistake.WRONG_CLIENT_CERTIFICATE)
     agent = Agent("s1", Address("https", "127.0.0.1", 4646))

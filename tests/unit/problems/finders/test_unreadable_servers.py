@@ -11,7 +11,7 @@ from nomad_exporter.cluster.discovery.cluster import Discovery, Region
 from nomad_exporter.cluster.discovery.inventory import Inventory
 from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT
 from nomad_exporter.problems.finders.causes import connect_causes
@@ -105,7 +105,8 @@ def test_loss_of_large_packets_is_no_silence():
     problems = problems_of(fleet)
 
     assert {each.kind for each in problems} == {Kind.CLUSTER_UNKNOWN, Kind.AGENT_UNKNOWN}
-    assert all("MTU" in each.remedy.advice for each in problems)
+    assert {each.remedy.advice for each in problems} == {FAILURE_REASONS[FailureReason.TIMEOUT].remedy}
+    assert "MTU" in FAILURE_REASONS[FailureReason.TIMEOUT].meaning
     assert not safe(fleet)
 
 

@@ -37,10 +37,9 @@ def test_lost_quorum_does_not_ask_to_bring_back_the_survivor() -> None:
 
     assert verdict.reason is VerdictReason.QUORUM_LOST
     assert str(verdict.remedy) == (
-        "First ask on the other servers' machines whether the cluster has a leader (nomad server members). "
-        "If it has, repair only the network. Otherwise stop no server that works. "
-        "Bring back s1, s2: check Nomad there (systemctl status nomad), then the network "
-        f"from the other servers and from the exporter. Do not restart s3. {LAST_RESORT}"
+        "First ask on the other servers' machines whether the cluster has a leader (nomad server members). If it has, "
+        "repair only the network. Otherwise stop no server that works. Bring back s1, s2 (systemctl status nomad). Do "
+        f"not restart s3. {LAST_RESORT}"
     )
 
 
@@ -64,9 +63,9 @@ def test_only_server_gets_a_no_and_a_way_to_restart() -> None:
 
     assert verdict.reason is VerdictReason.WOULD_LOSE_QUORUM
     assert str(verdict.remedy) == (
-        "With only one server, the answer is always no. While the server is stopped, Nomad schedules nothing, but "
-        "running tasks normally keep running. If you accept that, restart the server without this check (systemctl "
-        "restart nomad). An agent that runs with -dev stops its tasks and forgets all jobs."
+        "While the only server is stopped, Nomad schedules nothing, but tasks normally keep running. If you accept "
+        "that, restart the server without this check (systemctl restart nomad). An agent that runs with -dev stops its "
+        "tasks and forgets all jobs."
     )
 
 
