@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list, printable, truncate
-from nomad_exporter.cluster.jobs.judge.errors import ERRORS, describe_error
+from nomad_exporter.cluster.jobs.judge.errors import ERRORS, describe_error, retry_advice
 from nomad_exporter.cluster.jobs.read.client_symptoms import SEVERAL_JOBS
 from nomad_exporter.cluster.jobs.read.troubles import REGISTRY_ERRORS, VAULT_ERRORS, TaskError, Trouble
 from nomad_exporter.nomad.agent import RegionKey
@@ -92,12 +92,13 @@ def _problem(region: RegionKey, kind: Kind, affected_jobs: Sequence[_AffectedJob
         (affected.problem for affected in affected_jobs if affected.error is newest.error), key=lambda each: each.name
     )
     of_example = example.remedy or NO_REMEDY
+    advice = f"{ERRORS[newest.error].advice} {retry_advice(newest.error)}".rstrip()
     return Problem(
         kind=kind,
         region=region,
         message=f"At the last attempt of {format_list(names)}, {reasons}.",
         details=f"{reasons} at their last attempt.",
-        remedy=Remedy(ERRORS[newest.error].advice, of_example.command, stable_command=of_example.stable_command),
+        remedy=Remedy(advice, of_example.command, stable_command=of_example.stable_command),
         is_confirmed=False,  # A confirmed effect confirms it.
         is_excused=all(affected.problem.is_excused for affected in affected_jobs),
     )

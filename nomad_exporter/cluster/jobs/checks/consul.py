@@ -61,8 +61,8 @@ _UNDEFINED = ConsulCheck(service="*", name="*", on_update=OnUpdate.REQUIRE_HEALT
 _NOTHING_VISIBLE = Failure(
     FailureReason.UNAUTHORIZED,
     "Consul lists no check at all",
-    remedy=f"Consul hides what a token may not read. Set --consul.token-file to a token with {CONSUL_POLICY}. "
-    "Also check that --consul.address leads to the Consul of this cluster.",
+    remedy=f"Set --consul.token-file to a token with {CONSUL_POLICY}. Also check that --consul.address leads to the "
+    "Consul of this cluster.",
 )
 
 _HIDDEN = Failure(
@@ -74,8 +74,8 @@ _HIDDEN = Failure(
 _NOT_LISTED = Failure(
     FailureReason.DECODE,
     "Consul does not list the checks of some allocations",
-    remedy="Check that the Consul agents of the clients run and can register services. Only the datacenter of the "
-    f"agent at --consul.address is read. If Consul has ACLs, check that the token has {CONSUL_POLICY}.",
+    remedy="Check that the Consul agents of the clients run, and are in the datacenter of --consul.address. If "
+    "Consul has ACLs, let the token read all nodes and services.",
 )
 
 

@@ -45,10 +45,7 @@ CLIENT_SECONDS = 2.0
 CHANGE_SECONDS = 60.0
 """For how long a job is urgent after a change of one of its allocations."""
 
-_CLIENT_REMEDY = (
-    "Check that the client runs, and that it is connected to the servers (nomad node status). The servers forward "
-    "each request for checks to the client."
-)
+_CLIENT_REMEDY = "Check that the client runs, and that it is connected to the servers (nomad node status)."
 
 _DENIAL_REMEDY = (
     "Check that the token in --nomad.jobs-token-file has the capability read-job, and that the client reaches a server "

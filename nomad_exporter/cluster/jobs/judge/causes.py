@@ -37,12 +37,12 @@ class CauseRow:
 
 
 _READ_LOGS = "Read the task's stderr and stdout."
-_KILLED_FOR_MEMORY = "often comes from the kernel, when the task or the client has run out of memory."
+_KILLED_FOR_MEMORY = "often means that the task or the client has run out of memory."
 
 SIGKILL_CODE = "137"
 """The exit code with which Docker reports signal 9."""
 
-SIGKILL_ADVICE = f"{_READ_LOGS} Code {SIGKILL_CODE} stands for signal 9, which {_KILLED_FOR_MEMORY}"
+SIGKILL_ADVICE = f"{_READ_LOGS} Code {SIGKILL_CODE} {_KILLED_FOR_MEMORY}"
 
 CAUSES: Mapping[Cause, CauseRow] = {
     Cause.EXITED: CauseRow("{task} exited with code {detail}", _READ_LOGS, WhereToLook.LOGS),
@@ -60,18 +60,16 @@ CAUSES: Mapping[Cause, CauseRow] = {
     ),
     Cause.UNHEALTHY: CauseRow(
         "an allocation on {node} was not healthy in time",
-        "Read the checks and the events of the allocation. If no task has started, check whether Docker responds on "
-        "the client. If the allocation only starts slowly, raise its healthy_deadline.",
+        "Read the checks and the events of the allocation. If it only starts slowly, raise its healthy_deadline.",
     ),
     Cause.NOMAD_CHECK: CauseRow(
         "a service check that Nomad runs keeps failing",
-        "Read the output of the check, and then the log of the task. Also check what the service depends on.",
+        "Read the output of the check, and then the log of the task.",
         WhereToLook.CHECKS,
     ),
     Cause.CONSUL_CHECK: CauseRow(
         "a service check that Consul runs keeps failing",
-        "Read the output of the check in Consul (consul watch -type=checks), and then the log of the task. Also check "
-        "what the service depends on.",
+        "Read the output of the check in Consul (consul watch -type=checks), and then the log of the task.",
     ),
     Cause.DRIVER: CauseRow(
         "the driver could not start {task} on {node}",
@@ -113,13 +111,13 @@ CAUSES: Mapping[Cause, CauseRow] = {
     ),
     Cause.VOLUME_WAITING: CauseRow(
         "an allocation on {node} seems to wait for a CSI volume",
-        "Nomad shows no event while it claims and mounts a volume, so read the logs of the client and of the CSI "
-        "plugin there. Also check whether another client still holds the volume (nomad volume status).",
+        "Check whether another client still holds the volume (nomad volume status). Otherwise read the log of the "
+        "CSI plugin.",
     ),
     Cause.PREVIOUS_ALLOCATION: CauseRow(
         "{task} of the previous allocation on {node} has not ended",
-        "The new allocation starts when the previous one has ended. Look there for a poststop task or a Docker that "
-        "hangs, or for a long shutdown_delay or kill_timeout.",
+        "Check the previous allocation for a poststop task or a Docker that hangs, or for a long shutdown_delay or "
+        "kill_timeout.",
     ),
     Cause.TIMED_OUT: CauseRow(
         "an allocation was killed at its max_run_duration",
@@ -160,8 +158,7 @@ CAUSES: Mapping[Cause, CauseRow] = {
     ),
     Cause.NO_NETWORK: CauseRow(
         "no suitable client has the network or the free ports",
-        "Check that a client has the job's network, which in the mode bridge needs the CNI plugins. If static ports of "
-        "the job are taken, free them or use dynamic ports.",
+        "Check that a client has the job's network and free ports. The mode bridge needs the CNI plugins.",
     ),
     Cause.NO_DEVICE: CauseRow(
         "no suitable client has the devices available", "Add a client with the devices, or free them."
@@ -177,8 +174,8 @@ CAUSES: Mapping[Cause, CauseRow] = {
     ),
     Cause.NO_FEATURE: CauseRow(
         "no suitable client has the Vault, Consul or Nomad feature that the job uses",
-        "Connect a client to the Vault or the Consul that the job uses, install the job's secrets plugin, or upgrade "
-        "the client. The job's placement failure names the attribute that the clients lack.",
+        "The job's placement failure names what the clients lack. Configure that feature on a client, or upgrade the "
+        "client.",
     ),
     Cause.CONSTRAINT: CauseRow(
         "no available client meets the constraints",
@@ -190,8 +187,8 @@ CAUSES: Mapping[Cause, CauseRow] = {
     ),
     Cause.NO_MATCH: CauseRow(
         "no available client matches the job",
-        "Compare the clients that are ready and eligible with the job's datacenters, node pool, task drivers and "
-        "network, and with any constraints that it has.",
+        "Compare the eligible clients with the job's datacenters, node pool, task drivers, network and any "
+        "constraints.",
     ),
     Cause.BLOCKING_RUN: CauseRow("an earlier run has not ended"),
     Cause.UNKNOWN: CauseRow("the reason is not known"),

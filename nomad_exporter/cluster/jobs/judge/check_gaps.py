@@ -34,8 +34,8 @@ OMISSIONS: Mapping[Omission, OmissionRow] = {
     ),
     Omission.OTHER_CONSUL: OmissionRow(
         "Service checks in Consul are not monitored, because Consul lists no allocation of the region.",
-        "If the region uses the Consul datacenter at --consul.address, let the Consul token read all services. "
-        "Otherwise, monitor the region with an exporter of its own.",
+        "Let the Consul token read all services. If the region uses another Consul datacenter, give the region its "
+        "own exporter.",
     ),
 }
 

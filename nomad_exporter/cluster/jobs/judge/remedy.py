@@ -7,9 +7,10 @@ from functools import partial
 from typing import NamedTuple
 
 from nomad_exporter.cluster.jobs.judge.causes import CAUSES, WhereToLook, advice_about
-from nomad_exporter.cluster.jobs.judge.states import JOB_STATES, LOGS_MAY_BE_GONE, JobState
+from nomad_exporter.cluster.jobs.judge.errors import retry_advice
+from nomad_exporter.cluster.jobs.judge.states import JOB_STATES, JobState
 from nomad_exporter.cluster.jobs.read.model import JobKey
-from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, VAULT_ERRORS, TaskError, Trouble
+from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, EVICTIONS, TaskError, Trouble
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 
 _ACTIONS: Mapping[JobState, str] = {
@@ -18,29 +19,11 @@ _ACTIONS: Mapping[JobState, str] = {
 }
 """The command that carries out the advice of a state. For any other state, the command shows more about the cause."""
 
-_COLLECTED = (
-    "Nomad's garbage collection has removed the allocation. To get new events and logs, launch another run, and look "
-    "at its allocation."
-)
+_COLLECTED = "Nomad has removed the allocation, so launch another run to get new events and logs."
 
-_LOGS_REMOVED = (
-    f"{LOGS_MAY_BE_GONE} If they are gone, take a newer allocation (nomad job status), or run the job again."
-)
-
-_AFTER_DRAIN = "You can also make the client ready and eligible again where the allocation ran before."
+_AFTER_DRAIN = "You can also make the allocation's previous client ready and eligible again."
 
 _OF_PLUGINS = (TaskError.CSI_PLUGIN_UNHEALTHY, TaskError.CSI_PLUGIN_MISSING, TaskError.CSI_PLUGIN_FULL)
-
-_OUTSIDE_THE_JOB = frozenset(
-    {
-        *CLIENT_ERRORS,
-        *VAULT_ERRORS,
-        TaskError.REGISTRY_UNREACHABLE,
-        TaskError.PULLS_LIMITED,
-        TaskError.IMAGE_REMOVED,
-        TaskError.KNOWN_IMAGE_FAILED,
-    }
-)
 
 SHORT_ID = 8
 """How many characters of an allocation's or a node's ID Nomad's own output shows."""
@@ -93,23 +76,27 @@ class JobRemedy(NamedTuple):
 
 
 def advice_for(state: JobState, trouble: Trouble | None) -> str:
-    """Return the advice about a cause and what the state adds to it, or else the general advice of the state."""
-    row = JOB_STATES[state]
+    """Return the advice about a cause and the step after its repair, or else the general advice of the state."""
     about_cause = _about_cause(trouble) if trouble else ""
-    if not about_cause:
-        return row.advice
-    # A new version that meets a dead registry or a full disk is not to blame.
-    is_outside_job = trouble is not None and trouble.error in _OUTSIDE_THE_JOB
-    sequel = "" if is_outside_job and state is JobState.CRASH_LOOPING else row.sequel
-    return f"{about_cause} {sequel}".rstrip()
+    if trouble is None or not about_cause:
+        return JOB_STATES[state].advice
+    return f"{about_cause} {_sequel(state, trouble.error)}".rstrip()
 
 
 def _about_cause(trouble: Trouble) -> str:
     advice = advice_about(trouble.to_repair)
     if trouble.placement:
         return f"{advice} {_AFTER_DRAIN}" if advice and trouble.is_client_ineligible else advice
-    if trouble.origin.created and not trouble.origin.allocation_id:
+    is_collected = trouble.origin.created and not trouble.origin.allocation_id
+    if is_collected and trouble.cause not in EVICTIONS:  # Another run would tell nothing about an eviction.
         return f"{_COLLECTED} {advice}".rstrip()
-    if CAUSES[trouble.cause].look is WhereToLook.LOGS and trouble.last_failure:
-        return f"{advice} {_LOGS_REMOVED}"
     return advice
+
+
+def _sequel(state: JobState, error: TaskError | None) -> str:
+    """Return the one step that follows the repair of the cause, or an empty text if none is needed."""
+    retry = retry_advice(error)
+    # A new version that meets a dead registry or a full disk is not to blame.
+    if state is JobState.CRASH_LOOPING and (retry or error in CLIENT_ERRORS):
+        return retry
+    return JOB_STATES[state].sequel or retry

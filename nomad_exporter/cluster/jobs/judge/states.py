@@ -6,11 +6,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
-LOGS_MAY_BE_GONE = (
-    "Nomad deletes the logs of ended allocations, by default at once if the client's disk is over 80% full."
-)
-"""Follows each advice to read the logs of an allocation that may have ended."""
-
 
 class Condition(StrEnum):
     """How much of a job is affected, the worst first. The value is the label ``condition`` of ``nomad_job_state``."""
@@ -97,7 +92,7 @@ class StateRow:
     """What follows the advice about a known cause, which then takes the place of ``advice``."""
 
 
-SYSTEM_JOB_SEQUEL = "When the cause is fixed, run the job again, because Nomad does not reschedule system jobs."
+SYSTEM_JOB_SEQUEL = "After the repair, run the job again. Nomad does not reschedule system jobs."
 
 _OK = (Condition.OK,)
 _DOWN = (Condition.DOWN,)
@@ -131,7 +126,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         "The job runs, but not in the version that was submitted last. The deployment of that version has failed, and "
         "Nomad has reverted the job.",
         "Find out why the allocations of the failed version did not become healthy before you submit it again.",
-        "Nomad has reverted the job. Fix the failed version before you submit it again.",
+        "Fix the failed version before you submit it again.",
     ),
     JobState.STOPPED: StateRow(_OK, "Somebody has stopped the job."),
     JobState.SCALED_TO_ZERO: StateRow(_OK, "The count of every task group is 0."),
@@ -151,7 +146,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         _DOWN,
         "A service runs nowhere, and Nomad does not replace its allocations any more.",
         "The job does not recover by itself. Find out why its allocations ended, fix the cause, and run the job again.",
-        "When the cause is fixed, run the job again, because it does not recover by itself.",
+        "After the repair, run the job again. It does not recover by itself.",
     ),
     JobState.UNPLACEABLE: StateRow(
         _BY_COUNTS,
@@ -159,7 +154,6 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         "that task group runs or starts. A sysbatch job or its run also has this state if it has ended without a "
         "client.",
         "Add or free a suitable client, or change what the job asks for. Nomad then places the allocations by itself.",
-        "Nomad then places the allocations by itself.",
     ),
     JobState.DISCONNECTED: StateRow(
         _BY_COUNTS,
@@ -170,7 +164,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         _BY_COUNTS,
         "A task or a sidecar has failed at least twice, and has not run well since. The state also lasts through the "
         "moments in which the task runs.",
-        f"Read the events of the allocation, and the log of the task that fails. {LOGS_MAY_BE_GONE}",
+        "Read the events of the allocation, and the log of the task that fails.",
         "If a new version is to blame, revert the job.",
     ),
     JobState.NOT_STARTING: StateRow(
@@ -221,8 +215,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         _BY_COUNTS,
         "Allocations did not become healthy when they started, nothing shows that they work by now, and no deployment "
         "is known. Without read-job, a failed deployment looks like this.",
-        "A deployment has probably failed. Read the checks and the logs of the unhealthy allocations. "
-        f"{LOGS_MAY_BE_GONE}",
+        "A deployment has probably failed. Read the checks and the logs of the unhealthy allocations.",
     ),
     JobState.DEPLOYMENT_STUCK: StateRow(
         _BY_COUNTS,
@@ -236,13 +229,13 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         "A deployment has failed. Either Nomad has not reverted the job, or the restored version has canaries that "
         "wait for promotion.",
         "Nomad does not continue the deployment. Submit a fixed version, or revert the job to a stable version.",
-        "Then submit a fixed version, or revert the job to a stable version. Nomad does not continue the deployment.",
+        "Then submit a fixed version, or revert the job.",
     ),
     JobState.FAILED: StateRow(
         _FAULTY,
         "A batch job has failed, or a run of a periodic or parameterized job has failed and no later run has "
         "succeeded.",
-        f"Read the logs of the failed allocation soon. {LOGS_MAY_BE_GONE}",
+        "Read the logs of the failed allocation soon, before Nomad deletes them.",
     ),
     JobState.INTERRUPTED: StateRow(
         _FAULTY,

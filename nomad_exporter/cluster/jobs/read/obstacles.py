@@ -9,9 +9,8 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import RUN_INIT
 
 POLICY_REMEDY = (
-    "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job. "
-    f"Do not give these capabilities to the token that clients receive. {RUN_INIT} "
-    "To monitor no jobs, set --no-poll.jobs."
+    f"Set --nomad.jobs-token-file to a file with a valid token that has list-jobs and read-job. {RUN_INIT} Do not "
+    "give these capabilities to the agent token, which clients receive."
 )
 
 OBSTACLES: Mapping[Obstacle, Failure] = {

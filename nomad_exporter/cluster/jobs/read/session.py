@@ -29,8 +29,7 @@ _RESERVED_SHARE = 0.25
 _OUT_OF_TIME = Failure(
     FailureReason.TIMEOUT,
     "no time left to read all jobs",
-    remedy="Check the load of the server and of the exporter. If --poll.jobs-interval is below 30s, raise it, because "
-    "a read may take only a third of that interval.",
+    remedy="Check the load of the server and of the exporter. If --poll.jobs-interval is below 30s, raise it.",
 )
 
 _AFFECTS_ONE_REQUEST = (FailureReason.STATUS, FailureReason.DECODE, FailureReason.TOO_LARGE, FailureReason.REDIRECT)

@@ -39,15 +39,13 @@ _SLOW_STARTS = (Cause.PREVIOUS_ALLOCATION, Cause.PRESTART_WAITING, Cause.VOLUME_
 """The causes of a start that is slow, but has no error. The job's deadlines may allow for it, so the check waits on."""
 
 _NOT_ROLLED_OUT_ADVICE = (
-    "Its deployment may have failed long ago, the scheduler may be paused, or the change needed no new run. Look at "
-    "the evaluations and the allocations of the job."
+    "Look at the evaluations and the allocations of the job. Its deployment may have failed long ago, the scheduler "
+    "may be paused, or the change needed no new run."
 )
 
 _TOO_EARLY_ADVICE = "It is too early to tell. Ask again, with a --wait that covers the whole deployment."
 
-_ANOTHER_VERSION_ADVICE = (
-    "The answer stays no until the job has another version. Submitting the old file unchanged makes no new version."
-)
+_ANOTHER_VERSION_ADVICE = "Submitting the old file unchanged does not change this answer."
 
 
 class DeploymentReason(StrEnum):

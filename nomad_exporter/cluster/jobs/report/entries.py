@@ -21,10 +21,7 @@ from nomad_exporter.output.reports.report import OK_REASON, CheckState, Report
 MAX_ENTRIES = 20
 """The maximum length of each list in a report."""
 
-_IF_INTENDED = (
-    "If that is intended, do not ask about the job by name: it does not fail a question about all jobs or about its "
-    "namespace."
-)
+_IF_INTENDED = "If that is intended, ask about the namespace or about all jobs instead of this job."
 _IDLE_REMEDY = Remedy(f"{_IF_INTENDED} Otherwise, submit the job again as it should run.")
 _DRAINED_REMEDY = Remedy(f"{_IF_INTENDED} Otherwise, make its clients eligible again.")
 

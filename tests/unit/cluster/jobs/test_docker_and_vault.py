@@ -22,7 +22,11 @@ TOLD = {
     "docker-hung-bridge": ("unknown", "1 starting", "read the events"),
     "docker-hung-bridge-after-deadline": ("unhealthy", "an allocation on hung was not healthy", "the events"),
     "docker-hung-new-job": ("unhealthy", "an allocation on hung was not healthy", "the events"),
-    "docker-hung-update": ("previous_allocation", "task app of the previous allocation on hung has", "has ended"),
+    "docker-hung-update": (
+        "previous_allocation",
+        "task app of the previous allocation on hung has",
+        "a Docker that hangs",
+    ),
     "docker-killed": ("no_driver", "no client has a healthy task driver", "repair the driver"),
     "image-registry-down": ("image", f"{PULL} c1, because the registry could not be reached", "the registry runs"),
     "image-registry-hangs": ("image", f"{PULL} good, because the registry could not be reached", "the registry runs"),

@@ -93,7 +93,7 @@ def test_advice_mentions_the_former_client_if_that_is_ineligible():
 
     [problem] = [each for each in stack.look() if each.about.job]
 
-    assert "lower the memory of the job. You can also make the client" in problem.remedy.advice
+    assert "lower the memory of the job. You can also make the allocation's previous client" in problem.remedy.advice
 
 
 @pytest.mark.parametrize(

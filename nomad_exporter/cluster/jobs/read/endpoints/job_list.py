@@ -23,13 +23,12 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import (
     to_seconds,
 )
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey, JobKind
-from nomad_exporter.cluster.jobs.read.session import BODY_LIMIT, JobRequest, JobSession
+from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.cluster.regions.headers import decode_index
 from nomad_exporter.nomad.decoding import ERRORS, TEXT_LIMIT
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import TooMany
-from nomad_exporter.nomad.sizes import MIB
 
 JOBS_LIMIT = 20_000
 """The maximum number of jobs in a region, without runs. A longer list is rejected."""
@@ -48,9 +47,8 @@ _INDEX = JobRequest(f"{PATH}?namespace=*&per_page=1", decode_index, Capability.L
 _WHOLE_LIST = f"{PATH}?namespace=*&filter={escape('Dispatched == false')}"
 
 _TOO_LARGE_REMEDY = (
-    f"The exporter reads up to {JOBS_LIMIT:,} jobs of a region, or {ENTRIES_LIMIT:,} with their periodic runs, in a "
-    f"list of up to {BODY_LIMIT // MIB} MiB. Agents are still monitored. Remove dead jobs (nomad system gc), limit the "
-    "token's policy to some namespaces, or set --no-poll.jobs."
+    "Remove dead jobs (nomad system gc), limit the jobs token's policy to some namespaces, or set --no-poll.jobs. "
+    "Agents are still monitored."
 )
 
 _KINDS = {"service": JobKind.SERVICE, "system": JobKind.SYSTEM, "batch": JobKind.BATCH, "sysbatch": JobKind.BATCH}
