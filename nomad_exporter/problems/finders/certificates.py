@@ -21,16 +21,14 @@ from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import Severity
 
 _RENEW_ON_AGENT = Remedy(
-    "Whoever verifies the certificate cannot connect to the agent after the expiry. Renew the certificate, and then "
-    "reload Nomad on the agent's machine. No restart is needed.",
+    "The agent needs no restart. Renew the certificate, and then reload Nomad on the agent's machine.",
     "systemctl reload nomad",
     is_action=True,
 )
 
 _ROTATE_CA = Remedy(
-    "After the expiry, nobody can connect to the agents that depend on this CA. Before then, make sure that all "
-    "agents, and all programs that connect to them, trust a new CA. Only then give each of them a certificate from "
-    "that CA. Reload Nomad after each step."
+    "Before the expiry, make all agents, and all programs that connect to them, trust a new CA. Only then give each "
+    "of them a certificate from that CA. Reload Nomad after each step."
 )
 
 _REPLACE_EXPIRED_CA = Remedy(
@@ -55,8 +53,7 @@ _UNSEEN = (
 
 _USE_HTTPS = Remedy(
     "Monitor the certificates and the CA in another way. The telemetry of Nomad 1.11.3 and later has the gauges "
-    "nomad_agent_tls_cert_expiration_seconds and nomad_agent_tls_ca_expiration_seconds. Or set http = true in the "
-    "agents' tls block, and give the exporter an address with https://."
+    "nomad_agent_tls_cert_expiration_seconds and nomad_agent_tls_ca_expiration_seconds."
 )
 
 

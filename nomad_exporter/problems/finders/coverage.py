@@ -18,10 +18,7 @@ from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.problems.situation.situation import Situation
 
-_ADD_A_SEED = Remedy(
-    "The exporter monitors the region of the agent in NOMAD_ADDR, and ignores NOMAD_REGION. To monitor several "
-    f"regions, list an address of each under discover in --config.file. {MOVE_THE_SETTINGS}"
-)
+_ADD_A_SEED = Remedy(f"List an address of each region under discover in --config.file. {MOVE_THE_SETTINGS}")
 
 
 def problems_of_coverage(situation: Situation) -> Iterator[Problem]:

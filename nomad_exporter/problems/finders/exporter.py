@@ -44,7 +44,8 @@ def problems_of_exporter(situation: Situation) -> Iterator[Problem]:
         origin = situation.ignored_discovery
         message = f"The exporter ignores {origin}, because --config.file lists agents. It monitors only these agents."
         remedy = Remedy(
-            f"Add the seed to --config.file. {MOVE_THE_SETTINGS} If you want no discovery, remove {origin}."
+            f"Add the seed to --config.file, under discover. {MOVE_THE_SETTINGS} If you want no discovery, remove "
+            f"{origin}."
         )
         for cluster in _cluster_names(situation):
             yield _problem(Kind.DISCOVERY_IGNORED, cluster, message, remedy)

@@ -16,8 +16,7 @@ from nomad_exporter.problems.situation.situation import Situation
 
 _HANG = ErrorRow(
     "they hang without an error, as when Docker does not respond",
-    "Check on the client whether the service behind the task driver responds (timeout 10 docker ps), and restart that "
-    "service if it does not.",
+    "If the driver's service hangs (timeout 10 docker ps), restart it, which can stop its containers.",
 )
 
 

@@ -62,8 +62,7 @@ _BY_PAUSE: Mapping[bool | None, _Reason] = {
 _ERRORS = _Reason(
     "evaluations have failed",
     "The scheduler has failed to process the evaluations.",
-    "Search the logs of the servers for errors of the worker, such as a missing key after a restore without the "
-    "keystore. After the repair, run nomad job eval for each job, because Nomad's own retry can take six minutes.",
+    "Search the logs of the servers for errors of the worker. After the repair, run nomad job eval for each job.",
     "eval list",
     {"namespace": "*", "status": "failed"},
 )
@@ -71,8 +70,8 @@ _ERRORS = _Reason(
 _REJECTED_PLANS = _Reason(
     "the leader has rejected the scheduler's plans",
     "The evaluations have failed because the leader rejected their plans.",
-    "Search the leader's log for 'plan for node rejected', which names the client and the reason, such as a port "
-    "collision. If several jobs are rejected on one client, make that client ineligible.",
+    "Search the leader's log for 'plan for node rejected', which names the client and the reason. If several jobs "
+    "are rejected on one client, make that client ineligible.",
     "eval list",
     {"namespace": "*", "status": "failed"},
 )

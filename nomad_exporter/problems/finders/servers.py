@@ -33,25 +33,23 @@ SLOW_SECONDS = 180.0
 
 _ADVICE = {
     Kind.LEADER_FLAPPING: (
-        "A server or its network may be too slow for Raft. Restart no server, because that can cause another "
-        "election. Check the disk and the CPU of the leader."
+        "Check the disk, the CPU and the network of the leader. Restart no server, because that can cause another "
+        "election."
     ),
     Kind.VOTERS_MISSING: (
-        "A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server. "
-        "If all your servers are alive, one of them is a non-voter."
+        "A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server."
     ),
     Kind.SERVERS_FAILED: (
         "Start the server, or open port 4648 to it. If it is gone for good, remove it with nomad server force-leave."
     ),
     Kind.GOSSIP_DIVERGES: (
-        "The servers may not reach each other on port 4648, or may have different gossip keys. Ask each server for "
-        "its members."
+        "Check that the servers reach each other on port 4648, and that they have the same gossip key."
     ),
     Kind.GOSSIP_UNHEALTHY: (
         "The server may report healthy servers as failed. Check the load of its machine, and whether it loses UDP "
         "packets."
     ),
-    Kind.REGION_LOST: "The servers of that region may be down, or port 4648 may be closed to them.",
+    Kind.REGION_LOST: "Check that the servers of that region run, and that port 4648 is open to them.",
     Kind.GOSSIP_UNENCRYPTED: (
         "Add the gossip key as encrypt to the block server, which needs a restart. Ask /health/quorum before you "
         "restart a server."

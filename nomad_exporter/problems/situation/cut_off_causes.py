@@ -25,8 +25,7 @@ class Explanation(NamedTuple):
 
 _SET_REGION = "Set region in the client's configuration to the region of its servers, and restart the client."
 _SET_SERVERS = (
-    "Check that servers or server_join in the client's configuration leads to the RPC port (4647) of the servers. "
-    "Then check the network from the client to that port."
+    "Check that servers or server_join in the client's configuration leads to the RPC port (4647) of the servers."
 )
 
 _OF_ERRORS: Mapping[RpcError | None, Explanation] = {

@@ -36,8 +36,8 @@ _CHECK_RPC = (
     "accept each other's TLS certificates."
 )
 _CHECK_CATCHING_UP = (
-    "A server gets its vote when it has caught up with the leader, normally 15 seconds after its start. If that "
-    "takes longer, search the logs of both for errors about snapshots, the disk or the RPC port (4647)."
+    "A server normally gets its vote after 15 seconds. If that takes longer, search its log and the leader's log for "
+    "errors about snapshots, the disk or the RPC port (4647)."
 )
 
 

@@ -76,9 +76,8 @@ _ADVICE: Mapping[Silence, _Advice] = {
     Silence.UNREACHABLE: _Advice(
         "Its node sends heartbeats.",
         Remedy(
-            "Do not restart the client. It sends heartbeats to the servers, but the exporter cannot reach its HTTP "
-            "API. Check the firewall and advertise.http. If the client is behind NAT, leave it out with "
-            "--nomad.discover-filter. The exporter then still monitors its node."
+            "Do not restart the client. Check the firewall of its HTTP port, and its advertise.http. If the client "
+            "is behind NAT, leave it out with --nomad.discover-filter."
         ),
     ),
     Silence.REPLACED: _Advice("A new node has replaced it.", _RETIRED_REMEDY),

@@ -50,19 +50,15 @@ _TEXTS: Mapping[NodeCondition, _Texts] = {
 _NO_CONCLUSION = _Texts("", "Ask Nomad about the node.")
 
 _CUT_OFF_ADVICE = (
-    "Check the network from the client to the RPC port (4647) of the servers. Also check the addresses that the client "
-    "gets from its own configuration, and from advertise.rpc of the servers."
+    "Check the network from the client to the RPC port (4647) of the servers, and the addresses that the client tries."
 )
 
 _DRIVER_ADVICE = (
-    "Nomad places no task that needs an unhealthy driver on the node. Check the service behind the driver, such as "
-    "the Docker daemon."
+    "Check the service behind the driver, such as the Docker daemon. Until the repair, Nomad places no task that "
+    "needs the driver on the node."
 )
 
-_GONE_DRIVER_ADVICE = (
-    "Start the service behind the driver, such as the Docker daemon, and let it start at boot. The client's system "
-    "jobs that need the driver are missing until then."
-)
+_GONE_DRIVER_ADVICE = "Start the service behind the driver, such as the Docker daemon, and let it start at boot."
 
 
 def describe_node(judged: JudgedNode) -> str:
@@ -109,5 +105,5 @@ def driver_remedy(judged: JudgedNode, region: str) -> Remedy:
 def exclusion_advice(node: Node, region: str, repair: str) -> str:
     """Return the advice to keep new allocations off a node during its ``repair``, which is whole sentences."""
     command = nomad_command("node eligibility -disable", node.id, region=region)
-    exclusion = f"Make the client ineligible first ({command}), so that Nomad places nothing more there."
-    return f"{exclusion} {repair} After the repair, repeat the first command with -enable."
+    exclusion = f"Make the client ineligible first ({command})."
+    return f"{exclusion} {repair} Afterwards, repeat the first command with -enable."

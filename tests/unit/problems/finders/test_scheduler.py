@@ -128,7 +128,7 @@ def test_job_for_which_no_work_waits_is_no_effect():
 @pytest.mark.parametrize(
     ("changed", "cause", "advice"),
     [
-        ({}, "evaluations have failed", "keystore"),
+        ({}, "evaluations have failed", "errors of the worker"),
         ({"are_plans_rejected": True}, "the leader has rejected the scheduler's plans", "plan for node rejected"),
         ({"is_paused": True}, "the evaluation broker is paused", "who has paused"),
     ],
