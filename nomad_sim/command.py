@@ -8,6 +8,7 @@ import shlex
 import shutil
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from importlib.util import find_spec
 from typing import Any
 
@@ -15,7 +16,7 @@ import click
 from click.core import ParameterSource
 
 from nomad_sim.incidents.catalogue import INCIDENTS
-from nomad_sim.options import MAX_AGENTS, Options
+from nomad_sim.options import FAST_INTERVAL, MAX_AGENTS, Options
 from nomad_sim.versions import NEWEST, VERSIONS
 
 _CONTEXT: dict[str, Any] = {"help_option_names": ["-h", "--help"], "max_content_width": 120}
@@ -131,7 +132,13 @@ _OPTIONS: Mapping[str, Sequence[click.Option]] = {
     "Exporter and Prometheus": (
         _value("--exporter", "BOOL", "Exporter that monitors the agents", "true", click.BOOL),
         _value("--exporter-port", "PORT", "Port of the exporter; 0 = a free port", _DEFAULT.exporter_port, _PORT),
-        _value("--interval", "SECONDS", "Poll interval of the exporter", _DEFAULT.interval, _Number(float, 0.1, 60)),
+        click.Option(
+            ["--interval"],
+            type=_Number(float, 0.1, 60),
+            metavar="SECONDS",
+            default=_DEFAULT.interval,
+            help=f"Poll interval (default: {_DEFAULT.interval:g}; {FAST_INTERVAL:g} with --prometheus or --pace).",
+        ),
         _switch("--prometheus", "Prometheus from the PATH, which scrapes the exporter."),
         _value("--prometheus-port", "PORT", "Port of Prometheus; 0 = a free port", _DEFAULT.prometheus_port, _PORT),
     ),
@@ -145,6 +152,9 @@ def _demo(
     options = Options(
         version=VERSIONS[series], tls=tls or verify_https_client, verify_https_client=verify_https_client, **values
     )
+    is_sped_up = options.pace > 1 or options.prometheus
+    if is_sped_up and context.get_parameter_source("interval") is ParameterSource.DEFAULT:
+        options = replace(options, interval=FAST_INTERVAL)
     if incident:
         options = _with_incident(options, incident, context)
     _validate(options)

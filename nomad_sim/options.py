@@ -9,6 +9,9 @@ from nomad_sim.versions import NEWEST, Version
 MAX_AGENTS = 1000
 """The maximum number of agents: their ports fit below the ports that the system assigns itself."""
 
+FAST_INTERVAL = 1.0
+"""The default poll interval if the cluster or the alerts run faster than in real time, in seconds."""
+
 
 @dataclass(frozen=True, slots=True)
 class Options:
@@ -27,8 +30,8 @@ class Options:
     """Whether gossip is encrypted."""
     pace: float = 1.0
     """The speed relative to Nomad."""
-    interval: float = 1.0
-    """The exporter's poll interval, in seconds."""
+    interval: float = 5.0
+    """The exporter's poll interval, in seconds. A shorter one shortens the timeout, which a busy machine exceeds."""
     seed: int = 1
     host: str = "127.0.0.1"
     port: int = 14646

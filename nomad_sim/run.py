@@ -147,7 +147,7 @@ async def _start_cluster(
     await server.tick()
     fetch = partial(processes.fetch, options.host, options.exporter_port) if options.exporter else None
     alert_seconds = alerts.MAX_SECONDS / alerts.speed(options.pace) if options.prometheus else 0.0
-    runner = IncidentRunner(server, api, options.pace, print_line, fetch, alert_seconds)
+    runner = IncidentRunner(server, api, options.pace, print_line, fetch, alert_seconds, options.interval)
     stack.push_async_callback(runner.stop)
     exporter = _url(options, options.exporter_port) if options.exporter else ""
     listener = Listener(control_page(runner, exporter, fetch), Address(options.host, options.control_port))

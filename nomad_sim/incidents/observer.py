@@ -22,9 +22,6 @@ Samples = Sequence[tuple[str, Mapping[str, str], float]]
 SCRAPE_PAUSE = 0.5
 """Seconds between two scrapes."""
 
-MAX_WAIT = 10.0
-"""How many seconds a complete run waits for the exporter after a step."""
-
 _SAMPLE = re.compile(r"(\w+)\{(.*)\} (\S+)")
 _LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
 
@@ -118,10 +115,10 @@ class Observer:
         if self._fetch:
             self._task = asyncio.create_task(self._run())
 
-    async def wait(self) -> None:
-        """Return when the exporter has shown everything, or after ``MAX_WAIT`` seconds."""
+    async def wait(self, seconds: float) -> None:
+        """Return when the exporter has shown everything, or after ``seconds``."""
         if self._task:
-            await asyncio.wait([self._task], timeout=MAX_WAIT)
+            await asyncio.wait([self._task], timeout=seconds)
 
     async def stop(self) -> None:
         """End the observation of the last step."""

@@ -19,11 +19,15 @@ from nomad_sim.incidents.roles import RoleAgent, RoleMap, assign_roles, role_age
 from nomad_sim.incidents.scenario import ADD, BOOTSTRAP, Action, ApiCall, Incident, Role, Step
 from nomad_sim.job_faults import JOB_FAULTS
 from nomad_sim.model.agents import Agent
+from nomad_sim.options import FAST_INTERVAL
 from nomad_sim.repair import repair_everything
 from nomad_sim.runtime import ClusterServer
 from nomad_sim.sockets import ListenError
 
 Print = Callable[[str], None]
+
+MAX_WAIT_POLLS = 10
+"""For how many polls a complete run waits for the exporter after a step."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +62,7 @@ class IncidentRunner:
 
     ``pace`` is the speed of the cluster relative to Nomad. ``fetch`` requests the pages of the exporter, if any.
     ``alert_seconds`` is the minimum duration of a step in a complete run of an incident with alerts.
+    ``interval`` is the poll interval of the exporter.
     """
 
     def __init__(
@@ -68,6 +73,7 @@ class IncidentRunner:
         print_text: Print,
         fetch: Fetch | None = None,
         alert_seconds: float = 0.0,
+        interval: float = FAST_INTERVAL,
     ) -> None:
         self.server = server
         self.observer = Observer(fetch, self._print_safely)
@@ -75,6 +81,7 @@ class IncidentRunner:
         self._api = api
         self._pace = pace
         self._alert_seconds = alert_seconds
+        self._max_wait = MAX_WAIT_POLLS * max(interval, FAST_INTERVAL)
         self._print = print_text
         self._busy = asyncio.Lock()
         self._task: asyncio.Task[None] | None = None
@@ -167,7 +174,7 @@ class IncidentRunner:
                 progress = await self._run_actions(progress)
                 await asyncio.sleep(self._duration(progress))
                 # A quick cluster is ahead of the exporter's polls.
-                await self.observer.wait()
+                await self.observer.wait(self._max_wait)
             self._print_safely(f"{incident.name} is complete.")
         except ConflictError as error:
             self._print_safely(f"{incident.name} stopped: {error}.")

@@ -20,9 +20,6 @@ from tests.support.waiting import PATIENCE
 
 FREE_PORTS = ("--port", "0", "--control-port", "0", "--exporter-port", "0", "--prometheus-port", "0")
 
-PATIENT_POLLS = ("--interval", "5")
-"""Flags with which the demo's exporter has its default timeout of four seconds, instead of less than one."""
-
 RETRIES = 2
 """Restarts of a demo that finds a port in use, because another process may take a port that was free."""
 

@@ -14,7 +14,7 @@ import pytest
 import requests
 
 from tests.support.agents import free_port
-from tests.support.demo import FREE_PORTS, PATIENT_POLLS, running_demo
+from tests.support.demo import FREE_PORTS, running_demo
 from tests.support.exporter import command, environment, run
 from tests.support.profiles import share
 from tests.support.waiting import PATIENCE, eventually
@@ -43,7 +43,7 @@ def is_listening(port: int) -> bool:
 
 
 def test_exporter_shows_cluster_with_leader() -> None:
-    with running_demo(*PATIENT_POLLS) as demo:
+    with running_demo() as demo:
         samples = page(demo.exporter)
 
     assert [samples[series("up", name)] for name in ("s1", "s2", "s3", "c1", "c2")] == [1] * 5
@@ -157,7 +157,7 @@ def test_every_version_is_monitored_with_acls_and_mtls(version: str) -> None:
         "--clients",
         "1",
     )
-    with running_demo(*arguments, *PATIENT_POLLS) as demo:
+    with running_demo(*arguments) as demo:
         samples = page(demo.exporter)
 
     regions = {"s1.east": "east", "s1.west": "west", "c1": "east", "c2": "west"}

@@ -161,7 +161,7 @@ FAULTS: Mapping[str, tuple[Fault, set[tuple[str, str]]]] = {
 def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
     require_tool("prometheus")
     folder = tmp_path_factory.mktemp("pair")
-    with running_demo("--acl", "--tls") as demo, contextlib.ExitStack() as stack:
+    with running_demo("--acl", "--tls", "--interval", "1") as demo, contextlib.ExitStack() as stack:
         config = json.loads(Path(demo.config_file).read_text())
         (folder / "token").write_text(demo.banner_value("monitoring token"))
         config["defaults"]["token_file"] = str(folder / "token")

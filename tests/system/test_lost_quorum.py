@@ -11,7 +11,7 @@ from nomad_sim.alerts import SPEED_VARIABLE, production_rules, speed_up
 from tests.support import prometheus
 from tests.support.alertmanager import running_alertmanager
 from tests.support.browser import NARROW, WIDE, browser, opened
-from tests.support.demo import PATIENT_POLLS, running_demo
+from tests.support.demo import running_demo
 from tests.support.exporter import running
 from tests.support.waiting import LONG_INTERVAL, eventually, eventually_equal
 
@@ -29,7 +29,7 @@ LONGEST = 120.0
 
 @pytest.fixture(scope="module")
 def demo():
-    with running_demo("--acl", "--tls", *PATIENT_POLLS) as started:
+    with running_demo("--acl", "--tls") as started:
         yield started
 
 

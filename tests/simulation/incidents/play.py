@@ -9,7 +9,7 @@ from nomad_sim.incidents.requirements import fit_options
 from nomad_sim.incidents.scenario import Expectation, Incident, Role, Step
 from nomad_sim.model.jobs.specs import Key
 from nomad_sim.model.timing import Timing
-from nomad_sim.options import Options
+from nomad_sim.options import FAST_INTERVAL, Options
 from nomad_sim.run import INCIDENT_DELAY
 from tests.simulation.incidents.demo import SimulatedDemo
 from tests.simulation.incidents.safety import Safety
@@ -26,11 +26,12 @@ SHORT_INTERVAL = 0.125
 
 
 def play_incident(incident: Incident, folder: Path, seed: int = 1) -> None:
-    """Play an incident as ``demo --incident`` does. Raise AssertionError if the exporter shows something else.
+    """Play an incident as ``demo --incident --interval 1`` does. Raise AssertionError if an expectation fails.
 
     The same ``seed`` always has the same outcome. The exporter's files are written to ``folder``.
     """
-    options = fit_options(Options(clients=incident.requirements.clients, seed=seed), incident, chosen=())
+    requested = Options(clients=incident.requirements.clients, seed=seed, interval=FAST_INTERVAL)
+    options = fit_options(requested, incident, chosen=())
     demo = SimulatedDemo(options, folder, Timing())
     try:
         demo.pass_time(INCIDENT_DELAY)

@@ -88,6 +88,13 @@ def test_flag_of_a_go_program_names_the_flag_that_is_meant() -> None:
     assert usage_error("-x").startswith("No such option")
 
 
+@pytest.mark.parametrize(("flags", "interval"), [("", 5), ("--pace 10", 1), ("--pace 10 --interval 5", 5)])
+def test_only_a_fast_demo_has_a_short_interval(flags: str, interval: float, started: list[Options]) -> None:
+    command().main(flags.split(), standalone_mode=False)
+
+    assert started[0].interval == interval
+
+
 def test_interval_has_a_minimum(started: list[Options]) -> None:
     command().main(["--interval", "0.2"], standalone_mode=False)
 
