@@ -127,7 +127,7 @@ extraVolumeMounts: []
 extraContainers: []
 
 # CPU and memory of the exporter's container.
-# The defaults fit about 300 clients and 1,000 jobs. For more, see `docs/reference/performance.md`.
+# The defaults fit a small cluster. For 300 clients and 1,000 jobs, request 192Mi. See `docs/reference/performance.md`.
 resources:
   requests: {cpu: 100m, memory: 128Mi}
 

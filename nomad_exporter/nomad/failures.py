@@ -247,7 +247,7 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
     ),
     FailureReason.CERTIFICATE_EXPIRED: FailureRow(
         "The agent's certificate, the certificate of its CA, or the exporter's client certificate (--nomad.cert-file) "
-        "has expired. Otherwise the clock of the agent or the exporter is wrong. The exporter reads its own renewed "
+        "has expired. A wrong clock on either side has the same effect. The exporter reads its own renewed "
         "files without a reload.",
         "Check what has expired (openssl x509 -noout -enddate -in FILE). If a CA has expired, reload no agent until "
         "all have new files, because only open connections still work. Otherwise renew the certificate, and reload the "
