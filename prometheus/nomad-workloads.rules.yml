@@ -145,6 +145,8 @@ groups:
 
       # increase() misses a kill: the counter begins at 1, and Nomad drops it a minute after the last kill. So any sample
       # proves a recent kill, and the highest value of each allocation is a lower bound of their number.
+      # Nomad counts only a kill that ends the task, so the kill of a child process can go unreported. The driver must
+      # also set OOMKilled, which Docker may miss with cgroups v2.
       - alert: NomadTaskOutOfMemory
         expr: |
           sum without (alloc_id) (

@@ -1,4 +1,7 @@
-"""The table of settings: flag, environment variables, parser, default and help text of each."""
+"""The table of settings: flag, environment variables, parser, default and help text of each.
+
+No setting reads ``NOMAD_REGION``, because Nomad would forward the polls, and another agent would answer them.
+"""
 
 from __future__ import annotations
 
@@ -252,6 +255,7 @@ class Settings:
         metavar="EXPRESSION",
     )
     servers_only: bool = _switch("nomad.discover-servers-only", "Monitor the discovered servers, and no client.")
+    # CONSUL_HTTP_ADDR is not read, because many machines set that variable for other programs.
     consul_address: parsers.AgentUrl | None = _optional(
         "consul.address",
         "URL of a Consul agent, to read Consul's checks of jobs (default: none).",

@@ -2,6 +2,9 @@
 
 Unlike the live verdict, this verdict depends on the cluster. For example, a server is not ready during an election.
 
+Nomad's own health check is not enough. A client still passes it an hour after all servers have died. A server that
+returns at a new address, or after autopilot has removed it, passes it about ten seconds before it votes again.
+
 An agent that has closed an idle connection may have restarted. If a server has restarted with an empty disk, it rejects
 valid tokens. So after a closed connection, a rejected token does not count as a fault of the exporter.
 """

@@ -1,4 +1,8 @@
-"""What a check says about nodes, from the list that discovery has read. It never changes the state of the check."""
+"""What a check says about nodes, from the list that discovery has read. It never changes the state of the check.
+
+One list has no times. So a node whose replacement registered before the loss can count as lost here, although a running
+exporter calls it replaced.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The problems of registries, Vault and CSI plugins. The exporter knows them only by the errors of jobs."""
+"""The problems of registries, Vault and CSI plugins. The exporter knows them only by the errors of jobs.
+
+A missing new image, a missing secret and a request that Vault denies stay faults of each job. So does the failure of a
+shared database, because Nomad does not know that dependency.
+"""
 
 from __future__ import annotations
 

@@ -51,6 +51,7 @@ def _of_region(entry: RegionJobs, jobs: JudgedJobs, nodes: JudgedNodes, read_at:
         judged = nodes.by_id.get(node_id)
         if judged is None or judged.condition is not NodeCondition.READY:
             continue
+        # A restarted exporter does not know when a maintenance has ended, so earlier failures can count again.
         ready_since = judged.since if judged.is_since_exact else -math.inf
         fault = judge_client(symptoms, jobs.jobs.starts.get(node_id, LastStarts()), read_at, ready_since=ready_since)
         # An unhealthy driver is a problem of its own, and explains why allocations hang.

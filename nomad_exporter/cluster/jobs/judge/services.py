@@ -1,6 +1,8 @@
 """Judges the jobs that should run all the time: services and system jobs.
 
 The counts decide the condition. The first rule in ``_RULES`` that applies names the state.
+
+If a drain makes the deployment of a system job fail, the drain is not named as the cause.
 """
 
 from __future__ import annotations
