@@ -73,7 +73,7 @@ poll:
 # The Consul agent from which the exporter reads the service checks that Consul runs; see docs/reference/jobs.md.
 #consul:
 #  address: https://127.0.0.1:8501
-#  # File with Consul's ACL token; docs/reference/security.md has its policy.
+#  # File with Consul's ACL token; docs/guide/connect.md has its policy.
 #  token_file: secrets/consul-token
 #  ca_file: tls/consul-agent-ca.pem
 

@@ -1,4 +1,4 @@
-# The same job as nodes.nomad.hcl, without Docker. If your cluster has ACLs, see the top of that file.
+# The same job as nodes.nomad.hcl, without Docker. The top of that file says what to prepare.
 # It runs the exporter's single file (a zipapp), so every client needs Python 3.11 to 3.14 as /usr/bin/python3.
 
 variable "zipapp" {
