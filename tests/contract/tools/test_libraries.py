@@ -16,7 +16,7 @@ DOCUMENTED_METHODS = {
     "apscheduler": {"get_due_jobs", "get_next_fire_time", "get_next_run_time"},
     "click": {
         *("format_commands", "format_options", "get_command", "invoke", "list_commands", "make_context"),
-        *("convert", "shell_complete"),
+        *("convert", "format_help_text", "shell_complete"),
     },
     "prometheus_client": {"collect"},
     "requests": {"close", "init_poolmanager", "send"},
