@@ -1652,7 +1652,8 @@ groups:
           summary: >-
             Prometheus scrapes no exporter of {{ with $labels.nomad_cluster }}the cluster {{ . }} in {{ end }}the scrape job {{ $labels.job }}, so the state of Nomad is unknown.
           description: >-
-            Start the exporter. First look: `systemctl status nomad-exporter` on its machine.
+            Until the exporter is back, its alerts cannot begin or end.
+            First look: `systemctl status nomad-exporter` on its machine.
             If you have removed or renamed {{ if $labels.nomad_cluster }}this cluster{{ else }}this scrape job{{ end }} on purpose, silence the alert:
             `amtool silence add --alertmanager.url=http://localhost:9093 --duration=1d --comment=removed alertname=NomadExporterDown
             '{{ printf "job=%q" $labels.job | reReplaceAll `'` `'\''` }}'

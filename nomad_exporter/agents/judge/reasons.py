@@ -237,11 +237,9 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     VerdictReason.INSUFFICIENT_EVIDENCE: ReasonRow(
         _QUORUM,
         "The exporter cannot confirm that enough voters are healthy. A poll may have no recent answer, or a server may "
-        "seem to be behind the leader. A voter may also be known only from gossip, which can be 47 seconds out of "
-        "date. To avoid that, monitor every server with a token for node:read.",
-        "Ask again in a few seconds. Before you stop the server, check that every server responds (nomad server "
-        "members). Do not rely on --poll.autopilot or --verdict.trust-gossip alone, because both count a dead server "
-        "as healthy for a while.",
+        "seem to be behind the leader. A voter may be known only from gossip, which can be 47 seconds out of date.",
+        "Do not stop the server yet. Ask again in a few seconds, and monitor every server with a token for node:read. "
+        "Do not rely on --poll.autopilot or --verdict.trust-gossip alone, because both notice a dead server late.",
         is_conclusive=False,
     ),
     VerdictReason.WOULD_LOSE_QUORUM: ReasonRow(

@@ -14,6 +14,7 @@ from enum import StrEnum
 from ipaddress import IPv4Network, IPv6Network
 
 from nomad_exporter.nomad.agent import Address, Agent, Credentials
+from nomad_exporter.nomad.mistakes import LIST_THE_AGENT
 from nomad_exporter.nomad.models import Role
 
 
@@ -55,7 +56,7 @@ _REFUSAL_REMEDIES: Mapping[Refusal, str] = {
 
 _HOST_NAME_REMEDY = (
     "It advertises a host name, and only IP addresses can be allowed. If it is yours, set its advertise.http to an "
-    "allowed IP address."
+    f"allowed IP address, or {LIST_THE_AGENT}"
 )
 
 _NOMAD_NAMES = re.compile(r"(server|client|cli)\..+\.nomad|localhost|127\.0\.0\.1", re.IGNORECASE)

@@ -2,8 +2,6 @@
 
 A case has a ``fault``, the words that its remedy ``says``, and what a user then does. The exporter runs in process,
 with real sockets and TLS, against one simulated server and one simulated client.
-
-Most remedies leave it to the manual that an agent can be listed. Cases that list an agent follow the manual's steps.
 """
 
 from __future__ import annotations
@@ -119,6 +117,7 @@ ACLS = replace(PLAIN, has_acls=True).set(**TOKENS, allow=NETWORK)
 ACLS_AND_TLS = replace(TLS, has_acls=True)
 CLIENT_AS_SEED = ACLS.set(NOMAD_ADDR=f"http://{C1}:PORT")
 LISTS = "under agents in --config.file. That file replaces the --nomad flags and their variables, so move them there"
+LINK_LISTS = f"If discovery has the wrong address, list the agent {LISTS}"
 
 
 class Case(NamedTuple):
@@ -132,7 +131,7 @@ CASES = [
     Case(
         "client's API is elsewhere, and is listed",
         ACLS.change("c1", listens=ELSEWHERE),
-        ("If the client is behind NAT",),
+        ("If the client is behind NAT", LINK_LISTS),
         list_the_agent("c1", f"http://{ELSEWHERE}:PORT"),
     ),
     Case(
@@ -144,13 +143,13 @@ CASES = [
     Case(
         "client's API with TLS is elsewhere",
         TLS.change("c1", listens=ELSEWHERE),
-        ("If the client is behind NAT",),
+        ("If the client is behind NAT", LINK_LISTS),
         list_the_agent("c1", f"https://{ELSEWHERE}:PORT", server_name="client.global.nomad"),
     ),
     Case(
         "server's API is elsewhere, and is listed",
         CLIENT_AS_SEED.change("s1", listens=ELSEWHERE),
-        ("If no server answers",),
+        ("If no server answers", LINK_LISTS),
         list_the_agent("s1", f"http://{ELSEWHERE}:PORT"),
     ),
     Case(
@@ -168,7 +167,7 @@ CASES = [
     Case(
         "client advertises a host name, and is listed",
         ACLS.change("c1", advertises="c1.example.org"),
-        ("It advertises a host name",),
+        ("It advertises a host name", LISTS),
         list_the_agent("c1", f"http://{C1}:PORT"),
     ),
     Case(
@@ -381,9 +380,15 @@ def monitoring(world, port):
             exporter.stop()
 
 
+def advice_about(problem):
+    """Return the message and the remedy. For a silent agent, add the text behind the link "What this means"."""
+    linked = VERDICT_REASONS[problem.reason].meaning if problem.reason is VerdictReason.UNRESPONSIVE else ""
+    return f"{problem.message} {problem.remedy} {linked}"
+
+
 def faults_of(exporter):
     problems = find_problems(whole_situation(exporter.site, now()))
-    return [f"{each.message} {each.remedy}" for each in problems if each.severity is not Severity.NOTICE]
+    return [advice_about(each) for each in problems if each.severity is not Severity.NOTICE]
 
 
 @contextmanager
@@ -402,10 +407,6 @@ def coverage_of(exporter):
     """Return the agents that are polled, and the statuses of the questions about agents and jobs."""
     agents = sorted(entry.snapshot.agent.key for entry in exporter.site.store.entries())
     return agents, [handle(exporter.site, get(path), now()).status_code for path in ("/health/ready", "/health/jobs")]
-
-
-def test_reason_of_a_silent_agent_says_how_to_list_it():
-    assert LISTS in VERDICT_REASONS[VerdictReason.UNRESPONSIVE].meaning
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)

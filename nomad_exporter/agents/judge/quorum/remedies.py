@@ -78,8 +78,8 @@ def blocked_leader_remedy(state: QuorumState, leader: RaftServer) -> Remedy:
     name = state.names[leader]
     return Remedy(
         f"Open {leader.address} to the other servers and the clients: check the firewall, advertise.rpc and the TLS "
-        f"certificate of {name}. Restart no other machine. Stop {name} only if the followers reach each other's RPC "
-        "port."
+        f"certificate of {name}. Restart no other machine. As a last resort, stop {name}, but only if the followers "
+        "reach each other's RPC port."
     )
 
 
@@ -108,7 +108,8 @@ def lost_quorum_remedy(state: QuorumState) -> Remedy:
     if state.may_be_hidden:
         sentences = [ASK_ELSEWHERE, "Otherwise stop no server that works."]
     if absent:
-        sentences.append(f"Bring back {format_names(state, absent)} (systemctl status nomad).")
+        names = format_names(state, absent)
+        sentences.append(f"Bring back {names}: check Nomad (systemctl status nomad) and the network.")
     stuck = _lost_voters(state, Loss.LAGGING, Loss.HANGING)
     if stuck:
         sentences.append(f"Check the disk (df -h) and the log of {format_names(state, stuck)}.")

@@ -79,8 +79,8 @@ ERRORS: Mapping[TaskError, ErrorRow] = {
     ),
     TaskError.OUT_OF_FILES: ErrorRow(
         "the client had too many open files",
-        "Find out whether Nomad or Docker has reached its limit of open files. Raise that service's LimitNOFILE, and "
-        "restart it.",
+        "Raise the LimitNOFILE of Nomad or Docker, whichever has reached it. Restart that service, which can stop "
+        "containers.",
     ),
     TaskError.CNI_PLUGIN_MISSING: ErrorRow(
         "a CNI plugin was missing", "Install the CNI plugins again in the client's cni_path, by default /opt/cni/bin."

@@ -47,8 +47,8 @@ _INDEX = JobRequest(f"{PATH}?namespace=*&per_page=1", decode_index, Capability.L
 _WHOLE_LIST = f"{PATH}?namespace=*&filter={escape('Dispatched == false')}"
 
 _TOO_LARGE_REMEDY = (
-    "Remove dead jobs (nomad system gc), limit the jobs token's policy to some namespaces, or set --no-poll.jobs. "
-    "Agents are still monitored."
+    "Remove dead jobs, including failed ones (nomad system gc), limit the jobs token's policy to some namespaces, or "
+    "set --no-poll.jobs. Agents are still monitored."
 )
 
 _KINDS = {"service": JobKind.SERVICE, "system": JobKind.SYSTEM, "batch": JobKind.BATCH, "sysbatch": JobKind.BATCH}

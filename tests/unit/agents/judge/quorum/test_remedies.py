@@ -38,8 +38,8 @@ def test_lost_quorum_does_not_ask_to_bring_back_the_survivor() -> None:
     assert verdict.reason is VerdictReason.QUORUM_LOST
     assert str(verdict.remedy) == (
         "First ask on the other servers' machines whether the cluster has a leader (nomad server members). If it has, "
-        "repair only the network. Otherwise stop no server that works. Bring back s1, s2 (systemctl status nomad). Do "
-        f"not restart s3. {LAST_RESORT}"
+        "repair only the network. Otherwise stop no server that works. Bring back s1, s2: check Nomad (systemctl "
+        f"status nomad) and the network. Do not restart s3. {LAST_RESORT}"
     )
 
 
