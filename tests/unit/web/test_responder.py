@@ -166,9 +166,9 @@ def test_every_link_of_the_status_page_works(target: str) -> None:
     assert {"/metrics", "/-/ready", "/reasons", "/runbooks"} <= {path.removesuffix("?agent=a1") for path in paths}
     assert any(path.startswith("/?agent=a1") for path in paths)
     assert {handle(SITE, get(path, accept="text/html"), NOW).status_code for path in paths} <= {200, 503}
-    fragments = {fragment for _, _, fragment in links} - {""}
-    reasons = handle(SITE, get("/reasons", accept="text/html"), NOW).body.decode()
-    assert all(f'id="{fragment}"' in reasons for fragment in fragments)
+    for path, _, fragment in links:
+        if fragment:
+            assert f'id="{fragment}"' in handle(SITE, get(path, accept="text/html"), NOW).body.decode()
 
 
 @pytest.mark.parametrize(
