@@ -63,6 +63,8 @@ class ServicesAPI(JobsAPI):
         found = re.fullmatch(r"/v1/(client/)?allocation/([^/]+)(?(1)/checks)", path)
         if found is None or self._provider is None:
             return super().body(target)
+        if found[1] and found[2] not in self._allocations:
+            return b"{}"  # A deployment has replaced the allocation since the exporter listed it.
         allocation = self._allocations[found[2]]
         if found[1]:
             return encode(check_bodies.nomad_checks(allocation.body, self._clock().wall))
