@@ -274,7 +274,7 @@ TEXTS = {
     "isolated server": {"NomadServersNotConverging": ("knows 2 alive servers", "4648")},
     "overloaded server": {"NomadGossipUnhealthy": ("misses gossip probes", "score is 3, and 0")},
     "server that starts its own cluster": {"NomadTwoLeaders": ("2 servers of default/global", "Stop no server")},
-    "unstable network": {"NomadLeaderFlapping": ("its leader 9 times", "Restart no server")},
+    "unstable network": {"NomadLeaderFlapping": ("its leader 12 times", "Restart no server")},
     "blocked leader": {"NomadLeaderHangs": ("No follower reaches the leader", "4647")},
     "connection limit": {"NomadPollFailing": ("http_max_conns_per_client", "First look:")},
 }
