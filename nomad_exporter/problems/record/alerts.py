@@ -140,9 +140,12 @@ def _without_problem(key: AlertKey, alert: Alert, context: Context) -> Alert | N
     is_job_unread = key.row in JOB_ALERTS and symptom is not None and symptom.kind is Kind.JOB_UNREAD
     if alert.has_begun and (is_job_unread or is_blind(key, context)):
         return alert
-    if key.row.lasts(alert.problem, context):
-        return alert._replace(due_at=context.situation.now.wall, pending_at=None)
-    return None
+    if not key.row.lasts(alert.problem, context):
+        return None
+    now = context.situation.now
+    # A wait that is not over starts again, or a few short elections would count as one long outage.
+    first_seen = alert.first_seen if alert.has_begun else now
+    return alert._replace(first_seen=first_seen, due_at=now.wall, pending_at=None)
 
 
 def _labels_of(key: AlertKey, subject: alert_subjects.Subject, context: Context) -> Labels:

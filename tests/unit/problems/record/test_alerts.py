@@ -84,6 +84,15 @@ def test_alert_lasts_from_the_confirmation_to_the_all_clear():
     assert run.see(HEALTHY, STEP).due == {}
 
 
+def test_new_exporter_does_not_add_up_short_outages():
+    run = Run()
+    for _ in range(5):
+        run.see(TWO_DEAD, STEP).see(HEALTHY, 2 * STEP)
+
+    assert "NomadNoLeader" not in run.due
+    assert "NomadNoLeader" in run.see(TWO_DEAD, Kind.NO_LEADER.value.wait + STEP).due
+
+
 def test_series_of_an_ended_alert_is_zero_for_a_while():
     run = settled().see(ONE_DEAD, REBOOT + STEP)
     [line] = run.due_lines
