@@ -31,7 +31,10 @@ class Options:
     pace: float = 1.0
     """The speed relative to Nomad."""
     interval: float = 5.0
-    """The exporter's poll interval, in seconds. A shorter one shortens the timeout, which a busy machine exceeds."""
+    """The exporter's poll interval, in seconds.
+
+    The timeout of a poll follows from the interval. With a short interval, polls time out on a busy machine.
+    """
     seed: int = 1
     host: str = "127.0.0.1"
     port: int = 14646

@@ -82,6 +82,9 @@ NOT_POLLED_REASONS = (VerdictReason.STARTING, VerdictReason.EXPORTER_STALLED)
 LEADERLESS_REASONS = (VerdictReason.NO_LEADER, VerdictReason.LEADER_UNREACHABLE, VerdictReason.LEADER_CONTACT_LOST)
 """The reasons for which a server that does not reach a leader is not ready."""
 
+REASONS_OF_OUTSIDERS = (*LEADERLESS_REASONS, VerdictReason.NOT_YET_VOTER)
+"""The reasons of a server that does not reach a leader, or has no vote."""
+
 
 @dataclass(frozen=True, slots=True)
 class ReasonRow:

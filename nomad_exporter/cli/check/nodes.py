@@ -1,7 +1,7 @@
 """What a check says about nodes, from the list that discovery has read. It never changes the state of the check.
 
-One list has no times. So a node whose replacement registered before the loss can count as lost here, although a running
-exporter calls it replaced.
+A single read of that list does not show when a node went down. So a node whose replacement registered before the loss
+can count as lost here, although a running exporter calls it replaced.
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from nomad_exporter.agents.judge.reasons import LEADERLESS_REASONS, VerdictReason
+from nomad_exporter.agents.judge.reasons import REASONS_OF_OUTSIDERS, VerdictReason
 from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
 from nomad_exporter.cluster.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING
 from nomad_exporter.nomad.agent import RegionKey
@@ -178,7 +178,7 @@ def can_count_voters(context: Context, region: RegionKey) -> bool:
 
 def lacks_leader_or_vote(problem: Problem, context: Context) -> bool:
     """Return whether a server is not ready because it does not reach the leader, or has no vote."""
-    return not problem.about.is_only_client and problem.reason in (*LEADERLESS_REASONS, VerdictReason.NOT_YET_VOTER)
+    return not problem.about.is_only_client and problem.reason in REASONS_OF_OUTSIDERS
 
 
 def lags(problem: Problem, context: Context) -> bool:

@@ -143,7 +143,7 @@ def _without_problem(key: AlertKey, alert: Alert, context: Context) -> Alert | N
     if not key.row.lasts(alert.problem, context):
         return None
     now = context.situation.now
-    # A wait that is not over starts again, or a few short elections would count as one long outage.
+    # If the alert has not begun, its wait starts again. Without this, short elections would count as one outage.
     first_seen = alert.first_seen if alert.has_begun else now
     return alert._replace(first_seen=first_seen, due_at=now.wall, pending_at=None)
 

@@ -14,7 +14,7 @@ from nomad_exporter.agents.judge.live import may_listen_elsewhere
 from nomad_exporter.agents.judge.quorum.remedies import blocked_leader_remedy, unreachable_remedy
 from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.ready import JOIN_THE_SERVER
-from nomad_exporter.agents.judge.reasons import LEADERLESS_REASONS, Question, VerdictReason
+from nomad_exporter.agents.judge.reasons import REASONS_OF_OUTSIDERS, Question, VerdictReason
 from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.verdict import Verdict
@@ -24,8 +24,6 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import find_own_server
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.situation.cut_off_clients import ServersOf
-
-_REASONS_OF_OUTSIDERS = (*LEADERLESS_REASONS, VerdictReason.NOT_YET_VOTER)
 
 _CHECK_GOSSIP = (
     "Check that the gossip port (4648, TCP and UDP) is open between this server and the others, and that they have "
@@ -47,7 +45,7 @@ def may_be_cut_off(evaluation: Evaluation) -> bool:
     if not server.may_be_server or server.other_agent:
         return False
     ready = evaluation.verdicts.get(Question.READY)
-    return is_unresponsive(server) or (ready is not None and ready.reason in _REASONS_OF_OUTSIDERS)
+    return is_unresponsive(server) or (ready is not None and ready.reason in REASONS_OF_OUTSIDERS)
 
 
 def advise_servers(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from nomad_exporter.agents.judge.reasons import LEADERLESS_REASONS, VerdictReason
+from nomad_exporter.agents.judge.reasons import REASONS_OF_OUTSIDERS, VerdictReason
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.alert_table import ALERTS, OTHER_PROBLEM
@@ -23,11 +23,10 @@ _CHOSEN: Mapping[Kind, str] = {
     Kind.AGENT_NOT_READY: OTHER_PROBLEM.name,
     Kind.AGENT_UNKNOWN: OTHER_PROBLEM.name,
 }
-"""The runbooks of the kinds for which the table of alerts suggests another runbook, or none."""
+"""Exceptions to the rule that a kind gets the runbook of its most specific alert."""
 
 _OF_UNREADY_SERVER: Mapping[str | None, str] = {
-    **dict.fromkeys(LEADERLESS_REASONS, "NomadLeaderContactLost"),
-    VerdictReason.NOT_YET_VOTER: "NomadLeaderContactLost",
+    **dict.fromkeys(REASONS_OF_OUTSIDERS, "NomadLeaderContactLost"),
     VerdictReason.RAFT_APPLY_LAG: "NomadApplyLag",
 }
 
