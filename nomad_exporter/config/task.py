@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -28,7 +29,7 @@ def with_workload_identity(agent: Agent, environment: Mapping[str, str]) -> Agen
         return agent
     # Nomad can replace the token while the task runs, so the file is better than the variable NOMAD_TOKEN.
     token_file = Path(secrets_dir, "nomad_token")
-    if not token_file.is_file():
+    if not os.path.isfile(token_file):
         return agent
     return replace(agent, credentials=replace(agent.credentials, token_file=token_file))
 

@@ -6,6 +6,7 @@ import errno
 import os
 import re
 import socket
+import stat
 from collections.abc import MutableMapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -133,7 +134,7 @@ def _listen_on_unix(path: Path, mode: int) -> socket.socket:
     """Return a Unix socket that listens on ``path``. Replace an old socket there if no process listens on it."""
     if len(os.fsencode(path)) > MAX_PATH:
         raise OSError(errno.ENAMETOOLONG, os.strerror(errno.ENAMETOOLONG))
-    if path.is_symlink() or path.exists():
+    if os.path.lexists(path):
         _require_stale(path)
     # Bind to a temporary name, so that no client connects before the socket has its mode and listens.
     temporary = path.with_name(f".{os.getpid()}")
@@ -152,7 +153,7 @@ def _listen_on_unix(path: Path, mode: int) -> socket.socket:
 
 def _require_stale(path: Path) -> None:
     """Raise OSError unless ``path`` is a socket that a crashed exporter has left behind."""
-    is_socket = path.is_socket() and not path.is_symlink()
+    is_socket = stat.S_ISSOCK(path.lstat().st_mode)
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
         probe.settimeout(1)
         if not is_socket or probe.connect_ex(str(path)) != errno.ECONNREFUSED:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import click
 
+from nomad_exporter.base.paths import is_file
 from nomad_exporter.cli.init.alerts_file import read_changes
 from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.grafana import format_dashboard_provider, format_data_source, link_dashboard
@@ -74,7 +75,7 @@ def require_unchanged_rules(directory: Path) -> None:
 
 def _has_changes(rule_file: Path) -> bool:
     try:
-        return rule_file.is_file() and CHANGED_MARK.encode() in rule_file.read_bytes()
+        return is_file(rule_file) and CHANGED_MARK.encode() in rule_file.read_bytes()
     except OSError as error:
         raise click.ClickException(f"cannot read {rule_file}: {error.strerror}") from None
 

@@ -6,6 +6,7 @@ settings as values, and the content of each file from a Nomad variable.
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -133,7 +134,7 @@ def _list_obstacles(settings: Settings, chosen: Mapping[str, object], raw: RawSe
     for field, value in chosen.items():
         setting = SETTINGS[field]
         name = raw.origin(field) or setting.flag
-        is_one_ca_file = field == "ca_path" and isinstance(value, Path) and value.is_file()
+        is_one_ca_file = field == "ca_path" and isinstance(value, Path) and os.path.isfile(value)
         if setting.is_secret:
             yield setting.variables[0]
         elif field in _UNSUPPORTED and value and not is_one_ca_file:

@@ -12,6 +12,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
+from nomad_exporter.base.paths import is_file
 from nomad_exporter.cli.init.yaml_edit import parse_yaml
 from nomad_exporter.cli.init.yaml_text import parse_edited_yaml
 
@@ -33,7 +34,7 @@ _NAMESPACE_RULE = re.compile(rb"^\s*namespace\b", re.MULTILINE)
 def check_policy(file: Path) -> Iterator[str]:
     """Yield a warning if the policy of the token that clients receive has a rule for a namespace."""
     try:
-        is_unsafe = file.is_file() and bool(_NAMESPACE_RULE.search(file.read_bytes()))
+        is_unsafe = is_file(file) and bool(_NAMESPACE_RULE.search(file.read_bytes()))
     except OSError as error:
         yield f"{file} could not be checked ({error.strerror})."
         return

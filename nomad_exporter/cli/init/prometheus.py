@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
@@ -80,7 +81,7 @@ def _agents_config(job: ScrapeJob, endpoint: Endpoint) -> dict[str, Any]:
 
 def _tls_config(tls: Tls) -> dict[str, Any]:
     ca_file = tls.ca_file
-    if ca_file is None and tls.ca_path and tls.ca_path.is_file():
+    if ca_file is None and tls.ca_path and os.path.isfile(tls.ca_path):
         ca_file = tls.ca_path
     paths = {"ca_file": ca_file, "cert_file": tls.cert_file, "key_file": tls.key_file}
     # Symbolic links are not resolved, because renewing a certificate often changes where a link points.

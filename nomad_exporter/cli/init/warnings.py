@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
@@ -80,7 +81,7 @@ def _about_regions(cluster: Cluster) -> Iterator[str]:
 
 def _about_ca_directories(clusters: Sequence[Cluster]) -> Iterator[str]:
     settings = [agent.tls for cluster in clusters for agent in cluster.agents if may_have_tls(agent)]
-    if any(tls.ca_path and not tls.ca_file and tls.ca_path.is_dir() for tls in settings):
+    if any(tls.ca_path and not tls.ca_file and os.path.isdir(tls.ca_path) for tls in settings):
         yield (
             "Prometheus cannot read a directory of CA certificates. "
             f"Add ca_file to each tls_config in {PROMETHEUS_CONFIG}, or the scrapes of the agents will fail."

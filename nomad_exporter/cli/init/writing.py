@@ -56,7 +56,7 @@ def _write(path: Path, content: bytes, *, can_replace: bool) -> Outcome:
 
 
 def _has_content(path: Path, content: bytes) -> bool:
-    return path.is_file() and path.stat().st_size == len(content) and path.read_bytes() == content
+    return os.path.isfile(path) and path.stat().st_size == len(content) and path.read_bytes() == content
 
 
 def _write_atomically(path: Path, content: bytes) -> None:
@@ -66,6 +66,6 @@ def _write_atomically(path: Path, content: bytes) -> None:
     with TemporaryDirectory(prefix=".", dir=path.parent) as temporary:
         draft = Path(temporary, "draft")
         draft.write_bytes(content)
-        if path.is_file():
+        if os.path.isfile(path):
             shutil.copymode(path, draft)
         draft.replace(path)

@@ -11,6 +11,7 @@ from pathlib import Path
 from nomad_exporter.base.certificates import Chain, read_chain
 from nomad_exporter.base.credential_files import CredentialError, load_ca_file, load_key_pair
 from nomad_exporter.base.fingerprints import Fingerprint, fingerprint
+from nomad_exporter.base.paths import is_file, list_files_below
 from nomad_exporter.nomad.agent import Tls
 
 
@@ -83,13 +84,9 @@ def _files_below(directory: Path) -> list[Path]:
     Like the command ``nomad``, accept the path of one file in place of a directory.
     """
     try:
-        if directory.is_file():
+        if is_file(directory):
             return [directory]
-        files = sorted(path for path in directory.rglob("*") if path.is_file())  # Recursively, as Nomad does.
-        if not files and directory.is_dir():
-            # Since Python 3.14, is_file returns False if permission is denied. Let lstat raise the real error.
-            for path in directory.iterdir():
-                path.lstat()
+        files = list_files_below(directory)  # Recursively, as Nomad does.
     except OSError as error:
         raise CredentialError(directory, f"{error.strerror}", "ca_path") from None
     if not files:

@@ -1,4 +1,4 @@
-"""What ``init --update`` says about a kept ``alertmanager.yml``."""
+"""What ``init --update`` says about a kept ``alertmanager.yml`` or policy."""
 
 import re
 from pathlib import Path
@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from nomad_exporter.cli.init.outdated import check_alertmanager
+from nomad_exporter.cli.init.outdated import check_alertmanager, check_policy
+from tests.support.permissions import denied
 
 ROOT = Path(__file__).parents[3]
 SHIPPED = (ROOT / "prometheus/alertmanager.yml").read_text()
@@ -83,3 +84,12 @@ def test_broken_file_has_a_warning_that_does_not_quote_it(check, text):
 
     assert warnings
     assert "secret" not in "".join(warnings)
+
+
+def test_policy_in_a_forbidden_directory_does_not_pass_as_safe(tmp_path):
+    (tmp_path / "nomad").mkdir()
+
+    with denied(tmp_path, "nomad"):
+        warnings = list(check_policy(Path("nomad/policy.hcl")))
+
+    assert warnings == ["nomad/policy.hcl could not be checked (Permission denied)."]

@@ -1,4 +1,4 @@
-"""The name of the agent that runs the Nomad task of the exporter."""
+"""The name and the token of the agent that runs the Nomad task of the exporter."""
 
 from __future__ import annotations
 
@@ -8,6 +8,9 @@ from nomad_exporter.config.load import load_config
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.config.settings import SETTINGS, TASK_ADDRESS
+from nomad_exporter.config.task import with_workload_identity
+from nomad_exporter.nomad.agent import Address, Agent
+from tests.support.permissions import denied
 from tests.support.settings import DEFAULTS
 
 
@@ -32,3 +35,12 @@ def test_unusable_name_leads_to_host_name_and_a_warning(reported: str) -> None:
 
     assert [agent.name for agent in config.agents] == ["host-1"]
     assert [warning for warning in config.warnings if "did not report its node name" in warning]
+
+
+def test_forbidden_secrets_directory_leaves_the_credentials_alone(tmp_path) -> None:
+    (tmp_path / "secrets").mkdir()
+    (tmp_path / "secrets/nomad_token").touch()
+    agent = Agent("c1", Address("unix", path="/api.sock"))
+
+    with denied(tmp_path, "secrets"):
+        assert with_workload_identity(agent, {"NOMAD_SECRETS_DIR": "secrets"}) == agent

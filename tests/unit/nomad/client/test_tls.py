@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import ssl
 from datetime import UTC, datetime
 from pathlib import Path
@@ -16,6 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from nomad_exporter.base.credential_files import CredentialError, as_file
 from nomad_exporter.nomad.agent import Tls
 from nomad_exporter.nomad.client.tls import context, load_trust
+from tests.support.permissions import denied
 from tests.support.sentences import ENCRYPTED_KEY, NO_CA_IN_DIRECTORY, NOT_A_CA, OTHER_KEY, missing_file
 from tests.support.transports import ServerContext
 
@@ -185,7 +185,7 @@ def test_error_does_not_quote_path_of_missing_ca_directory(tmp_path: Path) -> No
     with pytest.raises(CredentialError) as caught:
         context(Tls(ca_path=tmp_path / "missing"))
 
-    assert str(caught.value) == f"must be the path of a directory with CA certificates ({NO_CA_IN_DIRECTORY})"
+    assert str(caught.value) == "must be the path of a directory with CA certificates (No such file or directory)"
 
 
 @pytest.mark.parametrize(("missing", "content"), [(0, "the certificate"), (1, "the private key")])
@@ -303,19 +303,13 @@ def test_expiry_is_none_without_client_certificate() -> None:
     assert load_trust(Tls(skip_verify=True)).own == ()
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can switch to a user without permission")
-def test_error_names_ca_directory_without_permission(tmp_path_factory: pytest.TempPathFactory) -> None:
-    directory = tmp_path_factory.getbasetemp().parent.parent / "unsearchable-cas"
-    directory.mkdir(exist_ok=True)
-    (directory / "ca.pem").write_text("")
-    directory.chmod(0o644)
-    os.seteuid(65534)
-    try:
-        with pytest.raises(CredentialError, match="Permission denied"):
-            context(Tls(ca_path=directory))
-    finally:
-        os.seteuid(0)
-        shutil.rmtree(directory)
+@pytest.mark.parametrize("forbidden", ["tls", "tls/cas"])
+def test_error_names_ca_directory_without_permission(tmp_path: Path, forbidden: str) -> None:
+    (tmp_path / "tls/cas").mkdir(parents=True)
+    (tmp_path / "tls/cas/ca.pem").touch()
+
+    with denied(tmp_path, forbidden, 0o444), pytest.raises(CredentialError, match="Permission denied"):
+        context(Tls(ca_path=Path("tls/cas")))
 
 
 def test_text_becomes_a_file_in_a_python_without_memfd(monkeypatch):

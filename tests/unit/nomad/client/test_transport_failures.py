@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import errno
-import os
 import socket
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +22,7 @@ from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, AgentSource, Reply, Source
 from tests.support.agents import RecordedAgent, Script, answer, free_port, full_listen_queue, scripted, sending
+from tests.support.permissions import denied
 from tests.support.sentences import (
     EXCESSIVE_OVERHEAD,
     NO_CA_IN_DIRECTORY,
@@ -68,27 +68,13 @@ def test_missing_socket_is_refused(tmp_path: Path) -> None:
     assert failure == Failure(FailureReason.REFUSED, "no such socket")
 
 
-@pytest.fixture
-def ordinary_user() -> Iterator[None]:
-    """Switch from root, who can open every socket, to another user."""
-    root = os.geteuid() == 0
-    if root:
-        os.seteuid(65534)
-    yield
-    if root:
-        os.seteuid(0)
-
-
-def test_socket_without_permission_is_a_credentials_failure(
-    tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest
-) -> None:
-    path = tmp_path_factory.mktemp("u") / "api.sock"
+def test_socket_without_permission_is_a_credentials_failure(tmp_path_factory: pytest.TempPathFactory) -> None:
+    directory = tmp_path_factory.mktemp("u")
     with socket.socket(socket.AF_UNIX) as listener:
-        listener.bind(str(path))
+        listener.bind(str(directory / "api.sock"))
         listener.listen()
-        path.chmod(0)
-        request.getfixturevalue("ordinary_user")
-        failure = send_request(Address("unix", path=str(path)))
+        with denied(directory, "api.sock"):
+            failure = send_request(Address("unix", path="api.sock"))
 
     assert failure == Failure(FailureReason.CREDENTIALS, "permission denied (socket permissions or firewall)")
 
