@@ -87,6 +87,9 @@ def simulate(peer: Peer, monkeypatch: pytest.MonkeyPatch) -> FakeClock:
         def getpeercert(self, binary_form: bool) -> None:
             """Return no certificate."""
 
+        def get_verified_chain(self) -> list[bytes]:
+            return []
+
     def shake_hands(_: ssl.SSLContext, sock: socket.socket, **unused: object) -> socket.socket:
         wait(sock, peer.handshake)
         return sock
