@@ -67,13 +67,13 @@ _VERIFY_MISTAKES: Mapping[int | None, Mistake] = {
 }
 """The mistake behind each of OpenSSL's verification results, whose names begin with X509_V_ERR_."""
 
-_CLIENT_EXPIRED = "SSLV3_ALERT_CERTIFICATE_EXPIRED"
+_CLIENT_EXPIRED = "TLS_ALERT_CERTIFICATE_EXPIRED"
 """OpenSSL's reason code for the alert with which the agent rejects an expired client certificate."""
 
 _TLS_DETAILS = {
     "WRONG_VERSION_NUMBER": "agent speaks plain HTTP, but its address starts with https://",
     "TLSV13_ALERT_CERTIFICATE_REQUIRED": "agent requires a client certificate",
-    "SSLV3_ALERT_BAD_CERTIFICATE": "agent rejected the client certificate, or requires one",
+    "TLS_ALERT_BAD_CERTIFICATE": "agent rejected the client certificate, or requires one",
     "TLSV1_ALERT_UNKNOWN_CA": "agent does not trust the CA of the client certificate",
     _CLIENT_EXPIRED: "client certificate has expired",
     "TLSV1_ALERT_PROTOCOL_VERSION": "agent does not support TLS 1.2 or later",
@@ -84,7 +84,7 @@ _TLS_DETAILS = {
 _TLS_MISTAKES = {
     "WRONG_VERSION_NUMBER": Mistake.NEEDS_HTTP,
     "TLSV13_ALERT_CERTIFICATE_REQUIRED": Mistake.NO_CLIENT_CERTIFICATE,
-    "SSLV3_ALERT_BAD_CERTIFICATE": Mistake.WRONG_CLIENT_CERTIFICATE,
+    "TLS_ALERT_BAD_CERTIFICATE": Mistake.WRONG_CLIENT_CERTIFICATE,
     "TLSV1_ALERT_UNKNOWN_CA": Mistake.WRONG_CLIENT_CERTIFICATE,
 }
 """The mistake behind each of OpenSSL's reason codes."""
@@ -145,7 +145,7 @@ def _listed_failure(error: BaseException, seconds: float) -> Failure | None:
 
 
 def _build_failure(error: BaseException, reason: FailureReason, template: str, seconds: float) -> Failure:
-    tls_reason = str(getattr(error, "reason", None))
+    tls_reason = _tls_reason(error)
     verify_code = getattr(error, "verify_code", None)
     detail = template.format(
         error=error,
@@ -166,6 +166,11 @@ def _build_failure(error: BaseException, reason: FailureReason, template: str, s
     if verify_code == _AGENT_EXPIRED:
         return Failure(FailureReason.CERTIFICATE_EXPIRED, detail)
     return Failure(reason, detail, mistake=_VERIFY_MISTAKES.get(verify_code) or _TLS_MISTAKES.get(tls_reason))
+
+
+def _tls_reason(error: BaseException) -> str:
+    """Return the reason code of a TLS error as OpenSSL 4 names it. Older versions call some alerts those of SSLv3."""
+    return str(getattr(error, "reason", None)).replace("SSLV3_ALERT_", "TLS_ALERT_")
 
 
 def _credential_failure(error: CredentialError) -> Failure:

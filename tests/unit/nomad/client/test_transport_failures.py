@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import socket
+import ssl
 import threading
 from collections.abc import Callable
 from pathlib import Path
@@ -20,6 +21,7 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.tls import Trust
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.mistakes import Mistake
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, AgentSource, Reply, Source
 from tests.support.agents import RecordedAgent, Script, answer, free_port, full_listen_queue, scripted, sending
 from tests.support.permissions import denied
@@ -289,6 +291,24 @@ def test_ca_directory_without_ca_is_a_credentials_failure(tmp_path: Path) -> Non
     failure = send_request(Address("https", LOOPBACK, free_port()), tls=Tls(ca_path=tmp_path))
 
     assert failure == unusable(tmp_path, NO_CA_IN_DIRECTORY)
+
+
+@pytest.mark.parametrize("prefix", ["SSLV3", "TLS"], ids=["OpenSSL 3", "OpenSSL 4"])
+@pytest.mark.parametrize(
+    ("alert", "reason", "mistake"),
+    [
+        ("CERTIFICATE_EXPIRED", FailureReason.CERTIFICATE_EXPIRED, None),
+        ("BAD_CERTIFICATE", FailureReason.TLS, Mistake.WRONG_CLIENT_CERTIFICATE),
+    ],
+)
+def test_alert_is_known_by_both_of_its_names(prefix, alert, reason, mistake) -> None:
+    error = ssl.SSLError()
+    error.reason = f"{prefix}_ALERT_{alert}"
+
+    failure = classify(error, 4.0)
+
+    assert (failure.reason, failure.mistake) == (reason, mistake)
+    assert "client certificate" in failure.detail
 
 
 def test_unknown_exception_is_internal_and_not_quoted() -> None:
