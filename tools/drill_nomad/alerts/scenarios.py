@@ -123,7 +123,9 @@ JOBS = Scenario(
             ),
         ),
         _of_job(
-            "variable-missing", "task app's template on shared waits", repair=(change_variable, submit(_NEEDS_VARIABLE))
+            "variable-missing",
+            "task app's template or secret on shared waits",
+            repair=(change_variable, submit(_NEEDS_VARIABLE)),
         ),
         _of_job("prestart-hangs", "migrate", within=SLOW_OR_STUCK_SECONDS),
         _of_job("volume-missing", "provide the volumes"),

@@ -95,14 +95,15 @@ CAUSES: Mapping[Cause, CauseRow] = {
         "{task} on {node} got no token from Vault",
         "Check that the client can reach Vault, and that the role or the policies of the task exist there.",
     ),
+    # Nomad reads a secret block from Vault or from a variable through a template, so their events look the same.
     Cause.TEMPLATE_ERROR: CauseRow(
-        "a template of {task} failed on {node}",
-        "Correct the template, or let the task read what the template needs. The events of the allocation have the "
-        "error.",
+        "a template or secret of {task} failed on {node}",
+        "Correct the template or the secret block, or let the task read what it needs. The events of the allocation "
+        "have the error.",
     ),
     Cause.TEMPLATE_WAITING: CauseRow(
-        "{task}'s template on {node} waits for {detail}",
-        "Create what the template waits for, or let the task read it. The events of the allocation name it.",
+        "{task}'s template or secret on {node} waits for {detail}",
+        "Create what the task waits for, or let the task read it. The events of the allocation name it.",
     ),
     Cause.PRESTART_WAITING: CauseRow(
         "the prestart {task} on {node} has not ended",

@@ -56,7 +56,7 @@ ERRORS: Mapping[TaskError, ErrorRow] = {
         "certificate.",
     ),
     TaskError.SECRET_MISSING: ErrorRow(
-        "the secret did not exist in Vault", "Create the secret in Vault, or correct its path in the template."
+        "the secret did not exist in Vault", "Create the secret in Vault, or correct its path in the job."
     ),
     TaskError.ROLE_MISSING: ErrorRow(
         "its role did not exist in Vault", "Create the role in Vault, or correct the role in the task's vault block."

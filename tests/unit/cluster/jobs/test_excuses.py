@@ -85,6 +85,7 @@ def test_exit_with_0_is_a_failure_unless_the_task_has_worked(server, events, sta
         ([event("Started", 0), event("Task hook failed", 1), event("Terminated", 9, ExitCode=3)], "exited"),
         ([event("Task hook failed", 1)], "setup"),
         ([event("Task hook failed", 1, DisplayMessage="template: failed to read template")], "template_error"),
+        ([event("Task hook failed", 1, DisplayMessage='secrets: provider "store" for secret "s"')], "template_error"),
     ],
 )
 def test_failed_hook_is_the_cause_only_if_it_has_prevented_the_start(server, events, cause):

@@ -146,6 +146,7 @@ _SIGNS = (
     _Sign("Killing", "Vault", Cause.VAULT),
     _Sign("Setup Failure", "", Cause.SETUP),
     _Sign("Task hook failed", "template:", Cause.TEMPLATE_ERROR),
+    _Sign("Task hook failed", "secrets:", Cause.TEMPLATE_ERROR),
     _Sign("Task hook failed", "", Cause.SETUP),
 )
 """The first sign that matches names the cause. A sign outranks the task's exit code, which may be only its effect."""
