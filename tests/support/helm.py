@@ -38,11 +38,27 @@ def template(
     return helm(program, "template", release, CHART, *arguments, values=values)
 
 
-def render(values: Mapping[str, Any], release: str = "nomad-exporter") -> dict[str, Manifest]:
-    """Return the manifests of the chart by kind, the Pod of its test included."""
+def render(values: Mapping[str, Any], release: str = "nomad-exporter") -> dict[str, Any]:
+    """Return the manifests of the chart by kind, the Pod of its test included.
+
+    The keys ``dashboards`` and ``scrape configs`` each have a list of manifests.
+    """
     rendered = template("helm4", values, release=release)
     assert rendered.returncode == 0, rendered.stderr
-    return {manifest["kind"]: manifest for manifest in manifests(rendered.stdout)}
+    found: dict[str, Any] = {"dashboards": [], "scrape configs": []}
+    for manifest in manifests(rendered.stdout):
+        if is_dashboard(manifest):
+            found["dashboards"].append(manifest)
+        elif manifest["kind"] == "ScrapeConfig":
+            found["scrape configs"].append(manifest)
+        else:
+            found[manifest["kind"]] = manifest
+    return found
+
+
+def is_dashboard(manifest: Manifest) -> bool:
+    """Return whether a manifest is the ConfigMap of a dashboard."""
+    return any(name.endswith(".json") for name in manifest.get("data", ()))
 
 
 def manifests(text: str) -> list[Manifest]:
@@ -52,10 +68,7 @@ def manifests(text: str) -> list[Manifest]:
 
 def validate(manifest: Manifest, kubernetes: str) -> None:
     """Raise an exception unless ``manifest`` is valid for this version of Kubernetes, without any unknown field."""
-    if manifest["kind"] == "List":
-        for item in manifest["items"]:
-            validate(item, kubernetes)
-    elif manifest["apiVersion"].startswith("monitoring.coreos.com/"):
+    if manifest["apiVersion"].startswith("monitoring.coreos.com/"):
         validator = require_module("jsonschema").Draft202012Validator(_schema(manifest["kind"]))
         validator.validate(manifest)
     else:

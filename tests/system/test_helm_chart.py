@@ -116,8 +116,13 @@ each_helm = pytest.mark.parametrize("program", VERSIONS)
 
 
 @each_helm
-def test_lint_is_clean(program: str) -> None:
-    linted = helm(program, "lint", "--strict", CHART)
+@pytest.mark.parametrize(
+    "values",
+    [{}, {**EVERYTHING, **INGRESS_OF_README}, MATRIX["PodMonitor"]],
+    ids=["defaults", "all objects but the PodMonitor", "PodMonitor"],
+)
+def test_lint_is_clean(program: str, values: dict[str, Any]) -> None:
+    linted = helm(program, "lint", "--strict", CHART, values=values)
 
     assert linted.returncode == 0, linted.stdout
 
@@ -136,12 +141,13 @@ def test_manifests_are_valid(values: dict[str, Any]) -> None:
 
 @pytest.mark.parametrize("release", ODD_NAMES)
 def test_odd_release_name_works(release: str) -> None:
-    found = render(EVERYTHING, release=release)
+    found = manifests(template("helm4", EVERYTHING, release=release).stdout)
 
-    for manifest in found.values():
+    for manifest in found:
         validate(manifest, KUBERNETES[0])
-    assert re.fullmatch(r"[a-z]([-a-z0-9]{0,61}[a-z0-9])?", found["Service"]["metadata"]["name"])
-    assert found["Service"]["spec"]["selector"]["app.kubernetes.io/instance"] == release
+    [service] = [manifest for manifest in found if manifest["kind"] == "Service"]
+    assert re.fullmatch(r"[a-z]([-a-z0-9]{0,61}[a-z0-9])?", service["metadata"]["name"])
+    assert service["spec"]["selector"]["app.kubernetes.io/instance"] == release
 
 
 @pytest.mark.parametrize("values", [FLEET, EVERYTHING], ids=["fleet", "everything"])
@@ -229,7 +235,7 @@ def test_paths_follow_the_web_settings(arguments: list[str], env: list[Any], pre
     paths = [container[f"{name}Probe"]["httpGet"]["path"] for name in ("startup", "liveness", "readiness")]
     assert paths == [f"{prefix}/-/healthy", f"{prefix}/-/healthy", f"{prefix}/-/ready"]
     assert found["ServiceMonitor"]["spec"]["endpoints"][0].get("path") == metrics
-    assert found["List"]["items"][0]["spec"]["httpSDConfigs"][0]["url"].endswith(f":9441{prefix}/sd?role=server")
+    assert found["scrape configs"][0]["spec"]["httpSDConfigs"][0]["url"].endswith(f":9441{prefix}/sd?role=server")
     assert found["Ingress"]["spec"]["rules"][0]["http"]["paths"][0]["path"] == (prefix or "/")
 
 
@@ -388,7 +394,7 @@ def test_current_names_of_a_monitor_take_precedence() -> None:
 
 def test_rules_and_dashboards_are_those_of_the_project() -> None:
     found = render(EVERYTHING)
-    boards = found.get("ConfigMapList", {"items": []})["items"]
+    boards = found["dashboards"]
 
     assert found["PrometheusRule"]["spec"] == {"groups": load_groups()}
     assert {name: json.loads(text) for board in boards for name, text in board["data"].items()} == {
@@ -401,13 +407,23 @@ def test_rules_and_dashboards_are_those_of_the_project() -> None:
 def test_each_role_of_each_region_is_scraped_with_the_name_in_its_certificate():
     found = render(EVERYTHING)
     service = "http://{name}.{namespace}.svc:9441".format(**found["Service"]["metadata"])
-    specs = [item["spec"] for item in found["List"]["items"]]
+    specs = [item["spec"] for item in found["scrape configs"]]
 
     assert [(each["httpSDConfigs"], each["relabelings"][0]["regex"], each["tlsConfig"]) for each in specs] == [
         ([{"url": f"{service}/sd?role={role}"}], region, {"serverName": f"{role}.{region}.nomad"})
         for region in ("eu", "US_1")
         for role in ("server", "client")
     ]
+
+
+def test_relabelings_name_the_action_that_the_operator_would_fill_in():
+    fields = {"relabelings": [{"targetLabel": "a"}], "metricRelabelings": [{"action": "drop"}, {"targetLabel": "b"}]}
+    values = {"scrapeConfig": {"enabled": True, "spec": fields}, "podMonitor": {"enabled": True, "endpoint": fields}}
+    found = render({**FLEET, **values})
+
+    for scrape in (found["scrape configs"][0]["spec"], found["PodMonitor"]["spec"]["podMetricsEndpoints"][0]):
+        assert {step["action"] for step in scrape["relabelings"]} == {"replace"}
+        assert [step["action"] for step in scrape["metricRelabelings"]] == ["drop", "replace"]
 
 
 def test_token_for_all_agents_is_refused():
@@ -422,7 +438,7 @@ def test_empty_token_replaces_that_of_the_scrape_class() -> None:
     authorization = {"credentials": {"name": secret["metadata"]["name"], "key": "token"}}
 
     assert secret["data"] == {"token": ""}
-    assert [item["spec"]["authorization"] for item in found["List"]["items"]] == [authorization] * 4
+    assert [item["spec"]["authorization"] for item in found["scrape configs"]] == [authorization] * 4
     assert "Secret" not in render(FLEET)
 
 
@@ -489,7 +505,7 @@ def test_alerts_and_dashboards_link_to_the_ingress() -> None:
             assert link.endswith(runbooks + "#NomadExporterDown{{ else }}{{ $externalURL }}/targets{{ end }}")
         else:
             assert link == f"{runbooks}#{name}"
-    assert found["ConfigMapList"] == render({**EVERYTHING, "prometheusRule": {"runbooks": runbooks}})["ConfigMapList"]
+    assert found["dashboards"] == render({**EVERYTHING, "prometheusRule": {"runbooks": runbooks}})["dashboards"]
 
 
 @pytest.mark.parametrize(
@@ -632,7 +648,7 @@ def test_init_writes_the_same_rules_and_dashboards(settings: dict[str, Any], fla
     files = [tmp_path / "prometheus" / file.name for file in FILES]
     groups = load_groups(files)
     assert groups == found["PrometheusRule"]["spec"]["groups"]
-    boards = {name: text for board in found["ConfigMapList"]["items"] for name, text in board["data"].items()}
+    boards = {name: text for board in found["dashboards"] for name, text in board["data"].items()}
     for name, text in boards.items():
         assert json.loads((tmp_path / "grafana/dashboards" / name).read_text()) == json.loads(text)
     command = [require_tool("promtool"), "check", "rules", "--lint-fatal", *files]

@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from tests.support.exporter import run
-from tests.support.helm import CHART, ROOT, Manifest, helm, manifests, validate
+from tests.support.helm import CHART, ROOT, Manifest, helm, is_dashboard, manifests, validate
 
 pytestmark = pytest.mark.slow
 
@@ -48,7 +48,7 @@ def of_kind(found: list[Manifest], *kinds: str) -> list[Manifest]:
 
 
 def config_files(found: list[Manifest]) -> list[str]:
-    return [manifest["data"]["nomad-exporter.yml"] for manifest in of_kind(found, "ConfigMap")]
+    return [each["data"]["nomad-exporter.yml"] for each in of_kind(found, "ConfigMap") if not is_dashboard(each)]
 
 
 def test_each_client_and_the_jobs_have_one_exporter(found: list[Manifest]) -> None:
@@ -73,27 +73,26 @@ def test_exporters_have_the_same_label_job(found: list[Manifest]) -> None:
     monitors = of_kind(found, *ENDPOINTS)
     relabelings = [monitor["spec"][ENDPOINTS[monitor["kind"]]][0]["relabelings"] for monitor in monitors]
 
-    assert relabelings == [[{"targetLabel": "job", "replacement": "nomad-exporter"}]] * 2
+    assert relabelings == [[{"targetLabel": "job", "replacement": "nomad-exporter", "action": "replace"}]] * 2
     for monitor in monitors:
         validate(monitor, "1.27")
 
 
 def test_rules_and_dashboards_are_installed_once(found: list[Manifest]) -> None:
     assert len(of_kind(found, "PrometheusRule")) == 1
-    assert len(of_kind(found, "ConfigMapList")) == 1
+    assert sum(map(is_dashboard, found)) == len(list(ROOT.glob("grafana/*.json")))
 
 
 def test_telemetry_of_each_agent_is_scraped_once(found: list[Manifest]) -> None:
     scraped = []
-    for configs in of_kind(found, "List"):
-        validate(configs, "1.27")
-        for config in configs["items"]:
-            [discovery] = config["spec"]["httpSDConfigs"]
-            role = discovery["url"].rpartition("=")[2]
-            filters = [step for step in config["spec"]["relabelings"] if step.get("action") == "keep"]
-            assert all(step["sourceLabels"] == ["__meta_nomad_role"] for step in filters)
-            if all(re.fullmatch(step["regex"], role) for step in filters):
-                scraped.append(discovery["url"])
+    for config in of_kind(found, "ScrapeConfig"):
+        validate(config, "1.27")
+        [discovery] = config["spec"]["httpSDConfigs"]
+        role = discovery["url"].rpartition("=")[2]
+        filters = [step for step in config["spec"]["relabelings"] if step.get("action") == "keep"]
+        assert all(step["sourceLabels"] == ["__meta_nomad_role"] for step in filters)
+        if all(re.fullmatch(step["regex"], role) for step in filters):
+            scraped.append(discovery["url"])
 
     assert sorted(scraped) == [
         "http://nomad-exporter-2.default.svc:9441/sd?role=client",

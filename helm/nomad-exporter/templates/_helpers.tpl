@@ -47,6 +47,18 @@ labels:
   {{- end }}
 {{- end }}
 
+{{/*
+The fields of an endpoint or a ScrapeConfig as JSON, with an action in each relabeling.
+The operator's CRDs would fill in that default, and Argo CD with server-side apply would then always see a difference.
+*/}}
+{{- define "nomad-exporter.withActions" -}}
+{{- $fields := deepCopy . }}
+{{- range $relabeling := concat ($fields.relabelings | default list) ($fields.metricRelabelings | default list) }}
+  {{- $_ := set $relabeling "action" ($relabeling.action | default "replace") }}
+{{- end }}
+{{- toJson $fields }}
+{{- end }}
+
 {{- define "nomad-exporter.image" -}}
 {{- $image := .Values.image }}
 {{- if $image.digest }}

@@ -7,7 +7,7 @@
 {{- with index $monitor 0 }}
 {{- if .enabled }}
 {{- $labels := include "nomad-exporter.additionalLabels" . | fromJson }}
-{{- $endpoint := deepCopy (.endpoint | default dict) }}
+{{- $endpoint := include "nomad-exporter.withActions" (.endpoint | default dict) | fromJson }}
 {{- $metricsPath := (include "nomad-exporter.web" $ | fromJson).metricsPath }}
 {{- if ne $metricsPath "/metrics" }}
   {{- $_ := set $endpoint "path" ($endpoint.path | default $metricsPath) }}
