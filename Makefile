@@ -88,7 +88,6 @@ pythons:
 VERSIONS := lowest allowed newest
 libraries:
 	@failed=; for versions in $(VERSIONS); do \
-		echo "Testing the $$versions versions"; \
 		$(PYTHON) -m tools.libraries $$versions build/libraries $(ARGS) || failed="$$failed $$versions"; \
 	done; \
 	[ -z "$$failed" ] || { echo "Failed with these versions:$$failed"; exit 1; }

@@ -17,9 +17,10 @@ install_packages() {
 
 durations=()
 
-# Run a command, and record its duration. If the command fails, the script ends with its exit code.
+# Announce a command, run it, and record its duration. If the command fails, the script ends with its exit code.
 step() {
   local began=$SECONDS
+  printf '\n[%d:%02d] %s\n' $((began / 60)) $((began % 60)) "$*"
   "$@"
   durations+=("$(printf '%7d  %s' $((SECONDS - began)) "$*")")
 }

@@ -20,6 +20,7 @@ from tests.support.exporter import running
 from tests.support.framing import odd_request, odd_response, request_outcome, response_outcome
 from tests.support.fuzzing import STATUSES, bodies, mutated, outcome
 from tools.catalogue import ONE_ENDPOINT_SOURCES
+from tools.progress import announce
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +81,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1)
     arguments = parser.parse_args()
     tally: Counter[str] = Counter()
+    announce(f"trying random inputs for {arguments.seconds:g} seconds")
     with running("--nomad.address", "http://127.0.0.1:1") as exporter:
         url = urlsplit(exporter.url)
         fuzzers = (fuzz_body, fuzz_response, fuzz_request((str(url.hostname), url.port or 0)))

@@ -20,6 +20,8 @@ import venv
 from collections.abc import Iterable
 from pathlib import Path
 
+from tools.progress import announce
+
 ROOT = Path(__file__).parent.parent
 
 CHOICES = ("lowest", "allowed", "newest")
@@ -128,7 +130,9 @@ def main() -> int:
     parser.add_argument("pytest_arguments", nargs=argparse.REMAINDER)
     arguments = parser.parse_args()
 
+    announce(f"installing the {arguments.choice} versions")
     python = _install(arguments.folder.resolve() / arguments.choice, arguments.choice)
+    announce(f"testing the {arguments.choice} versions")
     # One process, because some of the tests measure timeouts.
     command = [str(python), "-m", "pytest", "--quiet", *TESTS, *arguments.pytest_arguments]
     exit_code = subprocess.run(command, cwd=ROOT, check=False).returncode

@@ -23,6 +23,7 @@ from tests.simulation.paging.generate import generate as generate_about_alerts
 from tests.simulation.paging.play import PagingPlay
 from tests.simulation.play import Play
 from tests.simulation.shrink import shrink
+from tools.progress import announce
 
 _EXPORTER_LOG = logging.getLogger("nomad_exporter")
 
@@ -94,7 +95,11 @@ def search(first: int, minutes: float, max_failures: int, kind: Kind = ABOUT_AGE
     seconds = 0.0
     failures = 0
     recoveries = 0
+    next_announcement = began
     while time.monotonic() - began < minutes * 60 and failures < max_failures:
+        if time.monotonic() >= next_announcement:
+            announce(f"searching for {minutes:g} minutes in all, now at history {number}")
+            next_announcement = time.monotonic() + 60
         outcome = kind.play(kind.generate(number)).run()
         seconds += outcome.seconds
         recoveries += outcome.has_recovered
@@ -128,6 +133,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     _EXPORTER_LOG.addHandler(logging.NullHandler())
     if options.replay is None:
         return 1 if search(options.seed, options.minutes, options.max_failures, kind) else 0
+    announce(f"shrinking history {options.replay}")
     history = shrunk(kind.generate(options.replay), kind)
     print(history)
     narrate(history, kind)

@@ -26,6 +26,7 @@ from tests.support.demo import running_demo
 from tests.support.exporter import Exporter, running
 from tests.support.waiting import eventually
 from tools.churn import Churn, Condition
+from tools.progress import announce
 from tools.visits import browse, visit
 
 STEP_SECONDS = 3.0
@@ -249,6 +250,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1)
     arguments = parser.parse_args()
     size: int = arguments.agents
+    announce(f"starting {size} simulated agents, which are then polled for {arguments.minutes:g} minutes")
     with tempfile.TemporaryDirectory() as folder, running_demo("--exporter=false", *demo_arguments(size)) as demo:
         file = Path(folder) / "fleet.yml"
         churn = Churn(demo, size, Random(arguments.seed), file)  # noqa: S311  # reproducible, not secret

@@ -14,6 +14,7 @@ from tempfile import TemporaryDirectory
 
 from tests.simulation.fleet.plan import HOUR, Action, spot_day
 from tests.simulation.fleet.play import COARSE_POLLS, play
+from tools.progress import announce
 from tools.rules import FILES
 
 
@@ -31,6 +32,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
     plan = spot_day(options.seed, size=options.clients, seconds=options.hours * HOUR)
     polls = {} if options.default_polls else COARSE_POLLS
+    announce(f"playing {options.hours:g} simulated hours of {options.clients} clients")
     with TemporaryDirectory() as folder:
         outcome = play(plan, [file.read_text() for file in FILES], Path(folder), polls)
     events = ", ".join(f"{action}: {plan.count(action)}" for action in Action)

@@ -11,7 +11,7 @@ import shutil
 import tempfile
 import time
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
@@ -35,6 +35,7 @@ from tools.bench.builds import Build, Figures, Rows, in_turn
 from tools.bench.job_cost import Load
 from tools.bench.polling import measure_fleet
 from tools.bench.rest import measure_rest
+from tools.progress import announce
 
 CLIENT, SERVER = "2.0.5/healthy/c1-client", "2.0.5/healthy/s2-leader"
 """The recorded agents of which the fleets consist."""
@@ -52,13 +53,16 @@ SLOWEST_PANELS = 5
 Table = Mapping[str, Sequence[Figures]]
 """The figures of each repeat, by what was measured."""
 
+TitledTables = Iterator[tuple[str, Table]]
+"""Tables with their titles. Each table is measured when it is asked for."""
+
 
 def measure_agents(repeats: int, others: Sequence[Path]) -> Table:
     """Measure an exporter beside one client, and one beside a server."""
     table: dict[str, Sequence[Figures]] = {}
     for name, recording in {"client": CLIENT, "server": SERVER}.items():
         with fleet.running(recording) as port:
-            table |= repeat_together(partial(measure_rest, name, port, others), repeats)
+            table |= repeat_together(f"one {name}", partial(measure_rest, name, port, others), repeats)
     return table
 
 
@@ -70,17 +74,18 @@ def measure_listed(sizes: Sequence[int], repeats: int, seconds: float, others: S
         def measure(build: Build) -> Rows:
             return {name: measure_fleet(config, seconds, build) for name, config in configs.items()}
 
-        return repeat_together(partial(in_turn, measure, others, ["cores"]), repeats)
+        return repeat_together("listed clients", partial(in_turn, measure, others, ["cores"]), repeats)
 
 
 def measure_discovered(sizes: Sequence[int], repeats: int, others: Sequence[Path]) -> Table:
     """Measure discovered fleets of these sizes, also with the ``others``. The largest has jobs, and fails by half."""
     *smaller, largest = sorted(sizes)
-    measurements = [partial(_measure_smaller_fleet, size) for size in smaller]
-    measurements.append(partial(_measure_largest_fleet, largest))
+    measurements = {size: partial(_measure_smaller_fleet, size) for size in smaller}
+    measurements[largest] = partial(_measure_largest_fleet, largest)
     table: dict[str, Sequence[Figures]] = {}
-    for measure in measurements:
-        table |= repeat_together(partial(in_turn, measure, others, ["cores", "peak MB", "scrape max s"]), repeats)
+    for size, measure in measurements.items():
+        with_others = partial(in_turn, measure, others, ["cores", "peak MB", "scrape max s"])
+        table |= repeat_together(f"{size:,} discovered clients", with_others, repeats)
     return table
 
 
@@ -91,33 +96,38 @@ def _measure_smaller_fleet(size: int, build: Build) -> Rows:
 
 def _measure_largest_fleet(size: int, build: Build) -> Rows:
     with discovered.running_setup(SERVER, CLIENT, size, JOBS_OF_LARGEST_FLEET, build) as setup:
+        announce("  measuring the fleet at rest")
         at_rest = discovered.measure_cost(setup)
+        announce("  measuring the failure of half the fleet")
         return {f"{size:,} with {JOBS_OF_LARGEST_FLEET:,} jobs": at_rest, **discovered.measure_outage(setup)}
 
 
 def measure_status_page(repeats: int, others: Sequence[Path]) -> Table:
     """Measure the pages about a large fleet."""
-    return repeat_together(partial(in_turn, partial(status_page.measure, SERVER, CLIENT), others, ["ms"]), repeats)
+    measure = partial(status_page.measure, SERVER, CLIENT)
+    return repeat_together("the status page", partial(in_turn, measure, others, ["ms"]), repeats)
 
 
 def measure_jobs(sizes: Sequence[int], repeats: int, others: Sequence[Path]) -> Table:
     """Measure exporters whose jobs are at rest, change or are broken, all at once. The ``others`` get broken jobs."""
     loads = [Load(size, changes) for size in sizes for changes in (0, job_cost.CHANGES_PER_SECOND)]
     loads += [Load(BROKEN_JOBS, are_queued=True, build=build) for build in (None, *others)]
+    announce(f"starting {len(loads)} exporters that read jobs")
     with job_cost.running_together(SERVER, loads) as setups:
-        return repeat_together(partial(job_cost.measure_costs, setups), repeats)
+        return repeat_together("jobs", partial(job_cost.measure_costs, setups), repeats)
 
 
 def measure_broken_jobs(size: int, repeats: int) -> Table:
     """Measure an exporter whose jobs are at rest, and the same exporter after a tenth of them has broken at once."""
-    return repeat_together(partial(broken_jobs.measure, SERVER, size, size // 10), repeats)
+    return repeat_together("broken jobs", partial(broken_jobs.measure, SERVER, size, size // 10), repeats)
 
 
 def measure_checks(sizes: Sequence[int], repeats: int) -> Table:
     """Measure exporters that read the service checks of so many allocations, from each provider."""
     table: dict[str, Sequence[Figures]] = {}
     for size in sizes:
-        table |= repeat_together(partial(check_cost.measure, SERVER, size), repeats)
+        measure = partial(check_cost.measure, SERVER, size)
+        table |= repeat_together(f"the service checks of {size:,} allocations", measure, repeats)
     return table
 
 
@@ -130,6 +140,7 @@ def measure_rules(size: int, repeats: int, other: Path | None, program: str, dea
     if other:
         group_sets[other] = rules.load_groups(sorted(other.glob(RULE_FILES)))
     expressions = [rule["expr"] for groups in group_sets.values() for group in groups for rule in group["rules"]]
+    announce(f"scraping exporters of {size:,} clients for the rules")
     central, on_clients = rule_series.scrape_exporters(size)
     layouts = {
         "central": central,
@@ -139,13 +150,15 @@ def measure_rules(size: int, repeats: int, other: Path | None, program: str, dea
     }
     table: dict[str, Sequence[Figures]] = {}
     for name, scraped in layouts.items():
+        announce(f"filling Prometheus for the layout: {name}")
         with ExitStack() as stack:
             histories = {}
             for build, groups in group_sets.items():
                 histories[build] = rule_cost.History(stack.enter_context(rule_cost.running(program)), groups)
                 histories[build].fill(scraped)
             measure = partial(_measure_layout, name, histories)
-            table |= repeat_together(partial(in_turn, measure, [other] if other else [], ["samples/min"]), repeats)
+            with_other = partial(in_turn, measure, [other] if other else [], ["samples/min"])
+            table |= repeat_together("the rules", with_other, repeats)
             if dearest:
                 _print_dearest(name, histories[None].measure(), dearest)
     return table
@@ -175,26 +188,29 @@ def measure_panels(repeats: int, other: Path | None) -> Table:
     file_sets = {"": dashboards.FILES}
     if other:
         file_sets[", other dashboards"] = sorted(other.glob("*.json"))
+    announce("recording the demo for the panels")
     demo = panel_cost.record_demo()
     end = int(time.time())
     slowest: dict[str, Sequence[Figures]] = {}
     with rule_cost.running() as prometheus:
+        announce("filling Prometheus for the panels")
         panel_cost.fill(prometheus, demo, [file for files in file_sets.values() for file in files], end)
         for suffix, files in file_sets.items():
             measurements = {
                 title + suffix: partial(panel_cost.measure, prometheus, panel, end)
                 for title, panel in panel_cost.panels_by_title(files).items()
             }
-            rows = repeat(measurements, repeats).items()
+            rows = repeat(f"{len(measurements)} panels{suffix}", measurements, repeats).items()
             by_time = sorted(rows, key=lambda row: median(figures["s"] for figures in row[1]), reverse=True)
             slowest.update(by_time[:SLOWEST_PANELS])
     return slowest
 
 
-def repeat(measurements: Mapping[str, Callable[[], Figures]], repeats: int) -> Table:
+def repeat(subject: str, measurements: Mapping[str, Callable[[], Figures]], repeats: int) -> Table:
     """Return the figures of each measurement. The repeats are interleaved: a busy moment spoils one of each."""
     table = defaultdict(list)
-    for _ in range(repeats):
+    for run in range(1, repeats + 1):
+        announce(f"measuring {subject}, run {run} of {repeats}")
         for name, measure in measurements.items():
             before = _ticks()
             figures = measure()
@@ -202,10 +218,11 @@ def repeat(measurements: Mapping[str, Callable[[], Figures]], repeats: int) -> T
     return table
 
 
-def repeat_together(measure: Callable[[], Rows], repeats: int) -> Table:
+def repeat_together(subject: str, measure: Callable[[], Rows], repeats: int) -> Table:
     """Return the figures of a measurement that yields all rows of a table at once."""
     table = defaultdict(list)
-    for _ in range(repeats):
+    for run in range(1, repeats + 1):
+        announce(f"measuring {subject}, run {run} of {repeats}")
         before = _ticks()
         rows = measure()
         stolen = _stolen_since(before)
@@ -245,19 +262,18 @@ def _number(value: float) -> str:
     return f"{value:,.0f}" if value >= 10 else f"{value:.2g}"
 
 
-def replace_tables(page: str, tables: Sequence[str]) -> str:
-    """Return ``page`` with each Markdown table in the place of the table that has the same title.
+def replace_table(page: str, table: str) -> str:
+    """Return ``page`` with a Markdown table in the place of the table that has the same title.
 
     The title is the heading of the first column. A table with a new title is added at the end of the page.
     """
     paragraphs = page.rstrip("\n").split("\n\n")
-    for table in tables:
-        title = table.split("|")[1]
-        places = [index for index, paragraph in enumerate(paragraphs) if paragraph.startswith(f"|{title}|")]
-        if places:
-            paragraphs[places[0]] = table
-        else:
-            paragraphs.append(table)
+    title = table.split("|")[1]
+    places = [index for index, paragraph in enumerate(paragraphs) if paragraph.startswith(f"|{title}|")]
+    if places:
+        paragraphs[places[0]] = table
+    else:
+        paragraphs.append(table)
     return "\n\n".join(paragraphs) + "\n"
 
 
@@ -279,50 +295,46 @@ def _folder_with(pattern: str, text: str) -> Path:
     return Path(text).resolve()
 
 
-def _measure_agent_tables(arguments: argparse.Namespace) -> dict[str, Table]:
-    return {
-        "One agent": measure_agents(arguments.repeats, arguments.other),
-        "Clients": measure_listed(arguments.clients, arguments.repeats, arguments.seconds, arguments.other),
-    }
+def _measure_agent_tables(arguments: argparse.Namespace) -> TitledTables:
+    yield "One agent", measure_agents(arguments.repeats, arguments.other)
+    yield "Clients", measure_listed(arguments.clients, arguments.repeats, arguments.seconds, arguments.other)
 
 
-def _measure_discovered_tables(arguments: argparse.Namespace) -> dict[str, Table]:
-    return {"Discovered clients": measure_discovered(arguments.discovered, arguments.repeats, arguments.other)}
+def _measure_discovered_tables(arguments: argparse.Namespace) -> TitledTables:
+    yield "Discovered clients", measure_discovered(arguments.discovered, arguments.repeats, arguments.other)
 
 
-def _measure_status_tables(arguments: argparse.Namespace) -> dict[str, Table]:
-    return {"Status page": measure_status_page(arguments.repeats, arguments.other)}
+def _measure_status_tables(arguments: argparse.Namespace) -> TitledTables:
+    yield "Status page", measure_status_page(arguments.repeats, arguments.other)
 
 
-def _measure_job_tables(arguments: argparse.Namespace) -> dict[str, Table]:
-    return {"Jobs": measure_jobs(arguments.jobs, arguments.repeats, arguments.other)}
+def _measure_job_tables(arguments: argparse.Namespace) -> TitledTables:
+    yield "Jobs", measure_jobs(arguments.jobs, arguments.repeats, arguments.other)
 
 
-def _measure_crash_tables(arguments: argparse.Namespace) -> dict[str, Table]:
-    return {"Broken jobs": measure_broken_jobs(max(arguments.jobs), arguments.repeats)}
+def _measure_crash_tables(arguments: argparse.Namespace) -> TitledTables:
+    yield "Broken jobs", measure_broken_jobs(max(arguments.jobs), arguments.repeats)
 
 
-def _measure_check_tables(arguments: argparse.Namespace) -> dict[str, Table]:
-    return {"Service checks": measure_checks(arguments.allocations, arguments.repeats)}
+def _measure_check_tables(arguments: argparse.Namespace) -> TitledTables:
+    yield "Service checks", measure_checks(arguments.allocations, arguments.repeats)
 
 
-def _measure_rule_tables(arguments: argparse.Namespace) -> dict[str, Table]:
-    tables = {}
+def _measure_rule_tables(arguments: argparse.Namespace) -> TitledTables:
     for program in filter(_has, arguments.prometheus):
         title = f"Rules on Prometheus {rule_cost.major_version(program)}"
-        tables[title] = measure_rules(
+        table = measure_rules(
             arguments.rule_clients, arguments.repeats, arguments.other_rules, program, arguments.dearest_rules
         )
-    return tables
+        yield title, table
 
 
-def _measure_panel_tables(arguments: argparse.Namespace) -> dict[str, Table]:
-    if not _has("prometheus"):
-        return {}
-    return {"Slowest panels": measure_panels(arguments.repeats, arguments.other_dashboards)}
+def _measure_panel_tables(arguments: argparse.Namespace) -> TitledTables:
+    if _has("prometheus"):
+        yield "Slowest panels", measure_panels(arguments.repeats, arguments.other_dashboards)
 
 
-_PARTS: Mapping[str, Callable[[argparse.Namespace], dict[str, Table]]] = {
+_PARTS: Mapping[str, Callable[[argparse.Namespace], TitledTables]] = {
     "agents": _measure_agent_tables,
     "discovered": _measure_discovered_tables,
     "status": _measure_status_tables,
@@ -371,12 +383,12 @@ def main() -> None:
     arguments = parser.parse_args()
     tables: dict[str, Table] = {}
     for part in arguments.only:
-        new_tables = _PARTS[part](arguments)
-        tables |= new_tables
-        texts = [to_markdown(title, table) for title, table in new_tables.items()]
-        print(*texts, sep="\n\n", end="\n\n", flush=True)
-        if arguments.write:
-            arguments.write.write_text(replace_tables(arguments.write.read_text(), texts))
+        for title, table in _PARTS[part](arguments):
+            tables[title] = table
+            text = to_markdown(title, table)
+            print(text, end="\n\n", flush=True)
+            if arguments.write:
+                arguments.write.write_text(replace_table(arguments.write.read_text(), text))
     if arguments.json:
         arguments.json.write_text(json.dumps(tables, indent=1))
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 
+from tools.progress import announce
+
 Figures = Mapping[str, float]
 """The figures of one measurement, by name and unit."""
 
@@ -26,7 +28,11 @@ def variables_of_build(build: Build) -> dict[str, str]:
 def in_turn(measure: Callable[[Build], Rows], others: Sequence[Path], compared: Collection[str]) -> Rows:
     """Measure this checkout and then each other build, and return the rows as ``side_by_side`` does."""
     own = measure(None)
-    return side_by_side(own, {build: measure(build) for build in others}, compared)
+    theirs = {}
+    for build in others:
+        announce(f"  measuring the same with {build.name}")
+        theirs[build] = measure(build)
+    return side_by_side(own, theirs, compared)
 
 
 def side_by_side(own: Rows, others: Mapping[Path, Rows], compared: Collection[str]) -> Rows:
