@@ -40,7 +40,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.12", "3.13", "3.14"]
+        python: ["3.12", "3.13", "3.14", "3.15"]
     container:
       image: python:${{ matrix.python }}-bookworm
       options: --privileged # A test calls unshare.

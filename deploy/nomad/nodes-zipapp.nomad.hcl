@@ -1,5 +1,5 @@
 # The same job as nodes.nomad.hcl, without Docker. The top of that file says what to prepare.
-# It runs the exporter's single file (a zipapp), so every client needs Python 3.11 to 3.14 as /usr/bin/python3.
+# It runs the exporter's single file (a zipapp), so every client needs Python 3.11 to 3.15 as /usr/bin/python3.
 
 variable "zipapp" {
   description = "URL of nomad-exporter-…-linux-….pyz, which `make dist` builds"

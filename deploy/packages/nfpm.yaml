@@ -44,6 +44,6 @@ scripts:
 
 overrides:
   deb:
-    depends: ["python3 (>= 3.11)", "python3 (<< 3.15)", procps]
+    depends: ["python3 (>= 3.11)", "python3 (<< 3.16)", procps]
   rpm:
-    depends: ["python3 >= 3.11", "python3 < 3.15"]
+    depends: ["python3 >= 3.11", "python3 < 3.16"]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import subprocess
+import sys
 import sysconfig
 import venv
 import zipfile
@@ -35,6 +36,13 @@ mkdir root/package && mount --bind "$1" root/package
 exec chroot root sh -ec "$2"
 """
 """Runs commands in a copy of this system, which disappears with them. Arguments: a folder, the packages, commands."""
+
+AS_ANOTHER_PYTHON = """
+import importlib.machinery, runpy, sys
+importlib.machinery.EXTENSION_SUFFIXES = [".cpython-399-x86_64-linux-gnu.so"]
+runpy.run_path(sys.argv.pop(), run_name="__main__")
+"""
+"""Runs a zipapp as a Python would that has other compiled modules. Argument: the zipapp."""
 
 
 def built(pattern: str) -> Path:
@@ -96,6 +104,14 @@ def test_zipapp_monitors_with_every_python(version: str, tmp_path: Path) -> None
     python = find_python(version) or pytest.skip(f"Python {version} is not installed")
 
     assert_monitors(python, "-S", built("nomad-exporter-{}-linux-*.pyz"), SHIV_ROOT=str(tmp_path))
+
+
+def test_zipapp_refuses_a_python_for_which_it_has_no_libraries(tmp_path: Path) -> None:
+    command = [sys.executable, "-S", "-c", AS_ANOTHER_PYTHON, built("nomad-exporter-{}-linux-*.pyz")]
+
+    ended = subprocess.run(command, env={"SHIV_ROOT": str(tmp_path)}, capture_output=True, text=True, check=False)
+
+    assert f"libraries only for Python {SUPPORTED[0]} to {SUPPORTED[-1]} " in ended.stderr
 
 
 @pytest.mark.parametrize("source", ["wheel", pytest.param("git", marks=pytest.mark.full)])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import io
+import json
 import os
 import platform
 import shutil
@@ -15,12 +16,24 @@ from pathlib import Path
 
 import click
 
+from nomad_exporter.__main__ import PACKAGED_FOR
 from tools.packaging.man_page import render_man_page
 from tools.packaging.workspace import BUILD, ROOT, run, set_times
 from tools.pythons import SUPPORTED
 
 GLIBCS = ("2_17", "2_28")
 """The versions of glibc for which the dependencies are compiled; any later one runs them."""
+
+LEFT_OUT = (
+    # They have paths of this machine.
+    "*.dist-info/RECORD",
+    "*.dist-info/direct_url.json",
+    # Wheels for Python 3.15 have a second build of the modules *.abi3.so, which only a free-threaded Python needs.
+    "**/*.abi3t*.so",
+    # They speed up the guessing of encodings, which the exporter never does. The library also has them in Python.
+    "charset_normalizer/*.so",
+)
+"""The installed files that no package has."""
 
 
 @cache
@@ -60,9 +73,10 @@ def build_library(machine: str) -> Path:
         for folder in pool.map(partial(install, wheel, machine), SUPPORTED):
             shutil.copytree(folder, library, dirs_exist_ok=True)
     shutil.rmtree(library / "bin")
-    for record in ("RECORD", "direct_url.json"):  # They have paths of this machine.
-        for file in library.glob(f"*.dist-info/{record}"):
+    for pattern in LEFT_OUT:
+        for file in list(library.glob(pattern)):
             file.unlink()
+    (library / "nomad_exporter" / PACKAGED_FOR.name).write_text(json.dumps({"pythons": SUPPORTED, "machine": machine}))
     strip(library, machine)
     set_times(library)
     return library

@@ -35,7 +35,7 @@ def copy_distribution(pattern: str, _: Sequence[str]) -> None:
 
 def build_zipapps(machines: Sequence[str]) -> None:
     """Build a zipapp for each architecture."""
-    entry = ("--entry-point=nomad_exporter.cli:main", "--extend-pythonpath")
+    entry = ("--entry-point=nomad_exporter.__main__:main", "--extend-pythonpath")
     for machine in machines:
         zipapp = DIST / f"nomad-exporter-{__version__}-linux-{machine}.pyz"
         run("shiv", "--reproducible", *entry, f"--site-packages={build_library(machine)}", f"--output-file={zipapp}")

@@ -113,7 +113,7 @@ job "@name" {
         }
       }
 
-      # With another driver, the task downloads the single file, which needs Python 3.11 to 3.14.
+      # With another driver, the task downloads the single file, which needs Python 3.11 to 3.15.
       dynamic "artifact" {
         for_each = var.driver == "docker" ? [] : [1]
         content {

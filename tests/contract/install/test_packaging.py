@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import click
 import pytest
+import yaml
 from click.testing import CliRunner
 
 from tools.packaging import __main__ as packaging
 from tools.packaging.kinds import KINDS, Kind
-from tools.packaging.workspace import run
+from tools.packaging.workspace import ROOT, run
+from tools.pythons import SUPPORTED
 
 
 @pytest.fixture
@@ -58,3 +60,12 @@ def test_unknown_name_is_refused_before_anything_is_built(dist, argument, messag
 def test_failed_program_is_reported_with_its_output():
     with pytest.raises(click.ClickException, match="python failed:\nno space"):
         run("python", "-c", "raise SystemExit('no space')")
+
+
+def test_packages_require_one_of_the_supported_pythons():
+    overrides = yaml.safe_load((ROOT / "deploy/packages/nfpm.yaml").read_text())["overrides"]
+    oldest = SUPPORTED[0]
+    too_new = f"3.{int(SUPPORTED[-1].removeprefix('3.')) + 1}"
+
+    assert overrides["deb"]["depends"][:2] == [f"python3 (>= {oldest})", f"python3 (<< {too_new})"]
+    assert overrides["rpm"]["depends"] == [f"python3 >= {oldest}", f"python3 < {too_new}"]
