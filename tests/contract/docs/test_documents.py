@@ -106,6 +106,14 @@ def test_links_and_anchors_exist(document: str) -> None:
     assert [link for link in links(TEXTS[document]) if not is_valid_link(document, link)] == []
 
 
+@each_document
+def test_named_tools_and_tests_exist(document: str) -> None:
+    # The packages have the documents without these two folders, so a document names such a path instead of linking it.
+    paths = re.findall(r"`((?:tests|tools)/[\w./]*)`", TEXTS[document])
+
+    assert [path for path in paths if not (ROOT / path).exists()] == []
+
+
 def test_slugs_follow_github() -> None:
     text = "# A `code`, and: [more](x.md)\n```\n# no heading\n```\n## `poll_error`\n## Twice\n## Twice\n"
 
