@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 import pytest
 
 from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
+from nomad_exporter.problems.finders.servers import FLAPPING_ELECTIONS
 from tests.simulation.lasting import INCIDENTS, LISTED, START, alerts_of, healthy, play
 from tests.simulation.scrapes import Span, told
 from tools.rules import FILES, load_groups
@@ -274,7 +275,7 @@ TEXTS = {
     "isolated server": {"NomadServersNotConverging": ("knows 2 alive servers", "4648")},
     "overloaded server": {"NomadGossipUnhealthy": ("misses gossip probes", "score is 3, and 0")},
     "server that starts its own cluster": {"NomadTwoLeaders": ("2 servers of default/global", "Stop no server")},
-    "unstable network": {"NomadLeaderFlapping": ("its leader 12 times", "Restart no server")},
+    "unstable network": {"NomadLeaderFlapping": ("has changed or lost its leader", "Restart no server")},
     "blocked leader": {"NomadLeaderHangs": ("No follower reaches the leader", "4647")},
     "connection limit": {"NomadPollFailing": ("http_max_conns_per_client", "First look:")},
 }
@@ -295,6 +296,19 @@ def test_texts_are_complete_and_name_what_is_wrong(name):
         texts = next(texts for labels, texts in alerts if labels["alertname"] == alert)
         assert summary in texts["summary"]
         assert description in texts["description"]
+
+
+@pytest.mark.full
+def test_summary_counts_enough_elections_for_the_alert_and_no_more_than_there_were():
+    # How many short elections an exporter observes depends on the moments of its polls. Each election begins a term.
+    minute = INCIDENTS["unstable network"].all_fire
+    scrapes = play("unstable network").steady.until(minute)
+    terms = re.findall(r"^nomad_agent_raft_term\{.*\} (\d+)$", scrapes[-1].body, re.MULTILINE)
+
+    [(_, texts)] = scrapes.texts({"NomadLeaderFlapping"}, minute)
+
+    [count] = re.findall(r"its leader (\d+) times", texts["summary"])
+    assert FLAPPING_ELECTIONS <= int(count) <= max(map(int, terms))
 
 
 def texts_in_region(region: str) -> Mapping[str, str]:
