@@ -71,14 +71,14 @@ jobs:
           apt-get install --quiet --yes --no-install-recommends prometheus
           make simulate ARGS=--alerts
 
-  # Incidents on real Nomad: the oldest release line whose jobs the exporter reads, and the newest.
+  # Incidents on real Nomad: the oldest release line whose jobs the exporter reads, and the two newest.
   nomad:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
-        nomad: ["1.4.14", "2.0.5"]
+        nomad: ["1.4.14", "2.0.5", "2.1.1"]
         part: ${{ fromJSON(inputs.skip-searches && '["faults", "normal-work"]' || '["faults", "normal-work", "histories", "network"]') }}
     container:
       image: python:3.11-bookworm
