@@ -14,8 +14,9 @@ INSTALL := PIP_COMPILE=false $(BIN)/pip install --quiet --disable-pip-version-ch
 # pytest caches the assertions that it rewrites as bytecode, which saves half a minute.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: demo unit test test-full coverage system pythons libraries lint format docs public golden rules dashboards screenshot helm
-.PHONY: actionlint nomad extras schemas collect version dist fuzz soak simulate bench drill-systemd drill-nomad clean
+.PHONY: demo unit test test-full test-image-python coverage system pythons libraries lint format docs public golden rules
+.PHONY: dashboards screenshot helm actionlint nomad extras schemas collect version dist fuzz soak simulate bench
+.PHONY: drill-systemd drill-nomad clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
 demo: $(RUNNABLE)
@@ -76,6 +77,11 @@ coverage: $(INSTALLED)
 # The whole demo, and real parts such as Prometheus; a test skips if its part is not installed.
 system:
 	@$(MAKE) --no-print-directory test PROFILE=ci ARGS="tests/system $(ARGS)"
+
+# `make test` on the Python of the Dockerfile, in an environment of its own; requires micromamba.
+IMAGE_PYTHON := 3.14
+test-image-python: $(CONDA)/python$(IMAGE_PYTHON)/installed
+	@$(MAKE) --no-print-directory test PYTHON=$(<D)/bin/python VENV=$(VENV)/image-python
 
 # The quick tests on every other supported Python of this machine, each in an environment of its own.
 pythons:
@@ -189,10 +195,16 @@ PACKAGE_helm3 := kubernetes-helm=3.19.0
 PACKAGE_helm4 := kubernetes-helm=4.2.0
 # Nomad 1.7 and later are not open source.
 PACKAGE_nomad := nomad=1.6.3
+CONDA_CREATE = micromamba create --quiet --yes --prefix "$(abspath $(@D))" --override-channels --channel conda-forge
 $(CONDA)/%/installed: Makefile
-	micromamba create --quiet --yes --prefix "$(abspath $(@D))" --override-channels --channel conda-forge $(PACKAGE_$*)
+	$(CONDA_CREATE) $(PACKAGE_$*)
 	@mkdir -p $(BIN)
 	@ln -sf ../conda/$*/bin/$(patsubst helm%,helm,$*) $(BIN)/$*
+	@touch $@
+
+# Python gets no link, which could replace the Python of $(VENV).
+$(CONDA)/python$(IMAGE_PYTHON)/installed:
+	$(CONDA_CREATE) python=$(IMAGE_PYTHON)
 	@touch $@
 
 # Runs that are too long for a test: mutated responses and odd HTTP messages, and many agents.

@@ -9,7 +9,7 @@ permissions:
   contents: read
 
 jobs:
-  # The linters and the tests, on the oldest supported Python. full.yml has the rest.
+  # The linters and the tests, on the oldest supported Python and on that of the image. full.yml has the rest.
   run:
     runs-on: ubuntu-latest
     timeout-minutes: 30
@@ -20,7 +20,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v3 # for actionlint, Helm and Nomad
+      - uses: mamba-org/setup-micromamba@v3 # for actionlint, Helm, Nomad and the Python of the image
         with:
           init-shell: none
       - run: .ci/run

@@ -11,7 +11,8 @@ import yaml
 
 from tools.pythons import SUPPORTED
 
-FOLDER = Path(__file__).parents[3] / ".github/workflows"
+ROOT = Path(__file__).parents[3]
+FOLDER = ROOT / ".github/workflows"
 WORKFLOWS = {path.name: yaml.safe_load(path.read_text())["jobs"] for path in sorted(FOLDER.glob("*.yml"))}
 CI = WORKFLOWS["ci.yml"]
 FULL = WORKFLOWS["full.yml"]
@@ -31,6 +32,14 @@ def test_every_supported_python_is_tested() -> None:
     for job in (CI["run"], FULL["full"]):
         assert job["container"]["image"].startswith(f"python:{SUPPORTED[0]}-")
     assert FULL["python"]["strategy"]["matrix"]["python"] == list(SUPPORTED[1:])
+
+
+def test_every_change_is_tested_on_the_python_of_the_image() -> None:
+    [of_image] = re.findall(r"^ARG BASE=python:([\d.]+)-", (ROOT / "Dockerfile").read_text(), re.MULTILINE)
+
+    assert of_image in SUPPORTED
+    assert f"IMAGE_PYTHON := {of_image}" in (ROOT / "Makefile").read_text().splitlines()
+    assert "step make test-image-python" in (ROOT / ".ci/run").read_text().splitlines()
 
 
 def test_tests_may_call_unshare() -> None:
