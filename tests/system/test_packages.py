@@ -106,6 +106,7 @@ def test_zipapp_monitors_with_every_python(version: str, tmp_path: Path) -> None
     assert_monitors(python, "-S", built("nomad-exporter-{}-linux-*.pyz"), SHIV_ROOT=str(tmp_path))
 
 
+@pytest.mark.full
 def test_zipapp_refuses_a_python_for_which_it_has_no_libraries(tmp_path: Path) -> None:
     command = [sys.executable, "-S", "-c", AS_ANOTHER_PYTHON, built("nomad-exporter-{}-linux-*.pyz")]
 
@@ -176,9 +177,9 @@ MANUALS = {
 }
 
 
-@pytest.mark.full
-@pytest.mark.parametrize(("pattern", "unpack", "folder"), MANUALS.values(), ids=MANUALS)
-def test_links_of_installed_documents_lead_somewhere(pattern: str, unpack: str, folder: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("kind", ["sdist", pytest.param("deb", marks=pytest.mark.full)])
+def test_links_of_installed_documents_lead_somewhere(kind: str, tmp_path: Path) -> None:
+    pattern, unpack, folder = MANUALS[kind]
     require_tool(unpack.split()[0])
     subprocess.run(["/bin/sh", "-c", unpack, built(pattern)], cwd=tmp_path, check=True)
     manual = tmp_path / folder

@@ -48,6 +48,10 @@ FIRST_SCREEN_LINES = 20
 NAMED_BY_RELEASES = ("../prometheus/README.md", "runbooks.md", "troubleshooting.md")
 """The pages that installed rules and messages refer to, relative to ``docs/``."""
 
+NFPM = (ROOT / "deploy/packages/nfpm.yaml").read_text()
+PACKAGED = re.findall(r"src: ([\w.]+), dst: /usr/share/doc/nomad-exporter/\1\b", NFPM)
+"""The files and folders of a checkout that the deb and the rpm install as their manual."""
+
 each_document = pytest.mark.parametrize("document", TEXTS)
 
 
@@ -107,8 +111,15 @@ def test_links_and_anchors_exist(document: str) -> None:
 
 
 @each_document
+def test_links_stay_within_the_files_that_the_deb_and_the_rpm_have(document: str) -> None:
+    paths = {link.partition("#")[0] for link in links(TEXTS[document])} - {""}
+    targets = {((ROOT / document).parent / path).resolve().relative_to(ROOT) for path in paths}
+
+    assert {target for target in targets if target.parts[0] not in PACKAGED} == set(), "name the file without a link"
+
+
+@each_document
 def test_named_tools_and_tests_exist(document: str) -> None:
-    # The packages have the documents without these two folders, so a document names such a path instead of linking it.
     paths = re.findall(r"`((?:tests|tools)/[\w./]*)`", TEXTS[document])
 
     assert [path for path in paths if not (ROOT / path).exists()] == []
