@@ -48,15 +48,17 @@ labels:
 {{- end }}
 
 {{/*
-The fields of an endpoint or a ScrapeConfig as JSON, with an action in each relabeling.
+Give each relabeling of an endpoint or of a ScrapeConfig's spec an action; call with a copy of those values.
 The operator's CRDs would fill in that default, and Argo CD with server-side apply would then always see a difference.
 */}}
-{{- define "nomad-exporter.withActions" -}}
-{{- $fields := deepCopy . }}
-{{- range $relabeling := concat ($fields.relabelings | default list) ($fields.metricRelabelings | default list) }}
-  {{- $_ := set $relabeling "action" ($relabeling.action | default "replace") }}
+{{- define "nomad-exporter.setActions" -}}
+{{- range $relabelings := pick . "relabelings" "metricRelabelings" }}
+  {{- range $relabelings }}
+    {{- if kindIs "map" . }}
+      {{- $_ := set . "action" (.action | default "replace") }}
+    {{- end }}
+  {{- end }}
 {{- end }}
-{{- toJson $fields }}
 {{- end }}
 
 {{- define "nomad-exporter.image" -}}

@@ -7,7 +7,8 @@
 {{- with index $monitor 0 }}
 {{- if .enabled }}
 {{- $labels := include "nomad-exporter.additionalLabels" . | fromJson }}
-{{- $endpoint := include "nomad-exporter.withActions" (.endpoint | default dict) | fromJson }}
+{{- $endpoint := deepCopy (.endpoint | default dict) }}
+{{- include "nomad-exporter.setActions" $endpoint }}
 {{- $metricsPath := (include "nomad-exporter.web" $ | fromJson).metricsPath }}
 {{- if ne $metricsPath "/metrics" }}
   {{- $_ := set $endpoint "path" ($endpoint.path | default $metricsPath) }}

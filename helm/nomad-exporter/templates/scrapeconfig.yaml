@@ -9,7 +9,8 @@
 {{- range $key, $_ := pick .spec "httpSDConfigs" "tlsConfig" }}
 {{- fail (printf "scrapeConfig.spec.%s: the chart sets this field; TLS belongs in scrapeConfig.tlsConfig" $key) }}
 {{- end }}
-{{- $spec := include "nomad-exporter.withActions" .spec | fromJson }}
+{{- $spec := deepCopy (.spec | default dict) }}
+{{- include "nomad-exporter.setActions" $spec }}
 {{- $prefix := (include "nomad-exporter.web" $ | fromJson).routePrefix }}
 {{- $exporter := printf "http://%s.%s.svc:%v%s" (include "nomad-exporter.fullname" $) $.Release.Namespace $.Values.service.port $prefix }}
 {{- /* Each role in each region has its own name in the certificates, so it needs its own ScrapeConfig. */}}
