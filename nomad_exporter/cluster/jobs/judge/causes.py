@@ -98,8 +98,8 @@ CAUSES: Mapping[Cause, CauseRow] = {
     # Nomad reads a secret block from Vault or from a variable through a template, so their events look the same.
     Cause.TEMPLATE_ERROR: CauseRow(
         "a template or secret of {task} failed on {node}",
-        "Correct the template or the secret block, or let the task read what it needs. The events of the allocation "
-        "have the error.",
+        "Read the error in the events of the allocation. Correct the template, the secret block or the client's "
+        "secret plugin, or let the task read what it needs.",
     ),
     Cause.TEMPLATE_WAITING: CauseRow(
         "{task}'s template or secret on {node} waits for {detail}",
