@@ -10,6 +10,7 @@ import errno
 import os
 import stat
 from pathlib import Path
+from typing import NamedTuple
 
 _LEADS_NOWHERE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
 
@@ -24,20 +25,31 @@ def is_file(path: Path) -> bool:
         raise
 
 
-def list_files_below(directory: Path) -> list[Path]:
-    """Return the regular files in ``directory`` and in its subdirectories, sorted. Raise OSError.
+class Listing(NamedTuple):
+    """What is below a directory."""
 
-    A subdirectory that may not be read, such as ``lost+found``, is an error only if no file is found elsewhere.
-    """
-    denials: list[PermissionError] = []
+    files: list[Path]
+    """The regular files, sorted."""
+    denials: list[PermissionError]
+    """An error for each entry that may not be looked at, such as ``lost+found``."""
+
+
+def list_below(directory: Path) -> Listing:
+    """List ``directory`` and its subdirectories. Raise OSError for any error other than a denied permission."""
+    files = []
+    denials = []
 
     def keep_denial(error: OSError) -> None:
         if not isinstance(error, PermissionError):
             raise error
         denials.append(error)
 
-    paths = [Path(folder, name) for folder, _, names in os.walk(directory, onerror=keep_denial) for name in names]
-    files = sorted(filter(is_file, paths))
-    if denials and not files:
-        raise denials[0]
-    return files
+    for folder, _, names in os.walk(directory, onerror=keep_denial):
+        for name in names:
+            path = Path(folder, name)
+            try:
+                if is_file(path):
+                    files.append(path)
+            except PermissionError as error:
+                denials.append(error)
+    return Listing(sorted(files), denials)

@@ -8,11 +8,14 @@ import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from nomad_exporter.base import logs
 from nomad_exporter.base.certificates import Chain, read_chain
 from nomad_exporter.base.credential_files import CredentialError, load_ca_file, load_key_pair
 from nomad_exporter.base.fingerprints import Fingerprint, fingerprint
-from nomad_exporter.base.paths import is_file, list_files_below
+from nomad_exporter.base.paths import Listing, is_file, list_below
 from nomad_exporter.nomad.agent import Tls
+
+_log = logs.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,26 +75,31 @@ def _load_roots(ssl_context: ssl.SSLContext, tls: Tls) -> None:
     if tls.ca_file:
         load_ca_file(ssl_context, tls.ca_file)
     elif tls.ca_path:
-        for path in _files_below(tls.ca_path):
+        listing = _list_cas(tls.ca_path)
+        for denial in listing.denials:
+            _log.warning("no permission to look for CA certificates", path=str(denial.filename))
+        for path in listing.files:
             load_ca_file(ssl_context, path)
     else:
         ssl_context.load_default_certs()
 
 
-def _files_below(directory: Path) -> list[Path]:
-    """Return the files of a CA directory. Raises CredentialError if there is none, or if they cannot be listed.
+def _list_cas(directory: Path) -> Listing:
+    """List a CA directory. Raises CredentialError if it cannot be listed, or if no file is found in it.
 
-    Like the command ``nomad``, accept the path of one file in place of a directory.
+    Like the command ``nomad``, include subdirectories, and accept the path of one file in place of a directory.
     """
     try:
         if is_file(directory):
-            return [directory]
-        files = list_files_below(directory)  # Recursively, as Nomad does.
+            return Listing([directory], [])
+        listing = list_below(directory)
     except OSError as error:
         raise CredentialError(directory, f"{error.strerror}", "ca_path") from None
-    if not files:
-        raise CredentialError(directory, "no CA certificate in this directory", "ca_path")
-    return files
+    if listing.files:
+        return listing
+    if listing.denials:
+        raise CredentialError(directory, f"{listing.denials[0].strerror}", "ca_path")
+    raise CredentialError(directory, "no CA certificate in this directory", "ca_path")
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,7 +119,7 @@ def load_trust(tls: Tls, previous: Trust | None = None) -> Trust:
     """Return ``previous`` if no file has changed, and otherwise a new context for ``tls``. Raises CredentialError."""
     paths = [path for path in (tls.ca_file, tls.cert_file, tls.key_file) if path]
     if tls.ca_path and not tls.ca_file:
-        paths += _files_below(tls.ca_path)
+        paths += _list_cas(tls.ca_path).files
     files = fingerprint(paths)
     if previous and previous.files == files:
         return previous

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import nomad_exporter
-from nomad_exporter.base.paths import is_file, list_files_below
+from nomad_exporter.base.paths import is_file, list_below
 from tests.support.permissions import denied
 
 
@@ -28,7 +28,7 @@ def test_only_files_and_links_to_files_are_listed(tree):
         (cas / name).symlink_to(target)
     os.mkfifo(cas / "pipe")
 
-    assert list_files_below(cas) == [cas / "link", cas / "old/ca.pem"]
+    assert list_below(cas) == ([cas / "link", cas / "old/ca.pem"], [])
 
 
 def test_forbidden_file_does_not_count_as_missing(tree):
@@ -42,15 +42,10 @@ def test_forbidden_file_does_not_count_as_missing(tree):
     ids=["closed", "unreadable", "unsearchable", "closed subdirectory", "unsearchable subdirectory"],
 )
 def test_forbidden_directory_does_not_count_as_empty(tree, name, mode):
-    with denied(tree, name, mode), pytest.raises(PermissionError):
-        list_files_below(Path("cas"))
+    with denied(tree, name, mode):
+        listing = list_below(Path("cas"))
 
-
-def test_forbidden_subdirectory_hides_no_other_file(tree):
-    (tree / "cas/new.pem").touch()
-
-    with denied(tree, "cas/old"):
-        assert list_files_below(Path("cas")) == [Path("cas/new.pem")]
+    assert (listing.files, len(listing.denials)) == ([], 1)
 
 
 def test_exporter_asks_pathlib_nothing_whose_answer_depends_on_the_version():

@@ -312,6 +312,19 @@ def test_error_names_ca_directory_without_permission(tmp_path: Path, forbidden: 
         context(Tls(ca_path=Path("tls/cas")))
 
 
+def test_forbidden_entry_of_a_ca_directory_is_logged_and_the_other_cas_count(tmp_path, ca, server_context, caplog):
+    (tmp_path / "cas").mkdir()
+    (tmp_path / "private").mkdir()
+    (tmp_path / "cas/ca.pem").write_bytes(ca.cert_pem.bytes())
+    (tmp_path / "cas/other.pem").symlink_to("../private/other.pem")
+
+    with denied(tmp_path, "private"):
+        client = context(Tls(ca_path=Path("cas")))
+
+    assert shake_hands(client, server_context())
+    assert [record.fields for record in caplog.records] == [{"path": "cas/other.pem"}]
+
+
 def test_text_becomes_a_file_in_a_python_without_memfd(monkeypatch):
     monkeypatch.delattr(os, "memfd_create", raising=False)
 
