@@ -12,7 +12,7 @@ jobs:
   # The linters and the tests, on the oldest supported Python and on that of the image. full.yml has the rest.
   run:
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 40
     container:
       image: python:3.11-bookworm # Debian, whose packages .ci/run installs
       options: --privileged # Some tests call unshare.
