@@ -98,8 +98,8 @@ CAUSES: Mapping[Cause, CauseRow] = {
     # Nomad reads a secret block from Vault or from a variable through a template, so their events look the same.
     Cause.TEMPLATE_ERROR: CauseRow(
         "a template or secret of {task} failed on {node}",
-        "Read the error in the events of the allocation. Correct the template, the secret block or the client's "
-        "secret plugin, or let the task read what it needs.",
+        "Correct the template, the secret block, the task's permissions or the client's secret plugin. The "
+        "allocation's events have the error.",
     ),
     Cause.TEMPLATE_WAITING: CauseRow(
         "{task}'s template or secret on {node} waits for {detail}",
