@@ -42,7 +42,7 @@ import importlib.machinery, runpy, sys
 importlib.machinery.EXTENSION_SUFFIXES = [".cpython-399-x86_64-linux-gnu.so"]
 runpy.run_path(sys.argv.pop(), run_name="__main__")
 """
-"""Runs a zipapp as a Python would that has other compiled modules. Argument: the zipapp."""
+"""Runs a zipapp as a Python would that has other compiled modules. The zipapp is the last argument."""
 
 
 def built(pattern: str) -> Path:
@@ -108,7 +108,8 @@ def test_zipapp_monitors_with_every_python(version: str, tmp_path: Path) -> None
 
 @pytest.mark.full
 def test_zipapp_refuses_a_python_for_which_it_has_no_libraries(tmp_path: Path) -> None:
-    command = [sys.executable, "-S", "-c", AS_ANOTHER_PYTHON, built("nomad-exporter-{}-linux-*.pyz")]
+    # -P: without the checkout, which is the working directory.
+    command = [sys.executable, "-P", "-S", "-c", AS_ANOTHER_PYTHON, "--version", built("nomad-exporter-{}-linux-*.pyz")]
 
     ended = subprocess.run(command, env={"SHIV_ROOT": str(tmp_path)}, capture_output=True, text=True, check=False)
 
