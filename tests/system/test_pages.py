@@ -24,7 +24,7 @@ from tests.support.pages import NOW, get
 from tests.support.region_jobs import deploying, gap, given_up, read, service, site_with, unread
 from tests.support.waiting import PATIENCE, eventually
 
-pytestmark = pytest.mark.full
+pytestmark = pytest.mark.slow
 
 MARKUP = "<img src=x onerror=alert(1)>"
 
@@ -57,6 +57,7 @@ def labels(row: Locator) -> list[str]:
     return [content.strip('"') for content in contents]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("width", "scheme"), [(WIDE, "light"), (TABLET, "light"), (NARROW, "dark")])
 @pytest.mark.parametrize("path", ["/", "/?agent=s1", "/?job=api", "/machines", "/reasons", "/runbooks"])
 def test_page_is_accessible_fits_and_asks_for_nothing(
@@ -179,6 +180,7 @@ def test_refresh_keeps_what_the_reader_does_and_says_when_it_fails(demo: Demo, c
         assert page.get_by_role("searchbox").input_value() == "half a wor"
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("width", "scheme"), [(WIDE, "dark"), (NARROW, "light")])
 @pytest.mark.parametrize("tab", TABS)
 def test_control_page_is_accessible_fits_and_asks_for_nothing(
@@ -227,6 +229,7 @@ def test_name_with_markup_stays_text(chromium: Browser, tmp_path: Path) -> None:
         assert (page.requests, page.console) == ([f"{exporter.url}/"], [])
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("width", "scheme"), [(WIDE, "dark"), (NARROW, "light")])
 @pytest.mark.parametrize("target", ["/?refresh=off", f"/?refresh=off&job={quote(MARKUP)}"])
 def test_broken_jobs_with_odd_ids_are_accessible_and_fit(
@@ -245,6 +248,7 @@ def test_broken_jobs_with_odd_ids_are_accessible_and_fit(
         assert page.width <= width
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("width", "scheme"), [(WIDE, "light"), (NARROW, "dark")])
 def test_nodes_with_odd_names_are_accessible_and_fit(
     chromium: Browser, tmp_path: Path, width: int, scheme: ColorScheme

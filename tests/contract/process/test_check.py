@@ -191,12 +191,7 @@ def lines_of_findings(ended: subprocess.CompletedProcess[str]) -> list[str]:
     return [line for line in ended.stdout.splitlines() if not line.startswith("  ")]
 
 
-FIRST_CASES = {(case.question, case.code): case for case in reversed(CASES.values())}
-FURTHER = [case for case in CASES.values() if case is not FIRST_CASES[case.question, case.code]]
-"""The cases that repeat a question and an exit code. Each starts a process."""
-
-
-@pytest.mark.parametrize("case", share(CASES.values(), full=FURTHER), ids=CASES)
+@pytest.mark.parametrize("case", share(CASES.values()), ids=CASES)
 def test_situation_has_its_line_and_exit_code(case: Case, tmp_path: Path) -> None:
     with served(case.agents) as urls:
         single = ["--nomad.address", *urls.values(), "--nomad.agent-name", *urls]
