@@ -41,16 +41,16 @@ def template(
 def render(values: Mapping[str, Any], release: str = "nomad-exporter") -> dict[str, Any]:
     """Return the manifests of the chart by kind, the Pod of its test included.
 
-    The keys ``dashboards`` and ``scrape configs`` each have a list of manifests.
+    If there are dashboards or ScrapeConfigs, the keys ``dashboards`` and ``scrape configs`` have lists of them.
     """
     rendered = template("helm4", values, release=release)
     assert rendered.returncode == 0, rendered.stderr
-    found: dict[str, Any] = {"dashboards": [], "scrape configs": []}
+    found: dict[str, Any] = {}
     for manifest in manifests(rendered.stdout):
         if is_dashboard(manifest):
-            found["dashboards"].append(manifest)
+            found.setdefault("dashboards", []).append(manifest)
         elif manifest["kind"] == "ScrapeConfig":
-            found["scrape configs"].append(manifest)
+            found.setdefault("scrape configs", []).append(manifest)
         else:
             found[manifest["kind"]] = manifest
     return found
