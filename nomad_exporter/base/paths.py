@@ -1,7 +1,8 @@
 """Questions about paths, with the same answer on every version of Python.
 
 If permission is denied, ``Path.is_file`` and its relatives raise an error up to Python 3.13, and return False from 3.14
-on. So use this module where the user must learn of that error, and ``os.path`` where it may count as "no".
+on. Use this module if the user must be told about a denied permission. Use ``os.path`` if a path that may not be looked
+at can count as missing.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ _LEADS_NOWHERE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
 
 
 def is_file(path: Path) -> bool:
-    """Return whether ``path`` leads to a regular file. Raise OSError if the system does not tell."""
+    """Return whether ``path`` leads to a regular file. Raise OSError for an error such as a denied permission."""
     try:
         return stat.S_ISREG(path.stat().st_mode)
     except OSError as error:

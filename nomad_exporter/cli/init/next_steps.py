@@ -110,7 +110,7 @@ def _apply_policy(name: str, policy: Path, token_files: Iterable[Path]) -> Itera
     yield f"nomad acl policy apply {name} {_quote(policy)}"
     create = f"nomad acl token create -name {name} -policy {name} | awk '/^Secret ID/ {{print $4}}'"
     for file in sorted(token_files):
-        # It is no error if only the exporter's user may enter the directory.
+        # If only the exporter's user may enter the directory, the file counts as missing.
         has_token = os.path.isfile(file) and file.stat().st_size > 0
         if not has_token:
             yield f"(umask 077; {create} > {_quote(file)})"

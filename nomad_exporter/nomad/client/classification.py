@@ -169,7 +169,7 @@ def _build_failure(error: BaseException, reason: FailureReason, template: str, s
 
 
 def _tls_reason(error: BaseException) -> str:
-    """Return the reason code of a TLS error as OpenSSL 4 names it. Older versions call some alerts those of SSLv3."""
+    """Return the reason code of a TLS error as OpenSSL 4 names it, which has TLS_ALERT_ for SSLV3_ALERT_."""
     return str(getattr(error, "reason", None)).replace("SSLV3_ALERT_", "TLS_ALERT_")
 
 

@@ -95,7 +95,7 @@ CAUSES: Mapping[Cause, CauseRow] = {
         "{task} on {node} got no token from Vault",
         "Check that the client can reach Vault, and that the role or the policies of the task exist there.",
     ),
-    # Nomad reads a secret block from Vault or from a variable through a template, so their events look the same.
+    # Nomad uses a template to read a secret block from Vault or from a variable, so its events do not tell them apart.
     Cause.TEMPLATE_ERROR: CauseRow(
         "a template or secret of {task} failed on {node}",
         "Correct the template, the secret block, the task's permissions or the client's secret plugin. The "
