@@ -37,16 +37,20 @@ groups:
           last_over_time(nomad_alert_judged_timestamp_seconds{scope!="all", topic!=""}[3m])
           and on (job, nomad_cluster, alert, scope) nomad_internal:alerts_last_due:timestamp
 
-      # When an exporter that has an alert has last judged all that it monitors. If the exporter is no longer a target,
-      # the time of another exporter counts in two cases: the alert's cluster was removed, or the address of its only
-      # agent was corrected.
+      # When an exporter that has an alert has last judged all that it monitors.
       - record: nomad_internal:judged_all:timestamp
         expr: |
           max by (cluster, job, instance, topic) (last_over_time(nomad_alert_judged_timestamp_seconds{scope="all"}[3m]))
-            and on (cluster, job, instance, topic) nomad_internal:alerts_last_due:timestamp
-          or group by (cluster, job, instance, topic) (
+          and on (cluster, job, instance, topic) nomad_internal:alerts_last_due:timestamp
+
+      # The same time of its successor, if the exporter is no longer a target.
+      - record: nomad_internal:successor_judged_all:timestamp
+        expr: |
+          group by (cluster, job, instance, topic) (
             (
+              # The alert's cluster was renamed or removed.
               nomad_internal:alerts_last_due:timestamp and on (job, nomad_cluster) nomad_internal:removed_cluster:info
+              # The exporter's only agent has never answered, and nobody monitors it now, as after a corrected address.
               or last_over_time(nomad_alert_due_timestamp_seconds{scope=~"agent .*", member=""}[3h])
                 and on (job, nomad_cluster) nomad_agent_live
                 unless on (job, nomad_cluster, agent) nomad_agent_live
@@ -69,10 +73,12 @@ groups:
             max by (job, nomad_cluster, alert, scope) (
               nomad_alert_judged_timestamp_seconds{topic=~"servers|agents"} or last_over_time(nomad_internal:judgements:timestamp[3h])
             )
-          # The exporter has restarted with another configuration, and has judged all that it monitors now.
+          # The exporter, or its successor, has another configuration, and has judged all that it monitors now.
           unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
             max by (cluster, job, instance, topic) (
-              nomad_alert_judged_timestamp_seconds{scope="all"} or last_over_time(nomad_internal:judged_all:timestamp[3h])
+              nomad_alert_judged_timestamp_seconds{scope="all"}
+              or last_over_time(nomad_internal:judged_all:timestamp[3h])
+              or last_over_time(nomad_internal:successor_judged_all:timestamp[3h])
             )
           # The warning had been pending for less than four minutes when its exporter vanished.
           unless (
@@ -96,8 +102,6 @@ groups:
           unless on (job, nomad_cluster, nomad_region, alert) last_over_time(nomad_alert_due_timestamp_seconds[2m]) > 0
           unless on (job, nomad_cluster, alert) last_over_time(nomad_alert_judged_timestamp_seconds{scope=~"region.+"}[2m])
 
-      # An exporter that sees a leader, and reports no outage itself, is right. If each server has its own exporter,
-      # all of them can vanish together.
       - alert: NomadQuorumLost
         expr: |
           group by (job, nomad_cluster, nomad_region) (
@@ -105,22 +109,28 @@ groups:
             # With one scrape a minute, the loss of all servers does not wait for a second scrape.
             or nomad_problem_start_timestamp_seconds{kind=~"quorum_lost|no_leader", cause!="ended"} and on (job, nomad_cluster, nomad_region)
               max by (job, nomad_cluster, nomad_region) (max_over_time(nomad_cluster_servers{state!="not_live"}[75s])) == 0
+            # Each server had its own exporter, and all of them have vanished together.
             or nomad_internal:vanished_agent:info{nomad_fault="servers"} unless on (job, nomad_cluster, nomad_region) (
               last_over_time(nomad_cluster_has_leader[3m])
-              or nomad_internal:only_agent_last_seen:timestamp{nomad_fault="servers"}
-                unless on (job, nomad_cluster, member) nomad_internal:vanished_agent:info
+              # The exporter of another server has not vanished, although its last scrapes may have failed.
+              or nomad_internal:only_agent_last_seen:timestamp{nomad_fault="servers"} unless on (job, nomad_cluster, member) nomad_internal:vanished_agent:info
             )
+            # The exporter has started during the outage.
             or nomad_internal:unknown_servers_silent:timestamp
+            # It has also vanished since.
             or last_over_time(nomad_internal:unknown_servers_silent:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
+          # A partner sees a leader.
           unless on (job, nomad_cluster, nomad_region) (
             (last_over_time(nomad_cluster_has_leader[3m]) == 1 or max_over_time(nomad_cluster_has_leader[30s]) == 1)
+            # That exporter reports an outage itself.
             unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert=~"NomadQuorumLost|NomadNoLeader", pending=""}
             # Only an exporter that can count the voters sees that a leader commits nothing.
             unless on (job, nomad_cluster, nomad_region) max by (job, nomad_cluster, nomad_region) (
               last_over_time(nomad_cluster_failure_tolerance[3m]) and last_over_time(nomad_cluster_has_leader[3m]) == 1
             ) < 0
           )
+          # A pair had disagreed about this before both exporters vanished.
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadQuorumLost"}
         for: 0s
         labels:
@@ -150,18 +160,20 @@ groups:
             If one shows a leader, check only the network and the disks. Otherwise start the servers that are down.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadQuorumLost'
 
-      # An exporter that has seen a leader within the time of an election is right. A pending alert may be left
-      # from before a restart, so it is ignored while any exporter sees a leader.
       - alert: NomadNoLeader
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:cluster_alerts:due{alert="NomadNoLeader", pending=""}
+            # A pending alert may be left from before a restart, so it counts only while no exporter sees a leader.
             or nomad_internal:cluster_alerts:due{alert="NomadNoLeader"} unless on (job, nomad_cluster, nomad_region) nomad_cluster_has_leader == 1
           )
+          # A partner has seen a leader within the time of an election.
           unless on (job, nomad_cluster, nomad_region) (
             (last_over_time(nomad_cluster_has_leader[3m]) == 1 or max_over_time(nomad_cluster_has_leader[2m]) == 1)
+            # That exporter reports an outage itself.
             unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert=~"NomadQuorumLost|NomadNoLeader"}
           )
+          # A pair had disagreed about this before both exporters vanished.
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadNoLeader"}
         for: 105s
         labels:
@@ -180,19 +192,22 @@ groups:
             First look: `nomad server members` on each server's machine, because the network may be split.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoLeader'
 
-      # The leader still sends its heartbeats, so the servers start no election by themselves. Another exporter prevents
-      # the alert only if it knows the health of all voters, and has run for long enough to notice the fault.
+      # The leader still sends its heartbeats, so the servers start no election by themselves.
       - alert: NomadLeaderHangs
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs", pending=""}
+            # A pending alert may be left from before a restart, so it counts only while no exporter sees a working leader.
             or nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs"} unless on (job, nomad_cluster, nomad_region) nomad_cluster_state{state=~"ok|degraded|no_tolerance"} == 1
           )
+          # A partner knows the health of all voters, and has run for long enough to notice the fault.
           unless on (job, nomad_cluster, nomad_region) (
             last_over_time(nomad_cluster_state{state=~"ok|degraded|no_tolerance"}[3m]) == 1
             and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadLeaderHangs"}[75s])
+            # That exporter reports the fault itself.
             unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs"}
           )
+          # A pair had disagreed about this before both exporters vanished.
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadLeaderHangs"}
         for: 105s
         labels:
@@ -218,16 +233,18 @@ groups:
             First look: `nomad server members`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderHangs'
 
-      # An exporter that still finds an agent ready is right.
       - alert: NomadAllPollsFailing
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadAllPollsFailing"})
+          # A partner still finds an agent ready.
           unless on (job, nomad_cluster, nomad_region) (
             (last_over_time(nomad_cluster_servers{state="ready"}[3m]) > 0 or last_over_time(nomad_cluster_clients{state="ready"}[3m]) > 0)
             # A predecessor is no partner: its target is gone while the scrape job has another.
             unless on (job, instance) (last_over_time(nomad_exporter_build_info[3m]) and on (job) up unless on (job, instance) up)
+            # That exporter reports the fault itself.
             unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadAllPollsFailing"}
           )
+          # A pair had disagreed about this before both exporters vanished.
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadAllPollsFailing"}
         for: 0s
         # The alert lasts until the alerts that it inhibits have ended.
@@ -237,11 +254,11 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The exporter gets no answer from any agent of {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }}, so the
-            state of Nomad is unknown. Polls fail because of an expired or rejected certificate, credentials, DNS, a proxy
-            or an internal error.
+            The exporter cannot read {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }}, so the
+            state of Nomad is unknown. Polls fail because of an expired or rejected certificate, credentials, DNS, a proxy,
+            a connection limit or an internal error.
           description: >-
-            Load balancers that ask the exporter will drop all agents. Do not restart Nomad.
+            Load balancers that ask the exporter will drop these agents. Do not restart Nomad if it runs.
             Reload it only when all agents have valid certificates.
             First look: `curl -s localhost:9441/` on the exporter's machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllPollsFailing'
@@ -371,12 +388,13 @@ groups:
           )
 
       # Raft has one leader in a term, and a deposed leader steps down within seconds. So two leaders are two clusters.
-      # Each of them may have its own exporter.
       - alert: NomadTwoLeaders
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:cluster_alerts:due{alert="NomadTwoLeaders"}
+            # Each leader has its own exporter.
             or nomad_internal:two_leaders:timestamp
+            # These exporters have vanished since.
             or last_over_time(nomad_internal:two_leaders:timestamp[3h]) + 90 > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
               and count_over_time(nomad_internal:two_leaders:timestamp[3h]) > 7  # two minutes
           )
@@ -667,22 +685,26 @@ groups:
           )
           or group by (job, nomad_cluster, nomad_region) (nomad_cluster_nodes)
 
-      # If more than half of the clients fail at once, the rest is unlikely to have room for their allocations. An
-      # exporter that lists the nodes, and does not call the alert due, is right.
+      # If more than half of the clients fail at once, the rest is unlikely to have room for their allocations.
       - alert: NomadClientsNotReady
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="critical"}
-              # An alert that began without a list of nodes has a `reason`, and so does not match.
+              # The lost nodes are ephemeral. An alert that began without a list of nodes has a `reason`, and does not match.
               unless on (job, nomad_cluster, nomad_region, reason) last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) <= 0.5
+              # A partner lists the nodes, and has judged this alert.
               unless on (job, nomad_cluster, nomad_region) (
                 last_over_time(nomad_cluster_nodes[3m])
                 and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadClientsNotReady"}[3m])
+                # That exporter reports the fault itself.
                 unless on (job, instance, nomad_cluster, nomad_region) last_over_time(nomad_alert_due_timestamp_seconds{alert="NomadClientsNotReady", severity="critical"}[3m]) > 0
               )
+            # Each client has its own exporter.
             or nomad_internal:most_clients_not_ready:timestamp
+            # These exporters have vanished since.
             or last_over_time(nomad_internal:most_clients_not_ready:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
+          # A pair had disagreed about this before both exporters vanished.
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadClientsNotReady"}
         for: 0s
         labels:
@@ -1215,11 +1237,13 @@ groups:
             First look: `nomad acl token self`, with the expiring token in NOMAD_TOKEN.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterTokenExpiring'
 
-      # No other alert about the cluster can fire, unless another exporter polls its agents.
+      # No other alert about the cluster can fire.
       - alert: NomadDiscoveryFailing
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="critical"})
+          # Another exporter polls agents of the cluster.
           unless on (job, nomad_cluster) (last_over_time(nomad_cluster_servers[3m]) or last_over_time(nomad_cluster_clients[3m]))
+          # A pair had disagreed about this before both exporters vanished.
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadDiscoveryFailing"}
         for: 2m
         labels:
@@ -1403,10 +1427,13 @@ groups:
               last_over_time(nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s)
               # If the servers have a configured role but no region, the exporter raises the alert itself.
               unless on (job, nomad_cluster) last_over_time(nomad_cluster_servers{nomad_region="unknown"}[3m])
-            # Prometheus has not seen these agents either. A single agent may be a client, so require at least two.
+            # Prometheus has not seen these agents as clients. A single agent may still be one, so require at least two.
             or on (job, nomad_cluster) count by (job, nomad_cluster, nomad_region) (
               group by (job, nomad_cluster, nomad_region, agent) (
                 last_over_time(nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s)
+              )
+              unless on (job, nomad_cluster, agent) (
+                nomad_internal:only_agent_last_seen:timestamp{role="client"} or nomad_internal:agent_first_seen:timestamp{role="client"}
               )
             ) > 1
               unless on (job, nomad_cluster) (
@@ -1597,23 +1624,36 @@ groups:
             nomad_cluster_state or nomad_cluster_servers or nomad_cluster_clients or nomad_exporter_discovery_agents
           )
 
-      # The clusters that a new exporter has left out or renamed. The new exporter may come up to ten minutes after the
-      # last old one has gone, or up to a quarter of an hour before, as in a rollout.
+      # The identity of the monitored agents. A server is its Raft ID. Prometheus knows a client only by its name, so
+      # clients count only for an exporter without servers.
+      - record: nomad_internal:agent_ids:timestamp
+        expr: |
+          time() * group by (job, nomad_cluster, agent, role, id) (
+            nomad_agent_member_info and on (job, instance, nomad_cluster, agent, member) nomad_agent_info{role!="client"}
+            or label_replace(nomad_agent_info{role="client"} unless on (job, instance) nomad_cluster_servers, "id", "$1", "member", "(.+)")
+          )
+
+      # The clusters whose last exporter has a successor. An exporter that was there more than 20 minutes ago is none.
       - record: nomad_internal:cluster_left_out:timestamp
         expr: |
           time() * group by (job, nomad_cluster) (
-            topk by (job, nomad_cluster) (1, nomad_internal:cluster_last_seen:timestamp) > time() - 600
-            and (
-              # Another cluster of the old exporter has a new exporter.
-              nomad_internal:cluster_last_seen:timestamp and ignoring (nomad_cluster) (
-                nomad_internal:cluster_first_seen:timestamp < on (job, nomad_cluster) group_left ()
-                  max by (job, nomad_cluster) (nomad_internal:cluster_first_seen:timestamp > time() - 1200)
-                and on (job, nomad_cluster) nomad_internal:exporter_clusters:timestamp
+            topk by (job, nomad_cluster) (1, nomad_internal:cluster_last_seen:timestamp)
+            and on (job, nomad_cluster) (
+              # The same agents are monitored under a new name of their cluster or scrape job.
+              nomad_internal:agent_first_seen:timestamp < on (id) group_left () max by (id) (
+                nomad_internal:agent_first_seen:timestamp and on (job, nomad_cluster) nomad_internal:exporter_clusters:timestamp
+                unless on (job, nomad_cluster) nomad_internal:agent_first_seen:timestamp < time() - 1200
               )
-              # The scrape job has a new name of a cluster.
-              or nomad_internal:cluster_last_seen:timestamp and on (job, nomad_cluster)
-                min by (job, nomad_cluster) (nomad_internal:cluster_first_seen:timestamp) < on (job) group_left ()
-                  max by (job) (min by (job, nomad_cluster) (nomad_internal:cluster_first_seen:timestamp) > time() - 1200)
+              # Another cluster of the old exporter has gone over to exporters that monitor no missing cluster.
+              or nomad_internal:cluster_last_seen:timestamp and ignoring (nomad_cluster) (
+                nomad_internal:cluster_first_seen:timestamp < on (job, nomad_cluster) group_left () (
+                  min by (job, nomad_cluster) (
+                    nomad_internal:cluster_first_seen:timestamp unless ignoring (nomad_cluster) (
+                      nomad_internal:cluster_first_seen:timestamp unless on (job, nomad_cluster) nomad_internal:exporter_clusters:timestamp
+                    )
+                  ) > time() - 1200
+                )
+              )
             )
             # Two minutes, so that the result is there before other rules miss the cluster after three.
             unless on (job, nomad_cluster) last_over_time(nomad_internal:exporter_clusters:timestamp[2m])
@@ -1633,16 +1673,22 @@ groups:
           )
           unless on (job, nomad_cluster) last_over_time(nomad_internal:exporter_clusters:timestamp[2m])
 
-      # A scrape job of the last day has no exporter, or one of its clusters has none. If the same target is in another
-      # scrape job now, the scrape job was renamed.
       - alert: NomadExporterDown
         expr: |
-          group by (job) (nomad_internal:exporter_seen:info)
-          unless on (job) last_over_time(nomad_exporter_build_info[3m])
-          unless on (job) (nomad_internal:cluster_last_seen:timestamp and ignoring (job) last_over_time(nomad_internal:exporter_clusters:timestamp[3m]))
+          # A scrape job of the last day has no exporter.
+          group by (job) (nomad_internal:exporter_seen:info) unless on (job) last_over_time(nomad_exporter_build_info[3m])
+          # It was renamed: it has no target left, and each of its clusters has a successor.
+          unless on (job) (
+            nomad_internal:removed_cluster:info unless on (job) up
+            # One of its clusters has no successor.
+            unless on (job) (nomad_internal:cluster_last_seen:timestamp unless on (job, nomad_cluster) nomad_internal:removed_cluster:info)
+          )
+          # The scrape job has an exporter, but one of its clusters of the last day is missing.
           or group by (job, nomad_cluster) (nomad_internal:cluster_last_seen:timestamp)
             and on (job) last_over_time(nomad_exporter_build_info[3m])
+            # The cluster has an exporter.
             unless on (job, nomad_cluster) last_over_time(nomad_internal:exporter_clusters:timestamp[3m])
+            # It was renamed or removed.
             unless on (job, nomad_cluster) nomad_internal:removed_cluster:info
         for: 2m
         labels:
@@ -1691,12 +1737,16 @@ groups:
             >= on (job, instance) group_left () sum by (job, instance) (count_over_time(nomad_exporter_build_info[3m]))
           )
 
-      # The exporters that can raise no alert: their search for problems has stalled, they are too old, or Prometheus
-      # drops the two metrics of alerts.
+      # The exporters that can raise no alert: all their polls or their search for problems have stalled, they are too
+      # old, or Prometheus drops the two metrics of alerts.
       - record: nomad_internal:exporter_without_alerts:info
         expr: |
           group by (job, instance, cause) (
-            label_replace(nomad_problem_start_timestamp_seconds{kind="problems_unknown"}, "cause", "stalled", "", "")
+            label_replace(
+              nomad_problem_start_timestamp_seconds{kind="problems_unknown"}
+              or nomad:exporter_agents_stalled:count >= on (job, instance) count by (job, instance) (last_over_time(nomad_agent_live[3m])),
+              "cause", "stalled", "", ""
+            )
             or on (job, instance) label_replace(nomad_exporter_build_info{version=~"0[.][0-5][.].*"}, "cause", "too_old", "", "")
             # Even in a healthy cluster, an exporter serves judgements two minutes after its start.
             or on (job, instance) label_replace(last_over_time(nomad_exporter_build_info[3m]), "cause", "no_metrics", "", "")
@@ -1704,12 +1754,19 @@ groups:
               unless on (job) (last_over_time(nomad_alert_judged_timestamp_seconds[8m]) or last_over_time(nomad_alert_due_timestamp_seconds[8m]))
           )
 
-      # No exporter of the scrape job can raise another alert.
       - alert: NomadExporterStalled
         expr: |
-          sum by (job) (nomad:exporter_agents_stalled:count) >= count by (job) (last_over_time(nomad_agent_live[3m]))
-          or count by (job) (nomad_internal:exporter_without_alerts:info)
-            unless on (job) (nomad_exporter_build_info unless on (job, instance) nomad_internal:exporter_without_alerts:info)
+          count by (job) (nomad_internal:exporter_without_alerts:info)
+          # Another exporter of the scrape job can raise alerts.
+          unless on (job) (nomad_exporter_build_info unless on (job, instance) nomad_internal:exporter_without_alerts:info)
+          # That does not help if it monitors only other clusters.
+          or count by (job) (
+            nomad_internal:exporter_clusters:timestamp
+            # An exporter of this cluster can raise alerts.
+            unless on (job, nomad_cluster) (
+              last_over_time(nomad_internal:exporter_clusters:timestamp[3m]) unless on (job, instance) nomad_internal:exporter_without_alerts:info
+            )
+          )
         for: 2m
         labels:
           severity: critical
@@ -1719,8 +1776,8 @@ groups:
             {{ if printf `nomad_internal:exporter_without_alerts:info{job=%q, cause!="stalled"}` $labels.job | query -}}
             Prometheus gets no metrics nomad_alert_* from the scrape job {{ $labels.job }}, so most alerts about Nomad cannot fire.
             {{- else -}}
-            The exporters of the scrape job {{ $labels.job }} serve metrics, but poll no agent or judge no alert, so the
-            state of Nomad is unknown.
+            The exporters of a cluster in the scrape job {{ $labels.job }} serve metrics, but poll no agent or judge no
+            alert, so the state of Nomad is unknown.
             {{- end }}
           description: &repair_exporter >-
             {{ $exporters := printf `job=%q` $labels.job -}}
@@ -1837,7 +1894,10 @@ groups:
         expr: last_over_time(nomad_internal:exporter_clusters:timestamp[1d])
 
       - record: nomad_internal:cluster_first_seen:timestamp
-        expr: min_over_time(nomad_internal:exporter_clusters:timestamp[1d])
+        expr: min_over_time(nomad_internal:exporter_clusters:timestamp[3h])
+
+      - record: nomad_internal:agent_first_seen:timestamp
+        expr: min_over_time(nomad_internal:agent_ids:timestamp[3h])
 
       - record: nomad_internal:only_agent_last_seen:timestamp
         expr: last_over_time(nomad_internal:only_agent:timestamp[1d])

@@ -15,9 +15,9 @@ from nomad_exporter.app.exporter import ReloadError
 from nomad_exporter.problems.record.recorder import Recorder
 from nomad_sim.api.acl import MANAGEMENT, Acl
 from tests.simulation.faults import stalled
-from tests.simulation.lasting import LISTED, S2, SECURED, SERVERS, START, alerts_of, healthy, observe
+from tests.simulation.lasting import FEDERATED, LISTED, S2, SECURED, SERVERS, START, Site, alerts_of, healthy, observe
 from tests.simulation.scrapes import Scrapes
-from tests.simulation.watched import WatchedCluster, discovering
+from tests.simulation.watched import WatchedCluster, discovering, listing, machines
 from tests.support.sim_requests import MONITOR
 
 pytestmark = [
@@ -34,8 +34,15 @@ ALL_DOWN = {"NomadExporterDown critical": 6}
 LAST_OF_PROD = {"NomadExporterDown prod critical": 6}
 
 
-def exporter(instance: str = "e1:9441", cluster: str = "prod") -> Scrapes:
-    return healthy(LISTED, END).labelled(instance=instance).renamed("nomad_cluster", "default", cluster)
+OTHER_CLUSTERS = ("staging", "lab")
+"""The clusters whose servers have the usual names, but IDs of their own."""
+
+
+def exporter(instance: str = "e1:9441", cluster: str = "prod", site: Site = LISTED, until: int = END) -> Scrapes:
+    scrapes = healthy(site, until).labelled(instance=instance).renamed("nomad_cluster", "default", cluster)
+    for setup in site.setups if cluster in OTHER_CLUSTERS else ():
+        scrapes = scrapes.renamed("id", setup.id, f"{cluster} {setup.id}")
+    return scrapes
 
 
 def partner() -> Scrapes:
@@ -114,23 +121,73 @@ def test_new_cluster_does_not_replace_an_exporter_whose_scrapes_fail():
     assert_lasting(exporter().failing(AFTER_START) + exporter("new:9441", "lab").since(START + 1), LAST_OF_PROD | DOWN)
 
 
-def test_much_later_cluster_does_not_replace_a_vanished_exporter():
-    def lasting(instance: str, cluster: str) -> Scrapes:
-        return healthy(LISTED, 20).labelled(instance=instance).renamed("nomad_cluster", "default", cluster)
-
-    scrapes = exporter().until(START) + lasting("e2:9441", "staging") + lasting("new:9441", "lab").since(END)
-
-    assert_lasting(scrapes, LAST_OF_PROD, until=20)
+@pytest.mark.parametrize("added", [START - 2, START + 2])
+def test_new_cluster_with_other_servers_does_not_replace_a_vanished_exporter(added):
+    assert_lasting(exporter().until(START) + exporter("new:9441", "lab").since(added), LAST_OF_PROD)
 
 
-def test_exporter_that_shares_one_cluster_does_not_replace_a_vanished_exporter():
-    scrapes = with_clusters("e1:9441", "prod", "staging").until(START) + exporter("e2:9441", "staging")
+def test_new_name_does_not_replace_an_exporter_whose_scrapes_fail():
+    assert_lasting(exporter().failing(AFTER_START) + exporter("new:9441", "live").since(START + 1), LAST_OF_PROD | DOWN)
+
+
+def test_loss_of_the_successor_pages_although_its_predecessor_was_forgiven():
+    scrapes = exporter().until(2) + exporter("new:9441", "live").since(3).until(START + 3)
+
+    assert set(alerts_of(scrapes, END)) == set(ALL_DOWN)
+
+
+@pytest.mark.full
+def test_new_exporter_of_another_region_does_not_replace_a_vanished_exporter():
+    west = Site(FEDERATED.setups, listing(FEDERATED.setups[-1:]))
+
+    scrapes = exporter(site=FEDERATED).until(START) + exporter("new:9441", "west", west).since(START)
 
     assert_lasting(scrapes, LAST_OF_PROD)
 
 
-def test_renamed_scrape_job_is_not_missed():
-    assert_lasting(exporter().until(CHANGE) + exporter().since(CHANGE + 1).labelled(job="renamed"), {})
+def test_exporter_that_shares_one_cluster_does_not_replace_a_vanished_exporter_even_as_a_new_pod():
+    staging = exporter("e2:9441", "staging").until(START) + exporter("new:9441", "staging").since(START + 1)
+
+    assert_lasting(with_clusters("e1:9441", "prod", "staging").until(START) + staging, LAST_OF_PROD)
+
+
+@pytest.mark.parametrize("instance", ["e1:9441", pytest.param("new:9441", marks=pytest.mark.full)])
+def test_renamed_scrape_job_is_not_missed(instance):
+    assert_lasting(exporter().until(CHANGE) + exporter(instance).since(CHANGE + 1).labelled(job="renamed"), {})
+
+
+def test_exporter_of_the_same_servers_on_the_same_machine_does_not_replace_a_vanished_exporter():
+    assert_lasting(exporter().until(START) + exporter().labelled(job="nodes"), ALL_DOWN)
+
+
+@pytest.mark.full
+def test_new_scrape_job_does_not_replace_an_exporter_whose_scrapes_fail():
+    assert_lasting(exporter().failing(AFTER_START) + exporter().since(START).labelled(job="new"), ALL_DOWN | DOWN)
+
+
+@pytest.mark.full
+def test_scrape_job_that_was_added_earlier_does_not_replace_a_vanished_exporter():
+    scrapes = exporter(until=35).until(25) + exporter(until=35).since(3).labelled(job="nodes")
+
+    assert set(alerts_of(scrapes)) == set(ALL_DOWN)
+
+
+@pytest.mark.full
+def test_scrape_job_is_missed_if_only_one_of_its_clusters_has_a_successor():
+    scrapes = exporter().until(START) + exporter("e2:9441", "staging").until(START)
+
+    assert_lasting(scrapes + exporter().since(START + 1).labelled(job="new"), ALL_DOWN)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(("client", "delays"), [("c1", {}), ("c2", LAST_OF_PROD)])
+def test_exporter_on_a_client_is_replaced_only_by_one_on_a_client_with_that_name(client, delays):
+    setups = machines(servers=1, clients=2)
+    sites = {setup.name: Site(setups, listing([setup])) for setup in setups}
+
+    scrapes = exporter(site=sites["c1"]).until(START) + exporter("new:9441", "live", sites[client]).since(START + 1)
+
+    assert_lasting(scrapes, delays)
 
 
 @pytest.mark.parametrize("cluster", ["", "prod"])
@@ -155,6 +212,7 @@ def test_stalled_exporter_pages_unless_its_partner_works():
 
     assert_lasting(scrapes.failing({END - 2}), warning | page)
     assert_lasting(scrapes + partner(), warning)
+    assert_lasting(scrapes + exporter("e2:9441", "staging"), warning | page)
     assert_lasting(scrapes + scrapes.labelled(instance="e2"), warning | page | {"NomadExporterStalled e2": 6})
 
 

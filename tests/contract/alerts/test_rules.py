@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import subprocess
 from graphlib import TopologicalSorter
+from itertools import pairwise
 
 import pytest
 
@@ -73,6 +74,17 @@ def test_deprecated_groups_come_last(file) -> None:
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
 def test_no_text_joins_cluster_and_region_without_comparing_them(file) -> None:
     assert "nomad_cluster }}/" not in file.read_text()
+
+
+def test_each_clause_of_a_critical_alert_has_a_comment() -> None:
+    bare = []
+    for alert in load_alerts():
+        lines = [line.strip() for line in alert["expr"].splitlines()]
+        clauses = [(before, line) for before, line in pairwise(lines) if line.startswith(("or ", "unless "))]
+        if alert["labels"]["severity"] == "critical":
+            bare += [(alert["alert"], line) for before, line in clauses if not before.startswith("#")]
+
+    assert bare == []
 
 
 def test_promtool_finds_no_fault() -> None:
