@@ -125,7 +125,9 @@ class Store(Generic[R]):
         if before is None:
             return self._rendered_anew(Snapshot(agent))
         old = before.snapshot.agent
-        if old is agent or (old == agent and old.registration == agent.registration):
+        if old is agent:
+            return before
+        if (old, old.registration, old.direct_chain) == (agent, agent.registration, agent.direct_chain):
             return before
         if old.address != agent.address:
             return self._rendered_anew(Snapshot(agent))

@@ -258,7 +258,7 @@ class Exporter:
                 self._agents.record_activity(self._clock())
                 self._replace_agents(config)
             elif self._discoveries:
-                # Equal agents can still have new registrations, because ``Agent.registration`` is not compared.
+                # Equal agents can still have new registrations or certificates, because these are not compared.
                 self._agents.replace(config.agents, waits_for_clients=not config.has_large_fleet)
             self._replace_subjects(config)
             with self._polls_lock:

@@ -28,6 +28,8 @@ class Certificate(NamedTuple):
     name: str
     issued: float
     expires: float
+    has_nomad_name: bool = False
+    """Whether it is valid for a name such as ``server.global.nomad``, as Nomad's own certificates are."""
 
     @property
     def lifetime(self) -> float:
@@ -104,4 +106,15 @@ def _describe(certificate: x509.Certificate) -> Certificate:
         name=printable(truncate(name, MAX_NAME_LENGTH)),
         issued=certificate.not_valid_before_utc.timestamp(),
         expires=certificate.not_valid_after_utc.timestamp(),
+        has_nomad_name=any(each.endswith(".nomad") for each in _host_names(certificate)),
     )
+
+
+def _host_names(certificate: x509.Certificate) -> list[str]:
+    from cryptography import x509
+
+    try:
+        names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName)
+    except (ValueError, x509.ExtensionNotFound, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
+        return []
+    return names.value.get_values_for_type(x509.DNSName)

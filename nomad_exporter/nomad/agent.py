@@ -12,6 +12,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from pathlib import Path
 from typing import Literal, NamedTuple
 
+from nomad_exporter.base.certificates import Chain
 from nomad_exporter.nomad.models import Role, ServerKey
 
 Scheme = Literal["http", "https", "unix"]
@@ -259,6 +260,8 @@ class Agent:
     """Whether discovery found the agent. Otherwise the configuration lists it."""
     is_at_seed: bool = False
     """Whether a discovered agent is polled at the address of a seed, which may turn out to be a load balancer."""
+    direct_chain: Chain = field(default=(), compare=False)
+    """The certificates at the discovered address of an agent that is polled at a seed. A renewal changes no poll."""
     id: str = ""
     """The Raft ID or the node ID of a discovered agent. An answer with another ID is from another agent."""
     registration: Registration | None = field(default=None, compare=False)

@@ -78,6 +78,7 @@ class AgentSelf:
     tls_http: bool | None = None
     tls_rpc: bool | None = None
     tls_verify_https_client: bool | None = None
+    tls_verify_server_hostname: bool | None = None
     bootstrap_expect: int | None = None
     member: Member | None = None
     rpc_error: RpcError | None = None

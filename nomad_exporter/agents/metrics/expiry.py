@@ -2,8 +2,14 @@
 
 from __future__ import annotations
 
+from nomad_exporter.agents.chains import chain_of_agent
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.output.metrics.family import Family, Samples, one
+
+
+def _agent_expiry(snapshot: Snapshot) -> Samples:
+    chain = chain_of_agent(snapshot)
+    return one(chain[0].expires) if chain else ()
 
 
 def _token_expiry(snapshot: Snapshot) -> Samples:
@@ -19,7 +25,7 @@ EXPIRY: tuple[Family[Snapshot], ...] = (
         "nomad_agent_certificate_expiry_timestamp_seconds",
         "Expiry time of the agent's certificate.",
         "polls",
-        lambda snapshot: one(snapshot.certificates.peer_expiry),
+        _agent_expiry,
         is_essential=True,
     ),
     Family(

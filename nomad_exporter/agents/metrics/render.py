@@ -10,6 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from nomad_exporter.agents.budget import Budget
+from nomad_exporter.agents.chains import chain_of_agent
 from nomad_exporter.agents.metrics import ANSWERS
 from nomad_exporter.agents.metrics.agent_self import INFO, registered_info, unknown
 from nomad_exporter.agents.metrics.catalogue import NAMES
@@ -116,6 +117,10 @@ def _render_everything(snapshot: Snapshot, *, is_minimal: bool) -> Rendered:
     return rendered
 
 
+def _what_expires(snapshot: Snapshot) -> object:
+    return chain_of_agent(snapshot), snapshot.certificates.own, snapshot.token
+
+
 def _render_changes(snapshot: Snapshot, source: Source[Any], previous: Rendered) -> Rendered:
     polls = {}
     for state in snapshot.source_states:
@@ -127,7 +132,7 @@ def _render_changes(snapshot: Snapshot, source: Source[Any], previous: Rendered)
     if snapshot.history.counts is not previous.snapshot.history.counts:
         transitions = render_table(TRANSITIONS, snapshot.history, previous.labels, is_minimal=previous.is_minimal)
     expiry = previous.expiry
-    if (snapshot.certificates, snapshot.token) != (previous.snapshot.certificates, previous.snapshot.token):
+    if _what_expires(snapshot) != _what_expires(previous.snapshot):
         expiry = render_table(EXPIRY, snapshot, previous.labels)
     answers = {kept: answer for kept, answer in previous.answers.items() if snapshot[kept].answer}
     rendered = replace(

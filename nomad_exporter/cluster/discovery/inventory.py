@@ -10,6 +10,7 @@ from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from nomad_exporter.base.certificates import Chain
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.agent import Address, Registration, advertised_address
@@ -96,6 +97,8 @@ class Inventory:
     """Why a part of the inventory is missing or out of date."""
     seed_addresses: Mapping[str, Address] = field(default_factory=dict)
     """The address of the seed, by the Raft ID or the node ID of each agent that answers only there."""
+    direct_chains: Mapping[str, Chain] = field(default_factory=dict)
+    """The certificates that these agents have last shown at their discovered addresses, by the same IDs."""
 
     def client_address(self, node: Node, seed: SeedInfo) -> Address | None:
         """Return the address at which a node is polled; None if it has no usable address, or none is known yet."""

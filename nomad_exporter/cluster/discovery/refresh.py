@@ -133,11 +133,11 @@ def _read_inventory(
         seeds=seeds,
         failed_seeds=answers.failures,
         inventory=inventory,
-        previous=region.inventory.seed_addresses,
+        previous=region.inventory,
         presence=presence,
         context=context,
     )
-    return replace(inventory, seed_addresses=at_seeds.run())
+    return at_seeds.run()
 
 
 def _agents_to_ask(before: Discovery, name: str, answers: SeedAnswers, context: RoundContext) -> list[Agent]:

@@ -10,6 +10,7 @@ from typing import Protocol
 
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.certificates import Chain
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cluster.discovery.listed import ListedAgents
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
@@ -83,8 +84,17 @@ class RoundContext:
 
     def identify(self, agent: Agent) -> AgentSelf | Failure:
         """Return an agent's answer to ``self``, or the failure. Wait for at most half of the remaining time."""
+        with self.connect(agent) as wire:
+            return self._identify(wire)
+
+    def identify_with_chain(self, agent: Agent) -> tuple[AgentSelf | Failure, Chain]:
+        """Return the result of ``identify``, and the certificates at the agent's address, even if they are invalid."""
+        with self.connect(agent) as wire:
+            outcome = self._identify(wire)
+            return outcome, wire.certificates.peer
+
+    def _identify(self, wire: Wire) -> AgentSelf | Failure:
         try:
-            with self.connect(agent) as wire:
-                return self.with_half_the_time().ask(wire, SELF.poll)
+            return self.with_half_the_time().ask(wire, SELF.poll)
         except DiscoveryError as error:
             return error.failure

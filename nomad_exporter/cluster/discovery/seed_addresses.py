@@ -5,22 +5,26 @@ seed's address. The user has already trusted that address, so polling it sends n
 
 A seed may also be a load balancer, and an answer to ``health`` does not say which agent has sent it. So an agent is
 polled at a seed only while no other agent answers there. ``agents/poller.py`` checks the ID after each poll of health.
+
+The seed repairs nothing at the agent's own address. So the certificates at that address are still read in each round.
 """
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Container, Sequence
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from nomad_exporter.agents.attribution import is_answer_of
 from nomad_exporter.agents.identity import agent_id
+from nomad_exporter.base.certificates import Chain
 from nomad_exporter.cluster.discovery.inventory import Inventory, client_registration, server_registration
 from nomad_exporter.cluster.discovery.presence import Presence
 from nomad_exporter.cluster.discovery.round import RoundContext
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
 from nomad_exporter.cluster.discovery.trust import Refusal
 from nomad_exporter.nomad.agent import Address, Agent, Registration
+from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import AgentSelf
 
 CONFIRMATIONS = 4
@@ -34,6 +38,13 @@ class _Registered(NamedTuple):
     address: Address | None
 
 
+class _Detour(NamedTuple):
+    """Says that an agent cannot be polled at its discovered address."""
+
+    direct_chain: Chain = ()
+    """The certificates that were last seen at that address."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SeedAddressSearch:
     """One round's search for the agents of a region that answer only as a seed."""
@@ -42,40 +53,46 @@ class SeedAddressSearch:
     """The seeds of the region. The settings of the first seed apply to the discovered addresses."""
     failed_seeds: Container[Address]
     inventory: Inventory
-    previous: Mapping[str, Address]
+    previous: Inventory
     """The result of the previous round."""
     presence: Presence
     context: RoundContext
 
-    def run(self) -> Mapping[str, Address]:
-        """Return the address of the seed for the Raft ID and the node ID of each such agent."""
+    def run(self) -> Inventory:
+        """Return the inventory with its ``seed_addresses`` and ``direct_chains``."""
         addresses: dict[str, Address] = {}
+        chains: dict[str, Chain] = {}
         for seed in self.seeds:
             own_id = agent_id(seed.answer)
-            if not own_id or own_id in addresses or not self._is_only_way(seed, own_id):
+            if not own_id or own_id in addresses:
                 continue
-            addresses[own_id] = seed.address
-            if seed.answer.node_id:
-                addresses[seed.answer.node_id] = seed.address
-        return addresses
+            detour = self._find_detour(seed, own_id)
+            if detour is None:
+                continue
+            for each_id in filter(None, (own_id, seed.answer.node_id)):
+                addresses[each_id] = seed.address
+                chains[each_id] = detour.direct_chain
+        return replace(self.inventory, seed_addresses=addresses, direct_chains=chains)
 
-    def _is_only_way(self, seed: SeedInfo, own_id: str) -> bool:
-        """Return whether the agent that has last answered as ``seed`` must be polled there."""
-        was_polled_here = self.previous.get(own_id) == seed.address
+    def _find_detour(self, seed: SeedInfo, own_id: str) -> _Detour | None:
+        """Return None unless the agent that has last answered as ``seed`` must be polled there."""
+        was_polled_here = self.previous.seed_addresses.get(own_id) == seed.address
         has_failed = seed.address in self.failed_seeds
         if seed.identity.has_several or (has_failed and not was_polled_here):
-            return False
+            return None
         registered = self._find_registered(seed)
         if registered is None:
-            return False
+            return None
         # If the discovered address is the seed's address, only the TLS name has failed. Trying that name again in each
         # round would fill the agent's log with failed handshakes.
         is_settled = was_polled_here and registered.address == seed.address and seed.address.scheme == "https"
-        if not is_settled and self._can_do_without(seed, registered):
-            return False
+        detour = _Detour() if is_settled else self._try_discovered_address(seed, registered)
+        if detour is None:
+            return None
         if was_polled_here and (has_failed or self.presence.is_answering(own_id, seed.address)):
-            return True
-        return all(self._answers(seed.seed.agent, registered.registration) for _ in range(CONFIRMATIONS))
+            return detour
+        is_confirmed = all(self._answers(seed.seed.agent, registered.registration) for _ in range(CONFIRMATIONS))
+        return detour if is_confirmed else None
 
     def _find_registered(self, seed: SeedInfo) -> _Registered | None:
         """Return the server or the selected client that has answered as ``seed``. None if the inventory lacks it."""
@@ -96,22 +113,31 @@ class SeedAddressSearch:
                 return _Registered(client_registration(node), clients.address(node, self.seeds[0]))
         return None
 
-    def _can_do_without(self, seed: SeedInfo, registered: _Registered) -> bool:
-        """Return whether an agent keeps its discovered address.
+    def _try_discovered_address(self, seed: SeedInfo, registered: _Registered) -> _Detour | None:
+        """Return None if an agent keeps its discovered address.
 
         It does if it answers there, if the configuration lists it, or if ``allow`` excludes the seed's own address.
         """
         registration, address = registered
         short_name = registration.name.removesuffix(f".{seed.region}")
         if self.context.listed_agents.find(registration, short_name, address):
-            return True
+            return None
         discovered = self.seeds[0].admit(registration.role, address)
         if isinstance(discovered, Refusal):
             # If the allowed networks exclude the very IP address of the seed, the refusal stands.
-            return address == seed.address and seed.address.ip is not None
+            does_refusal_stand = address == seed.address and seed.address.ip is not None
+            return None if does_refusal_stand else _Detour()
         if _is_same_way(discovered, seed.seed.agent) or self.presence.is_answering(registration.id, address):
-            return True
-        return self._answers(discovered, registration)
+            return None
+
+        outcome, chain = self.context.identify_with_chain(discovered)
+        if isinstance(outcome, AgentSelf):
+            return None if is_answer_of(registration, outcome) else _Detour()
+        has_moved_its_api = outcome.reason is FailureReason.REFUSED and seed.address not in self.failed_seeds
+        if chain or has_moved_its_api:
+            return _Detour(chain)
+        # An address that is only silent shows no renewal.
+        return _Detour(self.previous.direct_chains.get(registration.id, ()))
 
     def _answers(self, agent: Agent, registration: Registration) -> bool:
         """Return whether the registered agent answers ``self`` on a new connection with the settings of ``agent``."""

@@ -20,20 +20,15 @@ _log = logs.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Certificates:
-    """The chains of the agent's certificate (``peer``) and of the exporter's client certificate (``own``).
+    """The chains of the certificate at the agent's address (``peer``) and of the exporter's own (``own``).
 
-    The agent's certificate counts even if it could not be verified.
+    The certificate at the address counts even if it could not be verified.
     """
 
     peer: Chain = ()
     own: Chain = ()
     peer_digest: bytes = field(default=b"", compare=False)
     """The SHA-256 of the certificates from which ``peer`` was read."""
-
-    @property
-    def peer_expiry(self) -> float | None:
-        """When the agent's certificate itself expires, in Unix time."""
-        return self.peer[0].expires if self.peer else None
 
     @property
     def own_expiry(self) -> float | None:

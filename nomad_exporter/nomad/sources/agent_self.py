@@ -64,6 +64,7 @@ class _TlsConfig(msgspec.Struct):
     http: bool | None = msgspec.field(default=None, name="EnableHTTP")
     rpc: bool | None = msgspec.field(default=None, name="EnableRPC")
     verify: bool | None = msgspec.field(default=None, name="VerifyHTTPSClient")
+    verify_name: bool | None = msgspec.field(default=None, name="VerifyServerHostname")
 
 
 class _Version(msgspec.Struct, rename="pascal"):
@@ -122,6 +123,7 @@ def decode(reply: Reply) -> AgentSelf:
         tls_http=tls.http,
         tls_rpc=tls.rpc,
         tls_verify_https_client=tls.verify,
+        tls_verify_server_hostname=tls.verify_name,
         bootstrap_expect=_decode_bootstrap_expect(config, member, decoder),
         member=member,
         numbers=_decode_numbers(texts, decoder),

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from nomad_exporter.agents.chains import chain_of_agent, chain_of_proxy
 from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.base.certificates import Certificate
 from nomad_exporter.base.clock import Instant
@@ -25,6 +26,8 @@ _RENEW_ON_AGENT = Remedy(
     "systemctl reload nomad",
     is_action=True,
 )
+
+_RENEW_ON_PROXY = Remedy("Renew the certificate of the proxy, and then reload the proxy. Nomad needs no change.")
 
 _ROTATE_CA = Remedy(
     "Before the expiry, make all agents, and all programs that connect to them, trust a new CA. Only then give each "
@@ -47,13 +50,14 @@ _RENEW_WEB_CERTIFICATE = Remedy(
 )
 
 _UNSEEN = (
-    "Agents such as {agent} have certificates for RPC, but the exporter sees only certificates for HTTPS. So no alert "
-    "warns before they expire."
+    "Agents such as {agent} have certificates for RPC, but do not present them to the exporter. So no alert warns "
+    "before they expire."
 )
 
 _USE_HTTPS = Remedy(
-    "Monitor the certificates and the CA in another way. The telemetry of Nomad 1.11.3 and later has the gauges "
-    "nomad_agent_tls_cert_expiration_seconds and nomad_agent_tls_ca_expiration_seconds."
+    "Poll the agents themselves with https://, which needs tls.http. Or monitor the certificates and the CA in another "
+    "way. The telemetry of Nomad 1.11.3 and later has the gauges nomad_agent_tls_cert_expiration_seconds and "
+    "nomad_agent_tls_ca_expiration_seconds."
 )
 
 
@@ -71,12 +75,16 @@ def _problems_of_region(region: RegionKey, agents: Sequence[Evaluation], situati
     dependents: dict[Renewal, str] = {}
     for evaluation in agents:
         snapshot = evaluation.snapshot
-        for renewal in find_renewals(snapshot.certificates.peer, _last_seen(evaluation, now)):
+        last_seen = _last_seen(evaluation, now)
+        of_agent = find_renewals(chain_of_agent(snapshot), last_seen)
+        of_proxy = find_renewals(chain_of_proxy(snapshot), last_seen)
+        for renewal in (*of_agent, *of_proxy):
             if renewal.is_ca:
                 dependents.setdefault(renewal, snapshot.agent.name)
-            else:
-                problem = _expiry(Kind.CERTIFICATE_EXPIRING, region, "it", renewal, _RENEW_ON_AGENT, now)
-                yield replace(problem, name=snapshot.agent.name, about=about_agent(snapshot))
+        first_own = min((each for each in (*of_agent, *of_proxy) if not each.is_ca), key=by_urgency, default=None)
+        if first_own:
+            problem = _problem_of_leaf(region, first_own, now, is_of_proxy=first_own in of_proxy)
+            yield replace(problem, name=snapshot.agent.name, about=about_agent(snapshot))
 
     if dependents:
         first = min(dependents, key=by_urgency)
@@ -94,6 +102,16 @@ def _last_seen(evaluation: Evaluation, now: Instant) -> Instant:
     """Return the time at which to judge an agent's certificate. A silent agent may have renewed it unseen."""
     answered = evaluation.snapshot[HEALTH].answered
     return answered if answered and evaluation.is_silent else now
+
+
+def _problem_of_leaf(region: RegionKey, renewal: Renewal, now: Instant, *, is_of_proxy: bool) -> Problem:
+    if not is_of_proxy:
+        return _expiry(Kind.CERTIFICATE_EXPIRING, region, "it", renewal, _RENEW_ON_AGENT, now)
+    return replace(
+        _expiry(Kind.CERTIFICATE_EXPIRING, region, "it", renewal, _RENEW_ON_PROXY, now),
+        own_title="the certificate of the proxy in front of {names} needs renewal{place}",
+        own_plural_title="the certificates of the proxies in front of {count} agents need renewal{place}",
+    )
 
 
 def _problem_of_ca(region: RegionKey, renewal: Renewal, dependent: str, now: Instant) -> Problem:

@@ -49,7 +49,7 @@ def profile_of(evaluation: Evaluation, now: Instant) -> ClientProfile | None:
         return None
     if any(state.failure for state in snapshot.states.values()):
         return None
-    renewals = find_renewals(snapshot.certificates.peer, now)
+    renewals = find_renewals(snapshot.certificates.peer, now) + find_renewals(snapshot.agent.direct_chain, now)
     if not all(renewal.is_ca for renewal in renewals):
         return None
     return ClientProfile(

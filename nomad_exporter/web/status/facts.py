@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from nomad_exporter.agents.chains import chain_of_agent, chain_of_proxy
 from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.agents.judge.ready import apply_lag
 from nomad_exporter.agents.judge.verdict import humanize
@@ -88,8 +89,10 @@ def agent_facts(snapshot: Snapshot, leader: Snapshot | None, now: Instant) -> Ma
         facts["Last heartbeat"] = _last_heartbeat(answer)
     if leader:
         facts["Entries behind the leader"] = _entries_behind(snapshot, leader)
-    facts["Agent's certificate"] = _expiry(snapshot.certificates.peer_expiry, now)
-    facts["Agent's CA"] = _first_ca_to_expire(snapshot.certificates.peer, now)
+    for owner, chain in (("Agent", chain_of_agent(snapshot)), ("Proxy", chain_of_proxy(snapshot))):
+        if chain:
+            facts[f"{owner}'s certificate"] = _expiry(chain[0].expires, now)
+            facts[f"{owner}'s CA"] = _first_ca_to_expire(chain, now)
     if has_unseen_certificate(snapshot):
         facts["Agent's certificate for RPC"] = "not monitored, because the exporter does not see it"
     facts["Exporter's certificate"] = _expiry(snapshot.certificates.own_expiry, now)

@@ -457,7 +457,7 @@ def test_no_request_fails_during_repeated_rotations(files: Files, ca: trustme.CA
 
 
 def expiries(wire):
-    return wire.certificates.peer_expiry, wire.certificates.own_expiry
+    return wire.certificates.peer[0].expires, wire.certificates.own_expiry
 
 
 def test_expiry_is_unknown_before_the_first_connection(files: Files) -> None:
@@ -527,7 +527,7 @@ def test_renewed_certificate_is_read_once_the_connection_is_old(
         ca.issue_cert(LOOPBACK, not_after=CLIENT_EXPIRY).configure_cert(side)
         wire.get(SELF.path, PATIENCE)
 
-        assert wire.certificates.peer_expiry == expiry.timestamp()
+        assert wire.certificates.peer[0].expires == expiry.timestamp()
 
 
 def test_unchanged_chain_is_read_only_once_for_each_ca_file(files):

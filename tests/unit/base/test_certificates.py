@@ -28,7 +28,7 @@ PEM = pem_of(ROOT)
 
 @pytest.mark.parametrize("year", [2020, 2049, 2050, 9999])
 def test_name_and_times_are_read(year):
-    expected = Certificate("agent", new_year(2019).timestamp(), new_year(year).timestamp())
+    expected = Certificate("agent", new_year(2019).timestamp(), new_year(year).timestamp(), has_nomad_name=True)
 
     assert read_chain(pem_of(ROOT, year)) == (expected,)
 

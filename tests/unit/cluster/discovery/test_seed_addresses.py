@@ -10,16 +10,19 @@ from types import SimpleNamespace
 
 import pytest
 
+from nomad_exporter.base.certificates import Certificate
 from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, Reply
+from nomad_exporter.problems.kinds import Kind
 from tests.support.clusters import calm_cluster, elected_cluster, server_setups
 from tests.support.discovery import Watcher, seed
 
 S1, S2, S3, C1 = "127.0.1.1", "127.0.1.2", "127.0.1.3", "127.0.1.101"
 FRONT = "nomad.example.org"
+YEAR = 365 * 86400.0
 REFUSED = Failure(FailureReason.REFUSED, "connection refused")
 
 
@@ -27,11 +30,14 @@ class Network(Watcher):
     """A watcher that cannot reach the ``hidden`` hosts.
 
     ``fronts`` has, for the host of a seed, the hosts to which its requests go in turn. Without any, it is down.
+    Requests to hidden hosts end in the ``failure``. ``chains`` has the certificates that some hosts present.
     """
 
     def __init__(self, *seeds, hidden=(), fronts, **options):
         super().__init__(*seeds, **options)
         self.hidden = set(hidden)
+        self.failure = REFUSED
+        self.chains = {}
         self.fronts = {}
         for front, hosts in fronts.items():
             self.lead(front, *hosts)
@@ -50,10 +56,11 @@ class Network(Watcher):
             elif host in self.hidden:
                 host = None
             if host is None:
-                return REFUSED
+                return self.failure
             return direct(replace(agent, address=Address("http", host, 4646))).get(*request, **options)
 
-        return SimpleNamespace(get=send, certificates=Certificates(), closures=0, token=None)
+        certificates = Certificates(self.chains.get(agent.address.host, ()))
+        return SimpleNamespace(get=send, certificates=certificates, closures=0, token=None)
 
     def verdict(self, question, name):
         return json.loads(self.get(f"/health/{question}?agent={name}").body)
@@ -101,6 +108,45 @@ def test_agent_returns_to_its_own_address_when_that_answers():
     watcher.hidden.clear()
 
     assert watcher.run().agents["s1"] == f"{S1}:4646"
+
+
+def expired_behind_the_seed(ca_expires=YEAR, leaf_expires=0.0):
+    """Return a watcher that has started after an expiry at the own address of s1."""
+    watcher = Network(seed("127.0.0.1"), hidden=[S1], fronts={"127.0.0.1": [S1]})
+    watcher.failure = Failure(FailureReason.CERTIFICATE_EXPIRED, "certificate has expired")
+    watcher.chains = {
+        S1: (Certificate("s1", -YEAR, leaf_expires), Certificate("CA", -YEAR, ca_expires)),
+        "127.0.0.1": (Certificate("proxy", 0.0, YEAR),),
+    }
+    return watcher.run()
+
+
+def urgent_kinds(watcher):
+    return [problem.kind for problem in watcher.faults() if problem.is_urgent]
+
+
+@pytest.mark.parametrize("expiries", [(YEAR, 0.0), (0.0, YEAR)], ids=["certificate", "CA"])
+def test_expiry_at_the_own_address_of_an_agent_is_a_problem_although_the_seed_works(expiries):
+    watcher = expired_behind_the_seed(*expiries)
+
+    assert watcher.agents["s1"] == "127.0.0.1:4646"
+    assert urgent_kinds(watcher) == [Kind.CERTIFICATE_EXPIRING]
+
+
+@pytest.mark.parametrize(
+    ("reason", "chain", "kinds"),
+    [
+        pytest.param(FailureReason.TLS, (Certificate("s1", 0.0, YEAR),), [], id="renewed under another name"),
+        pytest.param(FailureReason.REFUSED, (), [], id="API moved"),
+        pytest.param(FailureReason.TIMEOUT, (), [Kind.CERTIFICATE_EXPIRING], id="silent"),
+    ],
+)
+def test_expiry_behind_the_seed_ends_only_on_evidence(reason, chain, kinds):
+    watcher = expired_behind_the_seed()
+    watcher.failure = Failure(reason, "the request has failed")
+    watcher.chains[S1] = chain
+
+    assert urgent_kinds(watcher.run()) == kinds
 
 
 def test_agent_gets_the_tls_settings_of_its_own_seed():

@@ -99,7 +99,7 @@ def test_expiry_of_expired_certificate_is_read_without_a_request(
     agent, (cert_file, key_file) = TlsAgent(expired), client_files
     with transport(agent, Tls(ca_file=ca_file, cert_file=cert_file, key_file=key_file)) as wire:
         assert get(wire) == EXPIRED
-        assert wire.certificates.peer_expiry == PAST.timestamp()
+        assert wire.certificates.peer[0].expires == PAST.timestamp()
 
     assert (agent.requests, agent.client_certificates) == ([b""], [None])
 
@@ -108,7 +108,7 @@ def test_expiry_of_untrusted_certificate_is_read(untrusted: ssl.SSLContext, ca_f
     agent = TlsAgent(untrusted)
     with transport(agent, Tls(ca_file=ca_file)) as wire:
         assert get(wire) == UNTRUSTED
-        assert wire.certificates.peer_expiry == FUTURE.timestamp()
+        assert wire.certificates.peer[0].expires == FUTURE.timestamp()
 
     assert agent.requests == [b""]
 
@@ -117,7 +117,7 @@ def test_expiry_of_certificate_for_another_name_is_read(ca: trustme.CA, ca_file:
     agent = TlsAgent(context(ca, FUTURE, "client.global.nomad"))
     with transport(agent, Tls(ca_file=ca_file, server_name="server.global.nomad")) as wire:
         get(wire)
-        assert wire.certificates.peer_expiry == FUTURE.timestamp()
+        assert wire.certificates.peer[0].expires == FUTURE.timestamp()
 
 
 def test_refused_certificate_replaces_the_expiry_of_a_valid_one(
@@ -125,16 +125,16 @@ def test_refused_certificate_replaces_the_expiry_of_a_valid_one(
 ) -> None:
     with transport(TlsAgent(valid, expired), Tls(ca_file=ca_file)) as wire:
         assert get(wire) == Reply(200, b"{}")
-        assert wire.certificates.peer_expiry == FUTURE.timestamp()
+        assert wire.certificates.peer[0].expires == FUTURE.timestamp()
         assert get(wire) == EXPIRED
-        assert wire.certificates.peer_expiry == PAST.timestamp()
+        assert wire.certificates.peer[0].expires == PAST.timestamp()
 
 
 def test_expiry_is_read_once_while_the_same_failure_lasts(expired: ssl.SSLContext, ca_file: Path) -> None:
     agent = TlsAgent(expired)
     with transport(agent, Tls(ca_file=ca_file)) as wire:
         assert [get(wire) for _ in range(3)] == [EXPIRED] * 3
-        assert wire.certificates.peer_expiry == PAST.timestamp()
+        assert wire.certificates.peer[0].expires == PAST.timestamp()
 
     assert agent.connections == 4
 
@@ -143,7 +143,7 @@ def test_expiry_is_read_again_after_a_success(valid: ssl.SSLContext, expired: ss
     agent = TlsAgent(expired, expired, valid, expired)
     with transport(agent, Tls(ca_file=ca_file)) as wire:
         assert [get(wire), get(wire), get(wire), get(wire)] == [EXPIRED, Reply(200, b"{}"), EXPIRED, EXPIRED]
-        assert wire.certificates.peer_expiry == PAST.timestamp()
+        assert wire.certificates.peer[0].expires == PAST.timestamp()
 
     assert agent.connections == 6
 
@@ -154,7 +154,7 @@ def test_expiry_is_read_again_after_another_failure(
     agent = TlsAgent(expired, expired, untrusted, untrusted, expired)
     with transport(agent, Tls(ca_file=ca_file)) as wire:
         assert [get(wire), get(wire), get(wire)] == [EXPIRED, UNTRUSTED, EXPIRED]
-        assert wire.certificates.peer_expiry == PAST.timestamp()
+        assert wire.certificates.peer[0].expires == PAST.timestamp()
 
     assert agent.connections == 6
 
@@ -169,7 +169,7 @@ def test_expiry_is_read_again_with_new_tls_files(
         (tmp_path / "new.pem").write_bytes(other_ca_file.read_bytes())
         (tmp_path / "new.pem").rename(file)
         assert get(wire) == UNTRUSTED
-        assert wire.certificates.peer_expiry == FUTURE.timestamp()
+        assert wire.certificates.peer[0].expires == FUTURE.timestamp()
 
 
 def test_expiry_is_unknown_if_the_second_handshake_fails(
@@ -178,7 +178,7 @@ def test_expiry_is_unknown_if_the_second_handshake_fails(
     with transport(TlsAgent(valid, expired, None), Tls(ca_file=ca_file)) as wire:
         get(wire)
         assert get(wire) == EXPIRED
-        assert wire.certificates.peer_expiry is None
+        assert wire.certificates.peer == ()
 
 
 def test_expiry_is_read_again_if_there_was_no_time(expired: ssl.SSLContext, ca_file: Path) -> None:
@@ -192,10 +192,10 @@ def test_expiry_is_read_again_if_there_was_no_time(expired: ssl.SSLContext, ca_f
 
     with transport(script, Tls(ca_file=ca_file)) as wire:
         assert get(wire, seconds=SHORTEST_DEADLINE) == EXPIRED
-        assert wire.certificates.peer_expiry is None
+        assert wire.certificates.peer == ()
         over.set()
         assert get(wire) == EXPIRED
-        assert wire.certificates.peer_expiry == PAST.timestamp()
+        assert wire.certificates.peer[0].expires == PAST.timestamp()
 
 
 def stalling_after(first: ssl.SSLContext) -> tuple[Script, threading.Event]:
@@ -218,7 +218,7 @@ def test_second_handshake_ends_with_the_timeout_of_the_request(expired: ssl.SSLC
         began = time.monotonic()
         assert get(wire, seconds=SHORTEST_DEADLINE) == EXPIRED
         assert time.monotonic() - began < PATIENCE / 2
-        assert wire.certificates.peer_expiry is None
+        assert wire.certificates.peer == ()
 
     assert stalled.is_set()
 
@@ -235,10 +235,10 @@ def test_closed_transport_ends_the_second_handshake(expired: ssl.SSLContext, ca_
 
 
 @pytest.mark.parametrize(
-    ("version", "expiry"), [(ssl.TLSVersion.TLSv1_3, PAST.timestamp()), (ssl.TLSVersion.TLSv1_2, None)]
+    ("version", "expiries"), [(ssl.TLSVersion.TLSv1_3, [PAST.timestamp()]), (ssl.TLSVersion.TLSv1_2, [])]
 )
 def test_agent_that_requires_a_client_certificate_shows_its_own_in_tls_1_3(
-    version: ssl.TLSVersion, expiry: float | None, ca: trustme.CA, ca_file: Path
+    version: ssl.TLSVersion, expiries: list[float], ca: trustme.CA, ca_file: Path
 ) -> None:
     # In TLS 1.2 the handshake fails without a client certificate; the exporter must not send its own unverified.
     verifying = context(ca, PAST)
@@ -246,14 +246,14 @@ def test_agent_that_requires_a_client_certificate_shows_its_own_in_tls_1_3(
     verifying.verify_mode, verifying.maximum_version = ssl.CERT_REQUIRED, version
     with transport(TlsAgent(verifying), Tls(ca_file=ca_file)) as wire:
         assert get(wire) == EXPIRED
-        assert wire.certificates.peer_expiry == expiry
+        assert [leaf.expires for leaf in wire.certificates.peer[:1]] == expiries
 
 
 def test_skip_verify_has_one_connection(expired: ssl.SSLContext) -> None:
     agent = TlsAgent(expired)
     with transport(agent, Tls(skip_verify=True)) as wire:
         assert get(wire) == Reply(200, b"{}")
-        assert wire.certificates.peer_expiry == PAST.timestamp()
+        assert wire.certificates.peer[0].expires == PAST.timestamp()
 
     assert agent.connections == 1
 
@@ -264,6 +264,6 @@ def test_other_failure_keeps_the_expiry(valid: ssl.SSLContext, ca_file: Path) ->
     with transport(agent, Tls(ca_file=ca_file)) as wire:
         get(wire)
         assert isinstance(get(wire), Failure)
-        assert wire.certificates.peer_expiry == FUTURE.timestamp()
+        assert wire.certificates.peer[0].expires == FUTURE.timestamp()
 
     assert agent.connections == 2

@@ -5,12 +5,14 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
+from nomad_exporter.agents.metrics.expiry import EXPIRY
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.certificates import Certificate
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.problems.finders.certificates import problems_of_certificates
 from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.situation.expiry import has_unseen_certificate
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from nomad_exporter.web.status.facts import agent_facts
 from tests.support.certificates import DAY
@@ -28,8 +30,16 @@ OLD_CA = certificate(20, name="Old CA")
 NEW_CA = certificate(360, name="New CA")
 
 
-def having(snapshot, **chains):
-    return structs.replace(snapshot, certificates=Certificates(**chains))
+def having(snapshot, direct_chain=(), tls=(), **chains):
+    """Return an agent with HTTPS and these chains. ``tls`` has further settings, by their fields in the answer."""
+    state = snapshot[SELF]
+    answer = replace(state.answer, **{"tls_http": True, **dict(tls)})
+    return structs.replace(
+        snapshot,
+        agent=replace(snapshot.agent, direct_chain=direct_chain),
+        states={**snapshot.states, SELF: structs.replace(state, answer=answer)},
+        certificates=Certificates(**chains),
+    )
 
 
 def with_c1(**chains):
@@ -173,9 +183,46 @@ def test_facts_of_an_agent_name_its_first_ca_to_expire():
     assert facts["Agent's CA"].startswith('"Old CA" expires')
 
 
+OF_PROXY = (certificate(3, name="proxy"),)
+OF_NOMAD = (certificate(3)._replace(has_nomad_name=True),)
+NAMES_VERIFIED = {"tls_rpc": True, "tls_verify_server_hostname": True}
+
+
+@pytest.mark.parametrize(
+    ("setup", "owner"),
+    [
+        pytest.param({"peer": OF_PROXY}, "Agent", id="no evidence of a proxy"),
+        pytest.param({"peer": OF_NOMAD, "tls": {"tls_http": False}}, "Proxy", id="agent without HTTPS"),
+        pytest.param({"peer": OF_PROXY, "tls": NAMES_VERIFIED}, "Proxy", id="name that RPC would reject"),
+        pytest.param({"peer": OF_NOMAD, "tls": NAMES_VERIFIED}, "Agent", id="name that RPC requires"),
+        pytest.param({"peer": OF_PROXY, "direct_chain": (LEAF,)}, "Proxy", id="other certificate at its own address"),
+        pytest.param({"peer": OF_PROXY, "direct_chain": OF_PROXY}, "Agent", id="tunnel"),
+        pytest.param({"peer": (LEAF,), "direct_chain": OF_NOMAD}, "Agent", id="valid certificate of a proxy"),
+    ],
+)
+def test_certificate_that_needs_renewal_is_called_that_of_its_owner(setup, owner):
+    snapshot = having(client(), **setup)
+    [metric] = [family for family in EXPIRY if family.name == "nomad_agent_certificate_expiry_timestamp_seconds"]
+
+    [finding] = findings_of({**cluster(3), "c1": snapshot})
+    soon = OF_PROXY[0].expires
+
+    assert ("of the proxy" in finding.summary, "of the proxy" in finding.remedy.advice) == (owner == "Proxy",) * 2
+    assert "2027-01-18" in agent_facts(snapshot, None, AT)[f"{owner}'s certificate"]
+    assert (soon in [value for _, value in metric.samples(snapshot)]) is (owner == "Agent")
+
+
+@pytest.mark.parametrize(("direct_chain", "is_unseen"), [((), True), ((LEAF,), False)])
+def test_certificate_behind_a_proxy_is_not_monitored_unless_its_own_address_shows_it(direct_chain, is_unseen):
+    https = with_tls(client(), rpc=True, http=True, scheme="https")
+
+    assert has_unseen_certificate(having(https, direct_chain, NAMES_VERIFIED, peer=OF_PROXY)) is is_unseen
+
+
 @pytest.mark.parametrize(
     ("change", "inspected"),
     [
+        pytest.param(lambda each: having(each, (certificate(0),)), {"c1", "c2", "c3"}, id="agent at a seed"),
         pytest.param(lambda each: having(each, peer=(certificate(0),)), {"c1", "c2", "c3"}, id="agent"),
         pytest.param(lambda each: having(each, peer=(LEAF, OLD_CA)), {"c1", "c2"}, id="CA"),
         pytest.param(lambda each: having(each, own=(certificate(0),)), {"c1", "c2"}, id="exporter"),
@@ -193,7 +240,8 @@ def test_one_healthy_client_is_inspected_for_all_that_share_a_problem(change, in
 def test_client_with_a_new_ca_no_longer_stands_for_those_with_the_old_ca():
     c1, c2 = (having(client(name), peer=(LEAF, OLD_CA)) for name in ("c1", "c2"))
     before = next_state(FleetState(), [c1, c2], {"default"}, AT, THRESHOLDS)
-    rotated, _ = apply(c1, having(reading(HEALTH, c1[HEALTH].answer), peer=(LEAF, NEW_CA)))
+    with_new_ca = structs.replace(reading(HEALTH, c1[HEALTH].answer), certificates=Certificates((LEAF, NEW_CA)))
+    rotated, _ = apply(c1, with_new_ca)
 
     after = next_state(before, [rotated, c2], {"default"}, AT, THRESHOLDS)
 
