@@ -10,6 +10,7 @@ from typing import Any, Protocol
 
 from msgspec import structs
 
+from nomad_exporter.agents.chains import has_own_tls
 from nomad_exporter.agents.judge.ready import HEARTBEAT_TTL
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.node_name import with_node_name
@@ -40,6 +41,8 @@ class Wire(Protocol):
 
     ``closures`` is how often the agent has closed an idle connection. The tokens are those that were sent last.
     """
+
+    has_own_tls: bool | None
 
     @property
     def certificates(self) -> Certificates: ...
@@ -181,6 +184,7 @@ class Poller:
         if wire is None:
             return PollOutcome.COMPLETED
         before = self._snapshot(agent)
+        wire.has_own_tls = has_own_tls(before)
         reading = poll(source, wire, self.clock, self.seconds, lateness)
         if isinstance(reading.outcome, Failure) and reading.seconds > self.seconds + PAUSE_SECONDS:
             reading = poll(source, wire, self.clock, self.seconds, lateness)

@@ -15,6 +15,17 @@ AT_CONNECTION_LIMIT = Failure(
 )
 """The failure if an agent rejects a connection at its limit, with or without a response."""
 
+HANDSHAKE_CUT_OFF = Failure(
+    FailureReason.CONNECTION_LIMIT,
+    "the TLS handshake is cut off, as at the agent's http_max_conns_per_client",
+    remedy=(
+        "If a proxy ends TLS in front of the agent, check that the agent runs. Otherwise stop the program that holds "
+        "connections to the agent (ss -tnp), or raise limits.http_max_conns_per_client. A restart alone does not lift "
+        "that limit."
+    ),
+)
+"""The failure if only the handshake points to the limit. A proxy in front of a dead agent can look the same."""
+
 _TOO_MANY_CONNECTIONS = b"your ip is issuing too many concurrent connections"
 
 # The status alone does not show who wrote an error, because a gateway may pass on Nomad's body with status 502 to 504.

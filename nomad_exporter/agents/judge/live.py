@@ -21,22 +21,25 @@ from nomad_exporter.agents.judge.verdict import (
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
+from nomad_exporter.nomad.mistakes import LIST_THE_AGENT
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.nomad.statuses import HANDSHAKE_CUT_OFF
 from nomad_exporter.output.reports.remedy import Remedy
 
 ANSWERED_BY_ANOTHER = "A gateway or another service responded in place of Nomad, so nothing is known of the agent"
 
 _NEVER_REACHED_SERVER = Remedy(
     "Check that the agent runs (systemctl status nomad). If it works on its own machine, do not restart it. Check "
-    "addresses.http, advertise.http and the firewall. If no server answers, name a server as the seed."
+    "addresses.http, advertise.http and the firewall. If no server answers, name a server as the seed. If you reach "
+    f"the agent at another address, {LIST_THE_AGENT}"
 )
 """The remedy if a discovered server has never answered at its address."""
 
 _NEVER_REACHED_CLIENT = Remedy(
     "Check that the agent runs (systemctl status nomad). If it works on its own machine, do not restart it. Check "
     "addresses.http, advertise.http and the firewall. If the client is behind NAT, leave it out with "
-    "--nomad.discover-filter (filter in --config.file)."
+    f"--nomad.discover-filter (filter in --config.file). If you reach it at another address, {LIST_THE_AGENT}"
 )
 """The remedy if a discovered client has never answered at its address."""
 
@@ -90,6 +93,11 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
         return failed_poll_verdict(Question.LIVE, snapshot, failure, f"{silence}.")
     # The newest poll was inconclusive, so the earlier polls without a response still decide.
     return Verdict(Question.LIVE, VerdictReason.UNRESPONSIVE, f"{silence}.")
+
+
+def has_stopped_responding(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> bool:
+    """Return whether enough polls had no response for "not live", even if a doubt keeps the agent live."""
+    return _count_recent_failures(snapshot, now, thresholds) >= thresholds.failure_threshold
 
 
 def _count_recent_failures(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> int:
@@ -182,7 +190,8 @@ def _describe_doubt(snapshot: Snapshot, recent_failures: int, thresholds: Thresh
         return "Another agent answers at the agent's address, so nothing is known of the agent."
     if is_answered_by_another(snapshot):
         return f"{ANSWERED_BY_ANOTHER}{in_brackets(failure)}."
-    if failure.reason in _TLS_REASONS and not failure.has_partial_response:
+    has_only_tls = failure.reason in _TLS_REASONS or failure == HANDSHAKE_CUT_OFF
+    if has_only_tls and not failure.has_partial_response:
         return f"Something responds with TLS at the agent's address, probably the agent{in_brackets(failure)}."
     if failure.is_inconclusive:
         # Such a failure, for example in name resolution, says nothing about the agent.

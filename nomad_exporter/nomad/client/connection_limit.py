@@ -5,8 +5,8 @@ connections without a response. So the exporter may need several attempts to see
 
 With TLS, Nomad allows only 10 ms for the handshake and the 429 together, so a distant or busy exporter never gets one.
 But Nomad still answers the first message of the handshake, and then closes without waiting for the second message.
-That is a sign of the limit, too. A TCP proxy in front of a dead agent sends nothing, and a proxy that terminates TLS
-waits for the rest of the handshake.
+A proxy that ends TLS in front of a dead agent can do the same, as Envoy does. So this is a sign of the limit only with
+evidence that Nomad itself ends TLS at that address.
 """
 
 from __future__ import annotations
@@ -18,13 +18,14 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 
+from nomad_exporter.base.certificates import read_chain
 from nomad_exporter.nomad.client.exchange import CLOSED_ERRORS, Dropped
 from nomad_exporter.nomad.client.retry_budget import RetryBudget
 from nomad_exporter.nomad.client.sockets import remaining
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import KIB
-from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT, is_at_connection_limit
+from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT, HANDSHAKE_CUT_OFF, is_at_connection_limit
 
 MEMORY_SECONDS = 60.0
 """For how long a sign of the limit explains closed connections."""
@@ -36,13 +37,16 @@ RETRY_PAUSE_SECONDS = 0.02
 """The pause before each retry. It is short, because other callers compete for the same responses."""
 
 HANDSHAKE_SECONDS = 0.25
-"""How soon after its answer the other side must close an unfinished handshake. A proxy waits for several seconds."""
+"""How soon after its answer the other side must close an unfinished handshake. Most proxies wait for seconds."""
 
 _HANDSHAKE_RECORD = b"\x16"
 """The first byte of a TLS record with a message of the handshake. An alert begins with another byte."""
 
 _PIECE_BYTES = 16 * KIB
 """How many bytes are read at once."""
+
+_ANSWER_BYTES = 128 * KIB
+"""How much of the answer to a handshake is kept. OpenSSL accepts no longer chain of certificates."""
 
 
 class ConnectionLimit:
@@ -66,6 +70,7 @@ class ConnectionLimit:
         self._is_handshake_cut_off = is_handshake_cut_off
         self._budget = budget
         self._reported_at = -math.inf
+        self._cut_off_at = -math.inf
         self._has_looked_in_vain = False
         self._can_retry = True
 
@@ -86,10 +91,12 @@ class ConnectionLimit:
                 # Look even while an earlier sign still counts, because most attempts get no answer if others compete.
                 if self._is_handshake_cut_off(deadline):
                     self._record_sign_of_life()
-                    self._reported_at = self._clock()
+                    self._cut_off_at = self._clock()
                 now = self._clock()
                 if now - self._reported_at <= MEMORY_SECONDS:
                     return AT_CONNECTION_LIMIT
+                if now - self._cut_off_at <= MEMORY_SECONDS:
+                    return HANDSHAKE_CUT_OFF
                 self._has_looked_in_vain = True
                 if not self._can_retry or now >= retry_until:
                     self._can_retry = False
@@ -112,27 +119,41 @@ class ConnectionLimit:
         self._can_retry = True
 
 
-def try_half_handshake(sock: socket.socket, context: ssl.SSLContext, server_name: str, deadline: float) -> bool:
+def try_half_handshake(
+    sock: socket.socket, context: ssl.SSLContext, server_name: str, deadline: float, *, needs_nomad_name: bool
+) -> bool:
     """Send only the first message of a TLS handshake. Return whether the other side answers, and then closes at once.
 
+    With ``needs_nomad_name``, the answer must also have a valid certificate with a name such as Nomad's own have.
     Raises OSError if the connection breaks before the answer, or is still open when the time is up.
     """
+    incoming = ssl.MemoryBIO()
+    outgoing = ssl.MemoryBIO()
+    handshake = context.wrap_bio(incoming, outgoing, server_hostname=server_name)
+    with suppress(ssl.SSLWantReadError):
+        handshake.do_handshake()
     sock.settimeout(remaining(deadline))
-    sock.sendall(_create_client_hello(context, server_name))
-    if not sock.recv(_PIECE_BYTES).startswith(_HANDSHAKE_RECORD):
+    sock.sendall(outgoing.read())
+
+    answer = sock.recv(_PIECE_BYTES)
+    if not answer.startswith(_HANDSHAKE_RECORD):
         return False
     close_deadline = min(deadline, time.monotonic() + HANDSHAKE_SECONDS)
     with suppress(*CLOSED_ERRORS):
-        while True:
+        while answer:
+            if incoming.pending < _ANSWER_BYTES:
+                incoming.write(answer)
             sock.settimeout(remaining(close_deadline))
-            if not sock.recv(_PIECE_BYTES):
-                break
-    return True
+            answer = sock.recv(_PIECE_BYTES)
+    return not needs_nomad_name or _has_nomad_name(handshake)
 
 
-def _create_client_hello(context: ssl.SSLContext, server_name: str) -> bytes:
-    outgoing = ssl.MemoryBIO()
-    handshake = context.wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname=server_name)
-    with suppress(ssl.SSLWantReadError):
+def _has_nomad_name(handshake: ssl.SSLObject) -> bool:
+    """Read the certificate in the answer. That needs TLS 1.3, in which the other side has nothing more to say."""
+    try:
         handshake.do_handshake()
-    return outgoing.read()
+    except ssl.SSLError:
+        return False
+    certificate = handshake.getpeercert(binary_form=True) or b""
+    chain = read_chain(ssl.DER_cert_to_PEM_cert(certificate).encode())
+    return bool(chain) and chain[0].has_nomad_name

@@ -144,7 +144,7 @@ class Connections(HTTPAdapter):
             return not isinstance(error, TimeoutError)
         return True
 
-    def is_handshake_cut_off(self, deadline: float) -> bool:
+    def is_handshake_cut_off(self, deadline: float, *, needs_nomad_name: bool) -> bool:
         """Return whether the agent answers a TLS handshake, and closes without waiting for the rest, as at its limit.
 
         The connection is for this question only. It carries no client certificate, token or request.
@@ -156,7 +156,8 @@ class Connections(HTTPAdapter):
                 self._track(sock)
                 if self._agent.proxy:
                     open_tunnel(sock, self._agent.proxy, self._agent.address, deadline)
-                return try_half_handshake(sock, self.trust.context, self._server_name, deadline)
+                context = self.trust.context
+                return try_half_handshake(sock, context, self._server_name, deadline, needs_nomad_name=needs_nomad_name)
         except OSError:
             return False
 

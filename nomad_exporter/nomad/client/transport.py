@@ -65,10 +65,13 @@ class Transport:
 
     ``files`` reads the agent's credential files. ``can_keep`` allows keep-alive. Without it, each connection is closed
     after its request, which saves file descriptors.
+
+    The poller sets ``has_own_tls`` once it knows whether the agent itself ends TLS at its address.
     """
 
     def __init__(self, agent: Agent, files: SharedCredentials, network: Network, *, can_keep: bool = True) -> None:
         self.agent = agent
+        self.has_own_tls: bool | None = None
         self._files = files
         self._network = network
         self._can_keep = can_keep
@@ -247,7 +250,10 @@ class Transport:
         return previous
 
     def _is_handshake_cut_off(self, deadline: float) -> bool:
-        return self._connections is not None and self._connections.is_handshake_cut_off(deadline)
+        if self._connections is None or self.has_own_tls is False:
+            return False
+        # Until the agent has answered, as in ``check``, only the certificate can tell the agent from a proxy.
+        return self._connections.is_handshake_cut_off(deadline, needs_nomad_name=self.has_own_tls is None)
 
     def _read_unverified_certificate(self, deadline: float) -> None:
         """Find out when the agent's certificate expires. If the time runs out, try again at the next failure."""

@@ -8,7 +8,7 @@ from nomad_exporter.nomad.client.connection_limit import MEMORY_SECONDS, RETRY_S
 from nomad_exporter.nomad.client.exchange import Dropped
 from nomad_exporter.nomad.client.retry_budget import MAX_CLIENTS, PERIOD_SECONDS, RetryBudget
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT
+from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT, HANDSHAKE_CUT_OFF
 
 TOO_MANY = Reply(429, b"Your IP is issuing too many concurrent connections, please rate limit your calls\n")
 
@@ -53,9 +53,9 @@ def test_cut_off_handshake_counts_like_a_429_even_after_the_retries_have_ended()
         caller.send()
 
     caller.is_handshake_cut_off = True
-    assert caller.send() == AT_CONNECTION_LIMIT
+    assert caller.send() == HANDSHAKE_CUT_OFF
     caller.is_handshake_cut_off = False
-    assert caller.send() == AT_CONNECTION_LIMIT
+    assert caller.send() == HANDSHAKE_CUT_OFF
     caller.pass_time(MEMORY_SECONDS + 1)
     assert caller.send(Dropped, TOO_MANY) == TOO_MANY
 
@@ -69,7 +69,7 @@ def test_cut_off_handshake_renews_an_earlier_sign():
 
     caller.is_handshake_cut_off = False
     caller.pass_time(MEMORY_SECONDS - 1)
-    assert caller.send() == AT_CONNECTION_LIMIT
+    assert caller.send() == HANDSHAKE_CUT_OFF
 
 
 @pytest.mark.parametrize(
@@ -132,4 +132,4 @@ def test_client_beyond_the_budget_gets_one_half_handshake_for_each_outage():
     with pytest.raises(Dropped):
         caller.send()
     caller.send(Reply(200, b""))
-    assert caller.send() == AT_CONNECTION_LIMIT
+    assert caller.send() == HANDSHAKE_CUT_OFF

@@ -24,7 +24,7 @@ from nomad_exporter.nomad.client.transport import Transport, find_transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT
+from nomad_exporter.nomad.statuses import HANDSHAKE_CUT_OFF
 from tests.support.agents import RecordedAgent, answer, free_port, scripted, sending
 from tests.support.answers import recorded
 from tests.support.transports import (
@@ -395,11 +395,21 @@ def test_only_clients_need_the_budget_for_retries(monkeypatch: pytest.MonkeyPatc
         assert send_request(address, tls=Tls(server_name=f"{role}.global.nomad")) == outcome
 
 
-def test_agent_that_cuts_off_handshakes_is_at_its_limit(
-    ca_file: Path, server_context: ServerContext, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(
+    ("has_own_tls", "name", "outcome"),
+    [
+        pytest.param(True, "nomad.example.org", HANDSHAKE_CUT_OFF, id="agent with TLS"),
+        pytest.param(False, "server.global.nomad", CLOSED, id="Envoy before an agent without TLS"),
+        pytest.param(None, "server.global.nomad", HANDSHAKE_CUT_OFF, id="no answer yet, and Nomad's certificate"),
+        pytest.param(None, "nomad.example.org", CLOSED, id="no answer yet, and another certificate"),
+    ],
+)
+def test_cut_off_handshake_is_the_limit_only_if_the_agent_ends_tls(
+    ca_file: Path, server_context: ServerContext, monkeypatch: pytest.MonkeyPatch, has_own_tls, name, outcome
 ) -> None:
     monkeypatch.setattr("nomad_exporter.nomad.client.connection_limit.HANDSHAKE_SECONDS", PATIENCE)
-    context = server_context()
+    monkeypatch.setattr("nomad_exporter.nomad.client.connection_limit.RETRY_SECONDS", 0.0)
+    context = server_context("127.0.0.1", name)
 
     def answer_only_the_first_message(connection: socket.socket, _: threading.Event) -> None:
         incoming = ssl.MemoryBIO()
@@ -409,8 +419,12 @@ def test_agent_that_cuts_off_handshakes_is_at_its_limit(
             context.wrap_bio(incoming, outgoing, server_side=True).do_handshake()
         connection.sendall(outgoing.read())
 
-    with scripted(answer_only_the_first_message) as address:
-        assert send_request(https(address), tls=Tls(ca_file=ca_file)) == AT_CONNECTION_LIMIT
+    with (
+        scripted(answer_only_the_first_message) as address,
+        transport(https(address), tls=Tls(ca_file=ca_file)) as wire,
+    ):
+        wire.has_own_tls = has_own_tls
+        assert wire.get("/", PATIENCE) == outcome
 
 
 @pytest.mark.parametrize("terminates_tls", [False, True])
