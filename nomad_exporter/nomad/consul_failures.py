@@ -47,7 +47,8 @@ CONSUL_REMEDIES: Mapping[FailureReason, str] = {
     ),
     FailureReason.CERTIFICATE_EXPIRED: (
         "Check whether Consul's certificate, its CA or --consul.cert-file has expired (openssl x509 -noout -enddate "
-        "-in FILE). Renew the expired certificate. If Consul uses that certificate, reload Consul."
+        "-in FILE). Renew the expired certificate. If Consul uses that certificate, reload Consul. If nothing has "
+        "expired, correct the clocks."
     ),
     FailureReason.CREDENTIALS: (
         "Check that the exporter may read the file in the message, and that the file is complete. If the message names "
@@ -60,7 +61,7 @@ CONSUL_REMEDIES: Mapping[FailureReason, str] = {
     FailureReason.REDIRECT: _CHECK_ADDRESS,
     FailureReason.STATUS: (
         "Check Consul's log. With the status 500, check that the Consul agent reaches its servers (consul members), "
-        "and that they have a leader. With 400 or 404, check --consul.address."
+        "and that they have a leader. With 400 or 404, check --consul.address. With 429 or 503, raise Consul's limits."
     ),
     FailureReason.GATEWAY: (
         "Check Consul's process and log, then the log of the gateway in front of Consul and its route to Consul."

@@ -226,7 +226,8 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
         "The connection was closed before the response was complete. The agent may have restarted, or reached its "
         "limit http_max_conns_per_client.",
         "Check the agent's log for a restart (journalctl -u nomad). If a proxy in front of the agent closes "
-        "connections, bypass the proxy.",
+        "connections, bypass the proxy. If the agent has too many connections from the exporter's address, raise its "
+        "limits.http_max_conns_per_client.",
     ),
     FailureReason.CONNECTION_LIMIT: FailureRow(
         "The agent runs, but has too many connections from the exporter's address. Behind NAT or a proxy, the "
@@ -236,9 +237,9 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
     ),
     FailureReason.TIMEOUT: FailureRow(
         "The agent sent no complete response within --poll.timeout. With ACLs, a client that reaches no server cannot "
-        "validate a token, and does not answer /v1/agent/self. If only large responses time out, the network may lose "
-        "large packets, as with a wrong MTU.",
-        "Check the agent's load and log (journalctl -u nomad). If the agent is only slow, raise --poll.timeout.",
+        "validate a token, and does not answer /v1/agent/self.",
+        "Check the agent's load and log (journalctl -u nomad), and that a client reaches its servers. If the agent is "
+        "only slow, raise --poll.timeout. If only large responses time out, check the network's MTU.",
     ),
     FailureReason.TLS: FailureRow(
         "A certificate was rejected, or only one side uses TLS.",
@@ -251,7 +252,7 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
         "files without a reload.",
         "Check what has expired (openssl x509 -noout -enddate -in FILE). If a CA has expired, reload no agent until "
         "all have new files, because only open connections still work. Otherwise renew the certificate, and reload the "
-        "agent that uses it.",
+        "agent that uses it. If nothing has expired, correct the clocks.",
     ),
     FailureReason.CREDENTIALS: FailureRow(
         "The agent was not polled: a credential file cannot be used, or the connection is not permitted.",
@@ -273,11 +274,11 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
         "Then set the address of the agent itself.",
     ),
     FailureReason.STATUS: FailureRow(
-        "The agent returned an unexpected HTTP status. With 404, the address is wrong or Nomad is too old. With 429, a "
-        "gateway limits the rate of requests. With 500 from a client, probably no server responds to that client. With "
-        "500 from /v1/operator/autopilot/health, raise raft_protocol to 3 on every server, or unset --poll.autopilot.",
+        "The agent returned an unexpected HTTP status. With 404, the address is wrong or Nomad is too old. With 500 "
+        "from a client, probably no server responds to that client.",
         "Check the agent's log (journalctl -u nomad). With the status 404, check that the address leads to Nomad's "
-        "HTTP API.",
+        "HTTP API. With 429, raise the gateway's rate limit. With 500 from autopilot, raise raft_protocol to 3, or "
+        "unset --poll.autopilot.",
     ),
     FailureReason.GATEWAY: FailureRow(
         "A gateway in front of the agent (a proxy or load balancer) returned 502, 503 or 504 without a response of "
@@ -301,9 +302,9 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
     ),
     FailureReason.OTHER_AGENT: FailureRow(
         "A Nomad agent with another ID answers at the address that discovery has for the agent. Its answers are "
-        f"discarded. If you cannot change the advertised address, {LIST_THE_AGENT}",
+        "discarded.",
         "Check whether the machine was replaced. If it was, wait a minute until discovery has found the new agent. "
-        "Otherwise correct the agent's advertise.http.",
+        f"Otherwise correct the agent's advertise.http, or {LIST_THE_AGENT}",
     ),
     FailureReason.INTERNAL: FailureRow(
         "The poll failed because of the exporter itself: it lacks open files or threads, or has a bug.",

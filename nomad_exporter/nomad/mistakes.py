@@ -49,7 +49,7 @@ def _wrong_port(port: int, purpose: str) -> MistakeRow:
     return MistakeRow(
         f"Cannot reach Nomad at http://HOST:{port}",
         f"Use the port of Nomad's HTTP API, {HTTP_PORT} by default, because {port} is Nomad's default port for "
-        f"{purpose}.",
+        f"{purpose}. If you have moved the HTTP API to {port}, check that the agent runs.",
     )
 
 

@@ -36,7 +36,8 @@ HEALTH_MESSAGES = {
 
 NOT_STORING = Remedy(
     "Check the server's disk first (df -h), then its log. If the disk is full or broken, repair it, then restart the "
-    "server. Stop no other server until this one is ready."
+    "server. Otherwise check whether the network loses large packets (MTU). Stop no other server until this one is "
+    "ready."
 )
 """The remedy if a server stores no new entries."""
 

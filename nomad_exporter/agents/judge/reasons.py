@@ -164,11 +164,11 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     ),
     VerdictReason.NO_LEADER: ReasonRow(
         (Question.READY, Question.QUORUM),
-        "The server knows no leader, or its leader is not healthy. A wrong gossip key or certificate can cut a server "
-        "off. If /health/quorum says that the leader applies nothing, restart only that leader.",
+        "The server knows no leader, or its leader is not healthy. If /health/quorum says that the leader applies "
+        "nothing, restart only that leader.",
         "Ask on another server's machine whether the cluster has a leader (nomad server members). If it has, check "
-        "this server's ports 4647 and 4648. Otherwise bring back the missing servers. Do not restart servers that are "
-        "running.",
+        "this server's ports 4647 and 4648, its gossip key and its certificate. Otherwise bring back the missing "
+        "servers. Do not restart servers that are running.",
     ),
     VerdictReason.LEADER_UNREACHABLE: ReasonRow(
         _READY,
@@ -206,8 +206,8 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         "The server responds, but does not keep up with its leader, so it does not count as a healthy voter. Its disk "
         "may be full, or the network from the leader may lose large packets (MTU). Its state machine may hang, or be "
         "more than --verdict.max-apply-lag entries behind.",
-        "Wait if the server has just started. Otherwise check its disk (df -h), its log and its load. Stop no other "
-        "server until this one is ready.",
+        "Wait if the server has just started. Otherwise check its disk (df -h), its log, its load and the network from "
+        "its leader. Stop no other server until this one is ready.",
     ),
     VerdictReason.NOT_REGISTERED: ReasonRow(
         _READY,

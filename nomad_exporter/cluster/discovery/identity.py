@@ -20,7 +20,8 @@ OTHER_CLUSTER = Failure(
     FailureReason.OTHER_AGENT,
     "this address and the known servers belong to different Nomad clusters or regions",
     remedy=(
-        "The known agents stay monitored. Correct the address of the seed, or the load balancer or DNS name behind it."
+        "The known agents stay monitored. Correct the address of the seed, or the load balancer or DNS name behind it. "
+        "To monitor the other cluster instead, remove the old seeds and restart the exporter."
     ),
 )
 

@@ -77,5 +77,6 @@ def _tls_remedy_after_discovery(agent: Agent, mistake: Mistake | None) -> str:
         return mistake.remedy
     return (
         "Check that the agent has TLS on (tls.http), and that --nomad.ca-file has the CA of the agent's certificate. "
-        "If the agent sets verify_https_client, also set --nomad.cert-file and --nomad.key-file."
+        "If the agent sets verify_https_client, also set --nomad.cert-file and --nomad.key-file. If it needs TLS "
+        f"settings of its own, {LIST_THE_AGENT}"
     )

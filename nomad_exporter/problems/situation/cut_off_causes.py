@@ -25,7 +25,8 @@ class Explanation(NamedTuple):
 
 _SET_REGION = "Set region in the client's configuration to the region of its servers, and restart the client."
 _SET_SERVERS = (
-    "Check that servers or server_join in the client's configuration leads to the RPC port (4647) of the servers."
+    "Check that servers or server_join in the client's configuration leads to the RPC port (4647) of the servers. "
+    "Then check the network to that port."
 )
 
 _OF_ERRORS: Mapping[RpcError | None, Explanation] = {

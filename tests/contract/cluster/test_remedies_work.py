@@ -19,7 +19,6 @@ from typing import NamedTuple
 import pytest
 import trustme
 
-from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, VerdictReason
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.base.clock import now
 from nomad_exporter.cli.errors import ERRORS
@@ -117,7 +116,7 @@ ACLS = replace(PLAIN, has_acls=True).set(**TOKENS, allow=NETWORK)
 ACLS_AND_TLS = replace(TLS, has_acls=True)
 CLIENT_AS_SEED = ACLS.set(NOMAD_ADDR=f"http://{C1}:PORT")
 LISTS = "under agents in --config.file. That file replaces the --nomad flags and their variables, so move them there"
-LINK_LISTS = f"If discovery has the wrong address, list the agent {LISTS}"
+LISTS_ELSEWHERE = f"at another address, list the agent {LISTS}"
 
 
 class Case(NamedTuple):
@@ -131,7 +130,7 @@ CASES = [
     Case(
         "client's API is elsewhere, and is listed",
         ACLS.change("c1", listens=ELSEWHERE),
-        ("If the client is behind NAT", LINK_LISTS),
+        ("If the client is behind NAT", LISTS_ELSEWHERE),
         list_the_agent("c1", f"http://{ELSEWHERE}:PORT"),
     ),
     Case(
@@ -143,13 +142,13 @@ CASES = [
     Case(
         "client's API with TLS is elsewhere",
         TLS.change("c1", listens=ELSEWHERE),
-        ("If the client is behind NAT", LINK_LISTS),
+        ("If the client is behind NAT", LISTS_ELSEWHERE),
         list_the_agent("c1", f"https://{ELSEWHERE}:PORT", server_name="client.global.nomad"),
     ),
     Case(
         "server's API is elsewhere, and is listed",
         CLIENT_AS_SEED.change("s1", listens=ELSEWHERE),
-        ("If no server answers", LINK_LISTS),
+        ("If no server answers", LISTS_ELSEWHERE),
         list_the_agent("s1", f"http://{ELSEWHERE}:PORT"),
     ),
     Case(
@@ -380,15 +379,9 @@ def monitoring(world, port):
             exporter.stop()
 
 
-def advice_about(problem):
-    """Return the message and the remedy. For a silent agent, add the text behind the link "What this means"."""
-    linked = VERDICT_REASONS[problem.reason].meaning if problem.reason is VerdictReason.UNRESPONSIVE else ""
-    return f"{problem.message} {problem.remedy} {linked}"
-
-
 def faults_of(exporter):
     problems = find_problems(whole_situation(exporter.site, now()))
-    return [advice_about(each) for each in problems if each.severity is not Severity.NOTICE]
+    return [f"{each.message} {each.remedy}" for each in problems if each.severity is not Severity.NOTICE]
 
 
 @contextmanager

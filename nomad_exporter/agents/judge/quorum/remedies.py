@@ -12,6 +12,7 @@ from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.ready import COMPARE_WITH_LEADER
 from nomad_exporter.agents.judge.reasons import ASK_ELSEWHERE, LAST_RESORT
 from nomad_exporter.base.text import format_list
+from nomad_exporter.nomad.mistakes import LIST_THE_AGENT
 from nomad_exporter.nomad.models import RaftServer
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 
@@ -27,7 +28,7 @@ LIST_EVERY_SERVER = Remedy(
 
 REPAIR_EACH_SERVER = Remedy(
     "Stop no server that works. Check the disk (df -h) and the log of each server. Repair those that store or apply "
-    "nothing, one after the other."
+    "nothing, one after the other. If the disks work, check whether the network loses large packets (MTU)."
 )
 """The remedy if every server responds, and too few acknowledge entries."""
 
@@ -90,7 +91,7 @@ def silent_voters_remedy(state: QuorumState) -> Remedy | None:
         return None
     return Remedy(
         f"Stop no server. Check that Nomad runs on {format_names(state, silent)} (systemctl status nomad). If Nomad "
-        "runs there, let the exporter reach its HTTP API."
+        f"runs there, let the exporter reach its HTTP API. If that has another address, {LIST_THE_AGENT}"
     )
 
 
@@ -135,7 +136,8 @@ def shortage_remedy(state: QuorumState) -> Remedy | None:
     if stuck:
         names = format_names(state, stuck)
         return Remedy(
-            f"Do not stop the server. Check the disk (df -h) and the log of {names}, then restart {names} first."
+            f"Do not stop the server. Check the disk (df -h) and the log of {names}, then restart {names} first. "
+            "If the disk works, check whether the network loses large packets (MTU)."
         )
     # Autopilot soon removes a dead server from the voters. That must not change the advice.
     silent = [state.names[voter] for voter in _lost_voters(state, Loss.UNRESPONSIVE)] or state.absent
