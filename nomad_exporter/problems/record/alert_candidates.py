@@ -7,12 +7,12 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.problem import Problem, ProblemKey
 from nomad_exporter.problems.record import alert_subjects
 from nomad_exporter.problems.record.alert import Alert, AlertKey
 from nomad_exporter.problems.record.alert_context import Context
 from nomad_exporter.problems.record.alert_table import ALERTS, OTHER_PROBLEM, VAGUE_KINDS, AlertRow
-from nomad_exporter.problems.traits import NEVER, Area
+from nomad_exporter.problems.traits import NEVER, Area, Severity
 
 _ROWS_BY_KIND = {kind: [row for row in ALERTS if kind in row.kinds] for kind in Kind}
 
@@ -24,13 +24,25 @@ class Candidate(NamedTuple):
     subject: alert_subjects.Subject
 
 
-def find_candidates(context: Context, before: Mapping[AlertKey, Alert]) -> Mapping[AlertKey, Candidate]:
-    """Return one candidate for each alert. Of several problems, a confirmed one stands for all."""
+def find_candidates(context: Context, before: Mapping[AlertKey, Alert]) -> list[tuple[AlertKey, Candidate]]:
+    """Return the candidates with their alerts. The confirmed problems come last."""
     problems = [each for each in context.problems if not each.about.is_muted and each.wait != NEVER]
     found = list(_of_table(problems, context))
     for problem in _left_over(problems, [candidate.problem for _, candidate in found], before):
         found += _of_row(OTHER_PROBLEM, problem, context)
-    return dict(sorted(found, key=lambda item: bool(item[1].problem.is_confirmed)))
+    return sorted(found, key=lambda item: bool(item[1].problem.is_confirmed))
+
+
+def find_paging(candidates: Iterable[tuple[AlertKey, Candidate]]) -> frozenset[ProblemKey]:
+    """Return the problems that call for a critical alert. An implied problem counts for those that report it."""
+    paging: set[ProblemKey] = set()
+    for key, (problem, _) in candidates:
+        # The row about most clients takes all problems of agents as its occasion, even those of servers.
+        is_bystander = key.row.subjects is alert_subjects.clients and Area.CLIENTS not in problem.areas
+        if key.severity == Severity.CRITICAL and not is_bystander:
+            reporters = problem.with_causes() if problem.is_implied else [problem]
+            paging.update(each.key for each in reporters)
+    return frozenset(paging)
 
 
 def _of_table(problems: Iterable[Problem], context: Context) -> Iterator[tuple[AlertKey, Candidate]]:

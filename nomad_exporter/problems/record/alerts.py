@@ -7,9 +7,10 @@ from dataclasses import dataclass, field
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import ProblemKey
 from nomad_exporter.problems.record import alert_subjects
 from nomad_exporter.problems.record.alert import Alert, AlertKey, Labels
-from nomad_exporter.problems.record.alert_candidates import Candidate, find_candidates
+from nomad_exporter.problems.record.alert_candidates import Candidate, find_candidates, find_paging
 from nomad_exporter.problems.record.alert_conditions import Age
 from nomad_exporter.problems.record.alert_context import Context
 from nomad_exporter.problems.record.alert_judgements import (
@@ -52,6 +53,9 @@ class Alerts:
     seen: frozenset[Place] = frozenset()
     """Where the first look is over."""
 
+    paging: frozenset[ProblemKey] = frozenset()
+    """The problems whose alert is critical, whether or not it has begun."""
+
     @property
     def due(self) -> Mapping[Labels, float]:
         """The ``due_at`` of each alert that has begun, by its labels."""
@@ -77,7 +81,8 @@ def next_alerts(before: Alerts, context: Context) -> Alerts:
     """Return the alerts after a step of the record."""
     now = context.situation.now
     candidates = find_candidates(context, before.by_key)
-    by_key = {key: _with_problem(key, candidate, before, context) for key, candidate in candidates.items()}
+    # Of several problems, the last one stands for all.
+    by_key = {key: _with_problem(key, candidate, before, context) for key, candidate in dict(candidates).items()}
     for key, alert in before.by_key.items():
         if key not in by_key and (lasting := _without_problem(key, alert, context)):
             by_key[key] = lasting
@@ -96,6 +101,7 @@ def next_alerts(before: Alerts, context: Context) -> Alerts:
         ended=ended,
         judgements=find_judgements(seen, by_key, context),
         seen=seen,
+        paging=find_paging(candidates),
     )
 
 

@@ -89,7 +89,7 @@ def build_job_page(
     own_problems = [problem for problem in problems if problem.about.job_key in (None, job.key)]
     ended = [each for each in record.ended if is_about_job(each.problem)]
     options = {"has_several_regions": has_several_regions, "has_all_rows": has_all_rows}
-    faults, notices = faults_and_notices(own_problems, now, **options)
+    faults, notices = faults_and_notices(own_problems, record.alerts, now, **options)
     entity = about_job(listed.region, job.key)
     events = [dated for dated in site.recent_events() if entity in dated.event.entities]
     checks = {group.name: group for group in judged.checks.groups}

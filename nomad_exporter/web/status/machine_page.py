@@ -75,7 +75,7 @@ def build_machine_page(site: Site, machine: Machine, situation: Situation, *, ha
     problems = with_causes_and_effects(record.problems, is_shown)
     ended = [each for each in record.ended if any(map(is_shown, each.problem.with_causes()))]
     options = {"has_several_regions": situation.has_several_regions, "has_all_rows": has_all_rows}
-    faults, notices = faults_and_notices(problems, now, **options)
+    faults, notices = faults_and_notices(problems, record.alerts, now, **options)
     names = Names(entry.snapshot for entry in site.store.entries())
     keys = [(machine.region.cluster, name) for name in machine.names]
     return MachinePage(

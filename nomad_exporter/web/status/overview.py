@@ -95,7 +95,7 @@ def build_overview(
     ended = [each for each in record.ended if is_on_page(each.problem)]
     has_several_regions = situation.has_several_regions
     faults, notices = faults_and_notices(
-        problems, situation.now, has_several_regions=has_several_regions, has_all_rows=has_all_rows
+        problems, record.alerts, situation.now, has_several_regions=has_several_regions, has_all_rows=has_all_rows
     )
     clusters = cluster_rows(situation)
     first_jobs = find_jobs(situation.jobs, situation.fleet_state, MAX_ROWS)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import pairwise
@@ -12,7 +12,8 @@ from typing import NamedTuple
 from nomad_exporter.agents.judge.tone import Tone, worst_tone
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.problem import Problem, ProblemKey
+from nomad_exporter.problems.record.alerts import Alerts
 from nomad_exporter.problems.traits import NEVER, Severity
 from nomad_exporter.web.status.headline import title
 from nomad_exporter.web.status.runbooks import runbook_of
@@ -30,6 +31,9 @@ TONES: Mapping[Severity, Tone] = {
     Severity.UNKNOWN: Tone.UNKNOWN,
 }
 """The tone of each severity. A notice has none."""
+
+_CRITICAL_ONLY_AS_CANDIDATE = (Kind.SERVERS_CONFLICT, Kind.CLIENT_SILENT)
+"""The kinds whose critical state is not enough for a critical alert. That takes two leaders, or several clients."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -137,23 +141,31 @@ def tone_with_problems(tone: Tone | None, problems: Sequence[Problem]) -> Tone |
 
 
 def faults_and_notices(
-    problems: Sequence[Problem], now: Instant, *, has_several_regions: bool, has_all_rows: bool
+    problems: Sequence[Problem], alerts: Alerts | None, now: Instant, *, has_several_regions: bool, has_all_rows: bool
 ) -> tuple[ProblemList, ProblemList]:
     """Arrange some problems in two lists: the notices in the second, and all others in the first."""
-    as_list = partial(arrange, now=now, has_several_regions=has_several_regions, has_all_rows=has_all_rows)
+    paging = alerts.paging if alerts else frozenset()
+    as_list = partial(
+        arrange, now=now, paging=paging, has_several_regions=has_several_regions, has_all_rows=has_all_rows
+    )
     faults = [problem for problem in problems if problem.severity is not Severity.NOTICE]
     notices = [problem for problem in problems if problem.severity is Severity.NOTICE]
     return as_list(faults), as_list(notices)
 
 
 def arrange(
-    problems: Sequence[Problem], now: Instant, *, has_several_regions: bool, has_all_rows: bool = False
+    problems: Sequence[Problem],
+    now: Instant,
+    *,
+    has_several_regions: bool,
+    has_all_rows: bool = False,
+    paging: Container[ProblemKey] = (),
 ) -> ProblemList:
     """Group ``problems`` that are sorted worst first. A cause has the place of its worst effect, if that is worse."""
     limit = MAX_ALL_PROBLEMS if has_all_rows else MAX_PROBLEMS
     members: dict[_Key, list[Problem]] = defaultdict(list)
     for problem in problems:
-        members[_key(problem)].append(problem)
+        members[_key(problem, paging)].append(problem)
     effects: dict[_Key | None, list[_Key]] = defaultdict(list)
     for key in members:
         effects[key.cause].append(key)
@@ -179,26 +191,30 @@ def arrange(
     return ProblemList(groups, omitted=len(problems) - in_groups)
 
 
-def _key(problem: Problem) -> _Key:
+def _key(problem: Problem, paging: Container[ProblemKey]) -> _Key:
     return _Key(
         kind=problem.kind,
         severity=problem.severity,
-        alerting=_alerting(problem),
+        alerting=_alerting(problem, paging),
         runbook=runbook_of(problem),
         is_recurring=problem.returns > 0,
         reason=str(problem.reason or ""),
         advice=problem.remedy.advice if problem.remedy else "",
-        cause=_key(problem.cause) if problem.cause else None,
+        cause=_key(problem.cause, paging) if problem.cause else None,
     )
 
 
-def _alerting(problem: Problem) -> str:
+def _alerting(problem: Problem, paging: Container[ProblemKey]) -> str:
     if problem.severity is Severity.NOTICE:
         return ""
     if problem.about.is_muted:
         return "muted"
     if problem.wait == NEVER:
         return "no alert"
+    if problem.key in paging or problem.kind is Kind.PROBLEMS_UNKNOWN:
+        return f"alerts as {Severity.CRITICAL}"
+    if problem.kind in _CRITICAL_ONLY_AS_CANDIDATE:
+        return f"alerts as {Severity.WARNING}"
     return f"alerts as {problem.alert_severity}"
 
 

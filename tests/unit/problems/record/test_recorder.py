@@ -56,7 +56,7 @@ def fail(*_):
 
 
 def assert_unknown(recorded, message):
-    assert "The exporter cannot tell what is wrong (alerts as warning)\n    default (for" in recorded.text("/")
+    assert "The exporter cannot tell what is wrong (alerts as critical)\n    default (for" in recorded.text("/")
     assert message in recorded.text("/")
     assert not recorded.text("/?agent=c0").startswith("Status: ok")
     assert 'kind="problems_unknown"' in recorded.text("/metrics")

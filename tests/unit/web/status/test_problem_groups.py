@@ -51,7 +51,7 @@ def test_page_promises_no_alert_for_a_problem_that_raises_none():
     [dead] = problems_of(with_dead("c1"))
     problems = [
         dead,
-        replace(dead, own_severity=Severity.CRITICAL),
+        replace(dead, kind=Kind.AGENT_SILENT, own_severity=Severity.CRITICAL),
         replace(dead, about=dead.about._replace(is_muted=True)),
         replace(dead, own_wait=NEVER),
         replace(dead, own_severity=Severity.NOTICE),
@@ -59,6 +59,17 @@ def test_page_promises_no_alert_for_a_problem_that_raises_none():
 
     groups = arrange(problems, NOW, has_several_regions=False).groups
     assert [group.alerting for group in groups] == ["alerts as warning", "alerts as critical", "muted", "no alert", ""]
+
+
+@pytest.mark.parametrize("kind", [Kind.CLIENT_SILENT, Kind.SERVERS_CONFLICT])
+def test_critical_state_promises_a_page_only_if_its_alert_is_critical(kind):
+    [dead] = problems_of(with_dead("c1"))
+    problem = replace(dead, kind=kind, own_severity=Severity.CRITICAL)
+
+    [quiet] = arrange([problem], NOW, has_several_regions=False).groups
+    [paging] = arrange([problem], NOW, has_several_regions=False, paging={problem.key}).groups
+
+    assert (quiet.alerting, paging.alerting) == ("alerts as warning", "alerts as critical")
 
 
 def test_effect_does_not_repeat_the_remedy_of_its_cause():
