@@ -232,7 +232,7 @@ INCIDENTS: Mapping[str, Incident] = {
     "connection limit": Incident(
         DISCOVERED,
         [failing(FailureReason.CONNECTION_LIMIT, *SERVERS)],
-        {"NomadPollFailing connection_limit": Delays(6, 3)},
+        {"NomadAllPollsFailing critical": Delays(4, 3), "NomadPollFailing connection_limit": Delays(6, 3)},
     ),
 }
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
-from nomad_exporter.agents.judge.live import may_listen_elsewhere
+from nomad_exporter.agents.judge.live import has_stopped_responding, may_listen_elsewhere
 from nomad_exporter.agents.judge.quorum.leader import Leader
 from nomad_exporter.agents.judge.quorum.messages import describe_voters
 from nomad_exporter.agents.judge.quorum.server import NO_CONFIGURATION, find_problem, quorum_verdict
@@ -27,6 +27,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.output.reports.remedy import Remedy
 
@@ -38,7 +39,8 @@ NAME_EACH_SERVER = Remedy("Set another name for each server (name in Nomad's con
 
 NAME_A_SERVER = Remedy(
     "Stop no server. Name a server as the seed, instead of a client or a load balancer. If you cannot reach any server "
-    "from here, run the exporter on a machine that can."
+    "from here, run the exporter on a machine that can. If the servers differ in their HTTP port, list them under "
+    f"agents in --config.file. {MOVE_THE_SETTINGS}"
 )
 """The remedy if discovery has found the servers, but not their HTTP APIs."""
 
@@ -105,6 +107,8 @@ class ClusterState:
     """Why the exporter can ask no server about the leader, although enough servers for a quorum may run."""
     is_out_of_reach: bool = False
     """Whether gossip calls a server alive, but no server has ever answered at the address that discovery guessed."""
+    has_lost_all_answers: bool = False
+    """Whether servers have answered, and all of these have stopped responding. A doubt may still keep them live."""
     quorums: tuple[QuorumState, ...] = ()
     """The state of each Raft group. There is normally one group, and none if no Raft configuration is known."""
     agents: tuple[str, ...] = ()
@@ -141,9 +145,10 @@ class ClusterState:
         return self.quorum is not None and self.quorum.has_single_server
 
     @property
-    def has_no_live_server(self) -> bool:
-        """Whether servers are monitored, and none of them is live."""
-        return self.servers is not None and self.servers[AgentState.NOT_LIVE] == len(self.agents)
+    def are_servers_silent(self) -> bool:
+        """Whether servers are monitored, and none responds. A doubt that spares a server its restart does not count."""
+        has_no_live_server = self.servers is not None and self.servers[AgentState.NOT_LIVE] == len(self.agents)
+        return has_no_live_server or self.has_lost_all_answers
 
     @property
     def leader(self) -> Leader | None:
@@ -330,6 +335,7 @@ def _build_state(
         are_polls_overdue=are_polls_overdue(snapshots, now, thresholds),
         lockout=None if is_quorum_lost else find_lockout_from_all(snapshots),
         is_out_of_reach=_is_out_of_reach(snapshots),
+        has_lost_all_answers=_has_lost_all_answers(snapshots, now, thresholds),
         quorums=quorums,
         agents=tuple(snapshot.agent.name for snapshot in snapshots),
         namesakes=_find_namesakes(snapshots),
@@ -351,6 +357,11 @@ def _distinct_quorums(servers: Iterable[Evaluation]) -> tuple[QuorumState, ...]:
 def _is_out_of_reach(servers: Sequence[Snapshot]) -> bool:
     has_any_answered = any(server.roles for server in servers)  # Only an answer fills in the roles.
     return not has_any_answered and any(may_listen_elsewhere(server) for server in servers)
+
+
+def _has_lost_all_answers(servers: Sequence[Snapshot], now: Instant, thresholds: Thresholds) -> bool:
+    once_heard = [server for server in servers if server.roles]
+    return bool(once_heard) and all(has_stopped_responding(server, now, thresholds) for server in once_heard)
 
 
 def _find_namesakes(servers: Iterable[Snapshot]) -> Mapping[str, tuple[str, ...]]:

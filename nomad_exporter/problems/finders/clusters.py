@@ -57,8 +57,8 @@ def problems_of_clusters(situation: Situation) -> Iterator[Problem]:
             reason = VerdictReason.LEADER_UNREACHABLE
         yield Problem(
             kind=kind,
-            # Without a live server, no election is worth waiting for.
-            own_wait=Kind.QUORUM_LOST.value.wait if kind is Kind.NO_LEADER and cluster.has_no_live_server else None,
+            # If no server responds, no election is worth waiting for.
+            own_wait=Kind.QUORUM_LOST.value.wait if kind is Kind.NO_LEADER and cluster.are_servers_silent else None,
             own_title=_find_own_title(kind, cluster),
             region=cluster.key,
             since=since_last_change(situation.timeline_of_cluster(cluster), situation.now),

@@ -6,7 +6,9 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
 from nomad_exporter.agents.attribution import is_rebuilt
+from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
 from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.judge.verdict import poll_reason
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
@@ -16,12 +18,15 @@ from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.finders.agents import about_agent
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.problem import Problem, since_last_change
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import SymptomGroup
 
 UNREADABLE_SECONDS = 20.0
 """A region is unreadable after this time without any answer. Verdicts expire soon after, at ``--poll.max-age``."""
+
+DOUBT_SECONDS = 180.0
+"""For how long failures that keep the servers live, such as a connection limit, can hold back a page."""
 
 LIMIT_SECONDS = 60.0
 """For how long a connection limit still counts. At that limit, polls succeed whenever they get a connection."""
@@ -106,7 +111,12 @@ def _failures(snapshot: Snapshot, now: Instant) -> Mapping[Failure, list[str]]:
 
 
 def find_unreadable_regions(situation: Situation) -> frozenset[RegionKey]:
-    """Return the regions in which all agents have stopped answering, for a reason that need not be their death."""
+    """Return the regions whose state is unknown, because polls fail for a reason that need not be an agent's death."""
+    return frozenset(_find_locked_regions(situation) | _find_doubtful_regions(situation))
+
+
+def _find_locked_regions(situation: Situation) -> set[RegionKey]:
+    """Return the regions in which all agents have stopped answering, for a reason that can be common to all."""
     locked_out = set()
     once_read = set()
     answering = set()
@@ -119,4 +129,40 @@ def find_unreadable_regions(situation: Situation) -> frozenset[RegionKey]:
             answering.add(region)
         elif health.failure.reason in _NOT_OF_ONE_AGENT:
             locked_out.add(region)
-    return frozenset((locked_out & once_read) - answering)
+    return (locked_out & once_read) - answering
+
+
+def _find_doubtful_regions(situation: Situation) -> set[RegionKey]:
+    """Return the regions in which an outage would go unnoticed: no server answers, and no client is ready."""
+    doubtful = set()
+    working = set()
+    for evaluation in situation.agents:
+        snapshot = evaluation.snapshot
+        region = situation.region_of(snapshot)
+        if not snapshot.may_be_server:
+            if evaluation.state is AgentState.READY:
+                working.add(region)
+        elif _has_answered_lately(snapshot, situation.now):
+            working.add(region)
+        elif _is_in_lasting_doubt(evaluation, situation):
+            doubtful.add(region)
+    return doubtful - working
+
+
+def _has_answered_lately(server: Snapshot, now: Instant) -> bool:
+    health = server[HEALTH]
+    return health.failure is None or health.age(now) <= DOUBT_SECONDS
+
+
+def _is_in_lasting_doubt(evaluation: Evaluation, situation: Situation) -> bool:
+    """Return whether a server without recent answers may be dead, although it does not count as silent."""
+    health = evaluation.snapshot[HEALTH]
+    if health.failure is None or is_unresponsive(evaluation.snapshot):
+        return False
+    if health.answered:
+        return True
+    # Other failures from the start are mistakes in the configuration, but this one can stand for a dead agent.
+    if health.failure.reason is not FailureReason.CONNECTION_LIMIT:
+        return False
+    since = since_last_change(situation.timeline_of_agent(evaluation), situation.now)
+    return since is not None and situation.now.wall - since.time > DOUBT_SECONDS

@@ -127,8 +127,8 @@ def until_worse_symptom_is_confirmed(problem: Problem, context: Context) -> bool
 
 
 def has_lost_quorum(problem: Problem, context: Context, seconds: float) -> bool:
-    """Return whether the quorum is lost. If no server is live, that is so even if the voters are not known."""
-    is_lost = problem.kind is Kind.QUORUM_LOST or context.clusters[problem.region].has_no_live_server
+    """Return whether the quorum is lost. If no server responds, that is so even if the voters are not known."""
+    is_lost = problem.kind is Kind.QUORUM_LOST or context.clusters[problem.region].are_servers_silent
     return is_lost and has_outlasted_own_wait(problem, context, seconds)
 
 
@@ -148,7 +148,7 @@ def _is_leaderless(problem: Problem, context: Context) -> bool:
         return False
     states = [server[HEALTH] for server in context.servers_of(problem.region)]
     has_witness = any(state.answer and not state.failure for state in states)
-    return has_witness or problem.kind is Kind.QUORUM_LOST or cluster.has_no_live_server
+    return has_witness or problem.kind is Kind.QUORUM_LOST or cluster.are_servers_silent
 
 
 def has_hanging_leader(problem: Problem, context: Context, age: Age) -> bool:
@@ -293,7 +293,7 @@ def is_poll_of_live_agent(problem: Problem, context: Context) -> bool:
 
 
 def is_in_unreadable_region(problem: Problem, context: Context) -> bool:
-    """Return whether a fault on the exporter's side fails all polls in the region of a problem."""
+    """Return whether failed polls leave the state of a problem's region unknown."""
     return problem.region in context.unreadable_regions
 
 

@@ -127,7 +127,7 @@ class Context:
 
     @cached_property
     def unreadable_regions(self) -> frozenset[RegionKey]:
-        """The regions in which a fault on the exporter's side fails the polls of all agents."""
+        """The regions whose state is unknown because polls fail."""
         return find_unreadable_regions(self.situation)
 
     @cached_property

@@ -135,14 +135,27 @@ def test_dead_server_and_wrong_certificates_are_no_outage():
 
 
 @full
-def test_last_scrape_before_a_lockout_pages_nobody(watched, exporter):
+def test_last_scrape_before_a_lockout_is_no_lost_quorum(watched, exporter):
     watched.watch(0.75)
     with failing(FailureReason.RESET, *SERVERS)(watched):
         watched.watch(0.25)
     with failing(FailureReason.CONNECTION_LIMIT, *SERVERS)(watched):
         watched.watch(5)
 
-    assert pages(exporter.scrapes) == set()
+    assert pages(exporter.scrapes) == {"NomadAllPollsFailing"}
+
+
+def test_limit_from_the_start_pages_after_a_while_and_the_status_page_says_so(watched):
+    with failing(FailureReason.CONNECTION_LIMIT, *SERVERS)(watched):
+        exporter = watched.start_exporter(LISTED.config)
+        watched.watch(2)
+        early = exporter.get_page("/")
+        watched.watch(3)
+        late = exporter.get_page("/")
+
+    assert alerts_of(exporter.scrapes)["NomadAllPollsFailing critical"].first == 4
+    assert "alerts as critical" not in early
+    assert "The state of 3 agents is unknown (alerts as critical)" in late
 
 
 @full
@@ -360,6 +373,22 @@ def test_client_that_does_not_return_after_a_reboot_pages_nobody():
         watched.watch(7)
 
     assert pages(on_client.scrapes) == pages(on_client.scrapes + on_server.scrapes) == set()
+
+
+@pytest.mark.parametrize("shares", [[["c1"], ["c2"]], [["c1", "c2"]]], ids=["an exporter each", "one exporter"])
+def test_silent_agents_that_were_seen_as_clients_are_no_lost_quorum(shares):
+    with WatchedCluster(machines(servers=1, clients=2)) as watched:
+        configs = [listing(each for each in watched.setups if each.name in names) for names in shares]
+        exporters = [watched.start_exporter(config, f"e{number}") for number, config in enumerate(configs)]
+        watched.watch(START)
+        with killed("c1", "c2")(watched):
+            for exporter in exporters:
+                exporter.start()
+            watched.watch(5)
+    scrapes = sum((exporter.scrapes for exporter in exporters), Scrapes())
+
+    assert "NomadQuorumLost" not in pages(scrapes)
+    assert "NomadQuorumLost" in pages(scrapes.since(START + 1)), "without their past, the agents may be servers"
 
 
 @full

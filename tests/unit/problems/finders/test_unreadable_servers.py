@@ -2,22 +2,41 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
+from nomad_exporter.agents.judge.live import live
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.metrics.clusters import CLUSTERS
+from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.cluster.discovery.cluster import Discovery, Region
 from nomad_exporter.cluster.discovery.inventory import Inventory
 from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT
+from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT, HANDSHAKE_CUT_OFF
 from nomad_exporter.problems.finders.causes import connect_causes
+from nomad_exporter.problems.finders.failed_polls import DOUBT_SECONDS, find_unreadable_regions
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from tests.support.fleets import after_poll, agent, cluster, confirmed, dead, leaderless, reasons, safe, without
+from tests.support.discovery import Watcher
+from tests.support.fleets import (
+    AT,
+    THRESHOLDS,
+    after_poll,
+    agent,
+    client,
+    cluster,
+    confirmed,
+    dead,
+    leaderless,
+    reasons,
+    safe,
+    without,
+)
 from tests.support.situations import problems_of, situation_of
 
 EXPIRED = Failure(FailureReason.CERTIFICATE_EXPIRED, "cannot verify agent certificate: certificate has expired")
@@ -25,9 +44,9 @@ WRONG_CA = Failure(FailureReason.TLS, "cannot verify agent certificate: unable t
 TIMEOUT = Failure(FailureReason.TIMEOUT, "no complete response within 4s")
 
 
-def locked(server, failure=AT_CONNECTION_LIMIT):
-    """Return the server after the exporter has been locked out for a minute."""
-    earlier = after_poll(without(server, HEALTH), HEALTH, server[HEALTH].answer, ago=60)
+def locked(server, failure=AT_CONNECTION_LIMIT, seconds=60):
+    """Return the server after the exporter has been locked out for some time."""
+    earlier = after_poll(without(server, HEALTH), HEALTH, server[HEALTH].answer, ago=seconds)
     return after_poll(earlier, HEALTH, failure)
 
 
@@ -82,6 +101,62 @@ def test_lockout_hides_no_outage_that_other_servers_show(second, third, kind):
     assert not safe(fleet)
 
 
+EXCUSES = {
+    "429": AT_CONNECTION_LIMIT,
+    "Envoy before dead agents with TLS": HANDSHAKE_CUT_OFF,
+    "gateway that has dropped the route of dead agents": Failure(FailureReason.STATUS, "404", has_foreign_body=True),
+    "login page": Failure(FailureReason.REDIRECT, "HTTP 302"),
+    "other service on the port": Failure(FailureReason.DECODE, "response is not the expected JSON"),
+}
+"""Failures that keep a server live, although it may be dead."""
+
+
+@pytest.mark.parametrize("failure", EXCUSES.values(), ids=EXCUSES)
+@pytest.mark.parametrize(("seconds", "is_unreadable"), [(DOUBT_SECONDS - 10, False), (DOUBT_SECONDS + 10, True)])
+def test_doubt_about_all_servers_holds_back_the_page_only_for_a_while(failure, seconds, is_unreadable):
+    fleet = {name: locked(server, failure, seconds) for name, server in cluster(3).items()}
+
+    assert bool(find_unreadable_regions(situation_of(fleet))) is is_unreadable
+
+
+@pytest.mark.parametrize(
+    ("other", "is_unreadable"),
+    [
+        pytest.param(cluster(3)["s3"], False, id="server that answers"),
+        pytest.param(client(), False, id="ready client"),
+        pytest.param(dead(client()), True, id="dead client"),
+    ],
+)
+def test_lasting_doubt_pages_unless_another_agent_would_show_an_outage(other, is_unreadable):
+    fleet = {"s1": locked(cluster(3)["s1"], seconds=600), other.agent.name: other}
+
+    assert bool(find_unreadable_regions(situation_of(fleet))) is is_unreadable
+
+
+def test_client_at_its_limit_pages_nobody():
+    assert not find_unreadable_regions(situation_of({"c1": locked(client(), seconds=600)}))
+
+
+def test_cut_off_handshake_is_not_called_a_response():
+    verdict = live(locked(cluster(1)["s1"], HANDSHAKE_CUT_OFF), AT, THRESHOLDS)
+
+    assert verdict.ok
+    assert "probably the agent" in verdict.message
+
+
+@pytest.mark.parametrize(("tls_http", "expected"), [(True, True), (False, False), (None, False)])
+def test_poller_tells_the_transport_whether_the_agent_ends_tls(tls_http, expected):
+    watcher = Watcher().run()
+    wire = watcher.wire(watcher.store.get("s1").snapshot.agent)
+    snapshot = watcher.store.get("s1").snapshot
+    answer = replace(snapshot[SELF].answer, tls_http=tls_http)
+    watcher.store.record(snapshot.agent, Reading(SELF, answer, watcher.now(), 0.0))
+
+    replace(watcher.poller(), find_wire=lambda _: wire).poll(snapshot.agent, HEALTH)
+
+    assert wire.has_own_tls is expected
+
+
 def test_server_at_its_limit_may_stop_only_if_enough_others_are_proven_healthy():
     fleet = confirmed(cluster(3), "s1", "s2")
 
@@ -106,7 +181,7 @@ def test_loss_of_large_packets_is_no_silence():
 
     assert {each.kind for each in problems} == {Kind.CLUSTER_UNKNOWN, Kind.AGENT_UNKNOWN}
     assert {each.remedy.advice for each in problems} == {FAILURE_REASONS[FailureReason.TIMEOUT].remedy}
-    assert "MTU" in FAILURE_REASONS[FailureReason.TIMEOUT].meaning
+    assert "MTU" in FAILURE_REASONS[FailureReason.TIMEOUT].remedy
     assert not safe(fleet)
 
 
