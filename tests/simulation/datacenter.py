@@ -14,7 +14,7 @@ from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.raft_log import Configuration
 from nomad_sim.setup import Setup
 from tests.simulation.history import History
-from tests.simulation.machines import BALANCER, address_of, introduced, other_cluster
+from tests.simulation.machines import BALANCER, TUNNEL, address_of, introduced, other_cluster
 from tests.support.clusters import leaders
 from tests.support.sim_requests import JOB_READER, MONITOR
 
@@ -116,9 +116,14 @@ class Datacenter:
 
     def misroute(self, address: str, region: str) -> None:
         """Let an address lead to another cluster. The first call decides the region of that cluster."""
+        self.start_other(region)
+        self.misrouted.add(address)
+
+    def start_other(self, region: str) -> Cluster:
+        """Return the other cluster. The first call starts it, and decides its region."""
         if self.other is None:
             self.other = _api(other_cluster(region, self.history.has_acl, self.world.now))
-        self.misrouted.add(address)
+        return self.other.cluster
 
     @property
     def has_other_region(self) -> bool:
@@ -144,6 +149,9 @@ class Datacenter:
         if address == BALANCER:
             backends = [Listener(self.api, server) for server in self.servers() if server.is_running]
             return backends or NoListener.REFUSED
+        if address == TUNNEL:
+            first = self.servers()[0]
+            return [Listener(self.api, first)] if first.accepts_connections else NoListener.REFUSED
         agent = next((agent for agent in self.agents() if address_of(agent.setup) == address), None)
         if agent is None or agent.name in self.cut_off:
             return NoListener.DROPPED

@@ -17,11 +17,14 @@ server, the exporter has the name s1 and discovers only servers. Its seed is s1,
 """
 
 PagingLayout = Literal[
-    "one agent", "listed", "listed with roles", "server seed", "pair", "listed pair", "sidecars", "beside server"
-]
+    "one agent", "listed", "listed with roles", "server seed", "pair", "listed pair", "sidecars", "beside server",
+    "shared instance", "tunnel",
+]  # fmt: skip
 """The layouts of the histories about alerts.
 
 With ``sidecars`` and ``beside server``, each server has an exporter. A sidecar monitors only its own server.
+With ``shared instance``, an exporter on a client is in a second scrape job, and has the same label ``instance``.
+With ``tunnel``, the seed leads to s1, and the exporter reaches no server at its own address.
 """
 
 

@@ -17,6 +17,8 @@ OUTSIDE_NETWORK = "10.0.9"
 """A network that the configuration allows only after the action ``widen_allow``."""
 
 BALANCER = f"{OWN_NETWORK}.250:4646"
+TUNNEL = f"{OWN_NETWORK}.251:4646"
+"""An address that leads to the first server, even if the exporter is cut off from that server."""
 
 FORMING_SECONDS = 30.0
 """The time in which a new cluster elects a leader and registers its clients."""

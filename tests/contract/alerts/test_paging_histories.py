@@ -23,6 +23,7 @@ REGRESSIONS = {
     "wrong address of the only agent": History(
         layout="one agent", steps=(Step("break_address", wait=400), Step("correct_address"))
     ),
+    "outage behind a tunnel": History(layout="tunnel", steps=(Step("kill_all", wait=400),)),
     "job that fails again after a fast clock": History(
         layout="server seed",
         servers=1,
@@ -39,6 +40,12 @@ REGRESSIONS = {
 """Histories that once broke a promise."""
 
 RARE_REGRESSIONS = {
+    "lost exporter whose instance is in a second scrape job": History(
+        layout="shared instance", steps=(Step("crash_exporters", wait=700),)
+    ),
+    "lost exporter after a new cluster": History(
+        steps=(Step("add_cluster", wait=400), Step("lose_exporters", wait=700))
+    ),
     "new names for the agents of sidecars, and then for their cluster": History(
         layout="sidecars", steps=(Step("rename_agents", wait=400), Step("rename_cluster_in_place", wait=400))
     ),

@@ -81,6 +81,7 @@ def crash_job(monitoring: Monitoring) -> None:
     if monitoring.has_jobs:
         inject_job_fault(monitoring.cluster, "crash-all")
         monitoring.lasting.add(Fact.BROKEN_JOB)
+        monitoring.has_had_broken_job = True
 
 
 def repair_job(monitoring: Monitoring) -> None:
@@ -121,8 +122,8 @@ def _change(monitoring: Monitoring, deploy: Callable[[Monitoring], None], **sett
 
 
 def rename_cluster(monitoring: Monitoring, deploy: Callable[[Monitoring], None] = roll_pods) -> None:
-    if not monitoring.running:
-        monitoring.lasting.add(Fact.RENAMED_WHILE_LOST)
+    if monitoring.has_had_broken_job:
+        monitoring.lasting.add(Fact.RENAMED_WITH_BROKEN_JOB)
     _change(monitoring, deploy, cluster=f"prod-{monitoring.seconds}")
     monitoring.pass_time(60)  # If two names appear in one scrape, the rules cannot tell which is the newer.
 
@@ -133,6 +134,10 @@ def rename_cluster_in_place(monitoring: Monitoring) -> None:
 
 def rename_agents(monitoring: Monitoring) -> None:
     _change(monitoring, recreate_pods, agent_prefix=f"vm-{monitoring.seconds}-")
+
+
+def add_cluster(monitoring: Monitoring) -> None:
+    monitoring.add_cluster()
 
 
 def correct_address(monitoring: Monitoring) -> None:
@@ -156,6 +161,11 @@ def break_address(monitoring: Monitoring) -> None:
 def lose_exporters(monitoring: Monitoring) -> None:
     for place in monitoring.places:
         monitoring.remove_pod(place)
+
+
+def crash_exporters(monitoring: Monitoring) -> None:
+    for place in monitoring.places:
+        monitoring.crash(place)
 
 
 def bring_exporters_back(monitoring: Monitoring) -> None:
@@ -202,8 +212,8 @@ ON_ALL: Mapping[str, Callable[[Monitoring], None]] = {
         *(kill_majority, lose_most_machines, kill_all, split_network, reboot_without_nomad, repair_servers),
         *(crash_job, repair_job),
         *(restart_exporters, recreate_pods, roll_pods, upgrade, correct_address),
-        *(rename_cluster, rename_cluster_in_place, rename_agents),
-        *(break_address, lose_exporters, bring_exporters_back, drop_metrics, keep_metrics),
+        *(rename_cluster, rename_cluster_in_place, rename_agents, add_cluster),
+        *(break_address, lose_exporters, crash_exporters, bring_exporters_back, drop_metrics, keep_metrics),
         *(move_to_fast_clock, move_to_right_clock),
     )
 }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -10,15 +11,22 @@ from itertools import count
 
 from nomad_sim.setup import Setup
 from tests.simulation.history import History
-from tests.simulation.machines import address_of
+from tests.simulation.machines import TUNNEL, address_of
 from tests.simulation.scrapes import Scrapes
 from tests.simulation.watched import Document, WatchedCluster, WatchedExporter, discovering, listing, machines
 
 ON_SERVERS = ("one agent", "sidecars", "beside server")
 """The layouts in which each server has an exporter on its machine."""
 
+WITH_SEED = ("server seed", "pair", "shared instance", "tunnel")
+"""The layouts in which the seed of each exporter leads to s1."""
+
 MOMENT_SECONDS = 15
 """How often the truth is noted. An election is shorter."""
+
+
+EVIDENCE_SECONDS = 3 * 3600
+"""For how long the rules remember the IDs of a cluster's servers."""
 
 
 class Fact(Enum):
@@ -31,8 +39,10 @@ class Fact(Enum):
     WRONG_CLOCK = auto()
     DROPPED_METRICS = auto()
     BROKEN_JOB = auto()
-    RENAMED_WHILE_LOST = auto()
-    """The cluster got another name while no exporter ran."""
+    RENAMED_WITHOUT_EVIDENCE = auto()
+    """The cluster has lost a name under which no exporter has seen a server in the last three hours."""
+
+    RENAMED_WITH_BROKEN_JOB = auto()
 
     NEW_NAME = auto()
     """No exporter has seen a quorum under the present names of the cluster and its agents."""
@@ -54,12 +64,14 @@ class Monitoring:
     def __init__(self, history: History) -> None:
         self.layout = history.layout
         has_one_agent = self.layout == "one agent"
-        setups = machines(1, 0) if has_one_agent else machines(history.servers, history.clients)
+        clients = max(history.clients, self.layout == "shared instance")
+        setups = machines(1, 0) if has_one_agent else machines(history.servers, clients)
         self.watched = WatchedCluster(setups)
         self.cluster = self.watched.cluster
         self.cluster.world.rng.seed(history.chance)
         self.servers = {setup.name: setup for setup in setups if setup.server}
         self.has_jobs = self.layout in ("server seed", "pair") and history.clients > 0
+        self.has_had_broken_job = False
         self.settings = Settings()
         self.lasting: set[Fact] = set()
         """The facts that a step has set, because they cannot be read from the cluster or the exporters."""
@@ -70,6 +82,13 @@ class Monitoring:
         self.running: dict[str, WatchedExporter] = {}
         self._addresses = (f"pod-{number}:9441" for number in count(1))
         self._names_with_quorum: set[tuple[str, str]] = set()
+        self._crashed: dict[str, WatchedExporter] = {}
+        self._servers_seen_at: dict[str, int] = {}
+        """The second in which an exporter has last reached a server, by the name of the cluster."""
+        self._cluster_names = {self.settings.cluster}
+        self._on_client: WatchedExporter | None = None
+        if self.layout == "shared instance":
+            self._on_client = self.watched.start_exporter(listing(setups[-1:]))
         for place in self.places:
             self.start_pod(place)
 
@@ -83,6 +102,8 @@ class Monitoring:
     def scrapes(self) -> Scrapes:
         """What Prometheus has stored."""
         scrapes = sum((exporter.scrapes for exporter in self.exporters), Scrapes())
+        if self._on_client:
+            scrapes += self._on_client.scrapes.labelled(job="nodes")
         filtered = {minute for minute, moments in self.facts.items() if Fact.DROPPED_METRICS in moments[-1]}
         kept = Scrapes(scrape for scrape in scrapes if scrape.minute not in filtered)
         return kept + Scrapes(scrape for scrape in scrapes if scrape.minute in filtered).without("nomad_alert_")
@@ -93,6 +114,12 @@ class Monitoring:
         exporter.clock_ahead = self.settings.clock_ahead
         self.exporters.append(exporter)
         self.running[place] = exporter
+        if place in self._crashed:
+            self._crashed.pop(place).stop(is_target=False)
+        if self._on_client:
+            self._on_client.instance = exporter.instance
+        if self.layout == "tunnel":
+            exporter.cut_off.update(setup.full_name for setup in self.servers.values())
 
     def restart(self, place: str) -> None:
         """Start the exporter of a place again, at the same address."""
@@ -103,6 +130,19 @@ class Monitoring:
         """Stop any exporter of a place, and remove its target."""
         if place in self.running:
             self.running.pop(place).stop(is_target=False)
+
+    def crash(self, place: str) -> None:
+        """Stop any exporter of a place. Its target stays until the place has a new Pod."""
+        if place in self.running:
+            self._crashed[place] = self.running.pop(place)
+            self._crashed[place].stop()
+
+    def add_cluster(self) -> None:
+        """Add the cluster lab with its own exporter, unless it is there. Its agents have the usual names."""
+        if self.watched.datacenter.other is None:
+            lab = self.watched.datacenter.start_other("global")
+            config = listing((server.setup for server in lab.world.servers()), cluster="lab")
+            self.exporters.append(self.watched.start_exporter(config, next(self._addresses)))
 
     def pass_time(self, seconds: float) -> None:
         """Let the cluster and the exporters run."""
@@ -117,6 +157,7 @@ class Monitoring:
         names = (self.settings.cluster, self.settings.agent_prefix)
         if has_quorum and self.running and not self.settings.has_wrong_address:
             self._names_with_quorum.add(names)
+        self._note_evidence()
         is_true = {
             Fact.NO_QUORUM: not has_quorum,
             Fact.NO_EXPORTER: not self.running,
@@ -127,9 +168,27 @@ class Monitoring:
         }
         return self.lasting | {fact for fact in is_true if is_true[fact]}
 
+    def _note_evidence(self) -> None:
+        """Note the cluster's present name, and whether its earlier names could still be recognized as the same."""
+        name = self.settings.cluster
+        agents = self.cluster.world.agents
+        reached = ["s1"] if self.layout in WITH_SEED else self.servers
+        is_reaching = any(agents[self.servers[server].full_name].is_running for server in reached)
+        if self.running:
+            self._cluster_names.add(name)
+        if self.running and is_reaching and not self.settings.has_wrong_address:
+            self._servers_seen_at[name] = self.seconds
+        if name in self._servers_seen_at:
+            earlier = [self._servers_seen_at.get(each, -math.inf) for each in self._cluster_names - {name}]
+            if self.seconds - min(earlier, default=self.seconds) > EVIDENCE_SECONDS:
+                self.lasting.add(Fact.RENAMED_WITHOUT_EVIDENCE)
+            self._cluster_names = {name}
+
     def _config(self, place: str) -> Document:
         cluster = self.settings.cluster
-        if self.layout in ("server seed", "pair"):
+        if self.layout == "tunnel" and not self.settings.has_wrong_address:
+            return discovering(has_jobs=False, cluster=cluster, address=f"http://{TUNNEL}")
+        if self.layout in WITH_SEED:
             return discovering(has_jobs=self.has_jobs, cluster=cluster, **self._seed("s1"))
         if self.layout == "beside server":
             return discovering(has_jobs=False, cluster=cluster, servers_only=True, **self._seed(place))

@@ -39,9 +39,10 @@ class PagingPlay:
         timeline = self._monitoring.scrapes.alerts(last, shipped_rules([RULES, JOB_RULES]))
         for span in spans(timeline):
             self._report(f"  minute {span.first} to {span.last}: {describe(span.labels)}")
+        cluster_name = self._monitoring.settings.cluster
         try:
             for number in range(1, last + 1):
-                check_promises(Minute(number, self._history, self._monitoring.facts, timeline))
+                check_promises(Minute(number, self._history, self._monitoring.facts, timeline, cluster_name))
         except Violation as violation:
             return Outcome(self.seconds, violation, has_recovered=False)
         return Outcome(self.seconds, None, has_recovered=last not in timeline)

@@ -34,6 +34,8 @@ class Minute:
     history: History
     facts: Mapping[int, Sequence[set[Fact]]]
     timeline: Timeline
+    cluster_name: str
+    """The name of the cluster at the end of the history."""
 
     def firing(self, minutes_ago: int = 0, **labels: str) -> set[str]:
         """Return the alerts that have these labels."""
@@ -60,10 +62,13 @@ class Minute:
 
     @property
     def unexcused(self) -> set[str]:
-        """The alerts that fire, without ``NomadExporterDown`` if the cluster was renamed while no exporter ran."""
-        if self.ever(Fact.RENAMED_WHILE_LOST, 1):
-            return self.firing() - self.firing(alertname="NomadExporterDown")
-        return self.firing()
+        """The alerts that fire, without those that the manual allows under an earlier name of the cluster."""
+        alerts = self.firing()
+        if self.ever(Fact.RENAMED_WITHOUT_EVIDENCE, 1):
+            alerts -= self.firing(alertname="NomadExporterDown")
+        if self.ever(Fact.RENAMED_WITH_BROKEN_JOB, 1):
+            alerts -= self.firing(nomad_job="payments") - self.firing(nomad_cluster=self.cluster_name)
+        return alerts
 
     @property
     def may_be_cleared_late(self) -> bool:
@@ -72,17 +77,28 @@ class Minute:
 
 
 def find_missing_page(minute: Minute) -> str:
-    """Promise 1: while a region has no quorum, a critical alert fires."""
+    """Promise 1: while a region has no quorum, a critical alert fires. The manual lists each exception."""
     if not minute.always(Fact.NO_QUORUM, PAGE_MINUTES) or minute.firing(severity="critical"):
         return ""
-    if minute.ever(Fact.DROPPED_METRICS, MISSING_METRICS_MINUTES):
-        return ""  # Promise 3 covers that.
-    has_ended = any(minute.firing(ago, alertname="NomadExporterDown") for ago in range(1, PAGE_MINUTES))
-    if has_ended:
-        return ""  # The exporter is back, and has yet to judge.
+    if minute.ever(Fact.DROPPED_METRICS, PAGE_MINUTES) and not minute.always(
+        Fact.DROPPED_METRICS, MISSING_METRICS_MINUTES
+    ):
+        return ""  # The filter is new, or has just ended.
+    is_back = minute.ever(Fact.NO_EXPORTER, PAGE_MINUTES) and not minute.always(Fact.NO_EXPORTER, PAGE_MINUTES)
+    if is_back and any(minute.firing(ago, severity="critical") for ago in range(1, PAGE_MINUTES)):
+        return ""  # The page about the exporter has ended, and the exporter has yet to judge.
     if minute.history.layout == "one agent" and minute.ever(Fact.NEW_NAME, 1):
         return ""  # Neither the exporter nor Prometheus knows that the only agent is a server.
     return "no critical alert fires"
+
+
+def find_unnoticed_loss(minute: Minute) -> str:
+    """Promise 3: a cluster without an exporter pages, whichever other exporters there are."""
+    if not minute.always(Fact.NO_EXPORTER, PAGE_MINUTES + 1):
+        return ""
+    return (
+        "" if minute.firing(alertname="NomadExporterDown", severity="critical") else "NomadExporterDown does not page"
+    )
 
 
 def find_false_all_clear(minute: Minute) -> str:
@@ -106,6 +122,8 @@ def find_needless_page(minute: Minute) -> str:
         pages -= minute.firing(alertname="NomadDiscoveryFailing")  # A new exporter then monitors nothing.
     if not pages or minute.had_outage(ALL_CLEAR_MINUTES):
         return ""
+    if minute.history.layout == "tunnel" and minute.ever(Fact.DEAD_SEED, ALL_CLEAR_MINUTES):
+        return ""  # The only server that has ever answered is silent, which looks like an outage.
     if minute.ever(Fact.WRONG_ADDRESS, ALL_CLEAR_MINUTES) or minute.ever(Fact.DROPPED_METRICS, ALL_CLEAR_MINUTES):
         return ""  # These are faults, and no planned changes.
     if minute.seconds_with(Fact.NO_EXPORTER, ALL_CLEAR_MINUTES) > ABSENCE_SECONDS:
@@ -141,6 +159,8 @@ def find_leftover(minute: Minute) -> str:
     ``NomadLeaderFlapping`` may still fire, because it counts the elections of the last half hour.
     """
     left = minute.unexcused - minute.firing(alertname="NomadLeaderFlapping")
+    if minute.history.layout == "tunnel":
+        left &= minute.firing(severity="critical")  # The warnings about the unreachable servers are right.
     if minute.number < max(minute.facts) or minute.may_be_cleared_late or not left:
         return ""
     return f"{', '.join(sorted(left))} still fires"
@@ -148,6 +168,7 @@ def find_leftover(minute: Minute) -> str:
 
 PROMISES: Mapping[str, Callable[[Minute], str]] = {
     "outage without a page": find_missing_page,
+    "lost exporter without a page": find_unnoticed_loss,
     "false all-clear": find_false_all_clear,
     "page without an outage": find_needless_page,
     "unnoticed filter": find_unnoticed_filter,
