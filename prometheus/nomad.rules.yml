@@ -58,6 +58,9 @@ groups:
             unless on (job, instance) up
           )
           * on (cluster, job, topic) group_left () max by (cluster, job, topic) (nomad_alert_judged_timestamp_seconds{scope="all"})
+        labels:
+          # With equal labels, `or` would prefer the older time of the record above.
+          judged_by: successor
 
   - name: nomad-servers
     interval: 15s
@@ -1241,8 +1244,8 @@ groups:
       - alert: NomadDiscoveryFailing
         expr: |
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="critical"})
-          # Another exporter polls agents of the cluster.
-          unless on (job, nomad_cluster) (last_over_time(nomad_cluster_servers[3m]) or last_over_time(nomad_cluster_clients[3m]))
+          # Another exporter polls servers of the cluster.
+          unless on (job, nomad_cluster) last_over_time(nomad_cluster_servers[3m])
           # A pair had disagreed about this before both exporters vanished.
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadDiscoveryFailing"}
         for: 2m
@@ -1633,18 +1636,20 @@ groups:
             or label_replace(nomad_agent_info{role="client"} unless on (job, instance) nomad_cluster_servers, "id", "$1", "member", "(.+)")
           )
 
-      # The clusters whose last exporter has a successor. An exporter that was there more than 20 minutes ago is none.
+      # The clusters whose last exporter has a successor. An exporter that was there all along is none.
       - record: nomad_internal:cluster_left_out:timestamp
         expr: |
           time() * group by (job, nomad_cluster) (
             topk by (job, nomad_cluster) (1, nomad_internal:cluster_last_seen:timestamp)
             and on (job, nomad_cluster) (
-              # The same agents are monitored under a new name of their cluster or scrape job.
-              nomad_internal:agent_first_seen:timestamp < on (id) group_left () max by (id) (
+              # The same agents are monitored under a name of their cluster that is at most 20 minutes old.
+              nomad_internal:agent_first_seen:timestamp < on (job, id) group_left () max by (job, id) (
                 nomad_internal:agent_first_seen:timestamp and on (job, nomad_cluster) nomad_internal:exporter_clusters:timestamp
                 unless on (job, nomad_cluster) nomad_internal:agent_first_seen:timestamp < time() - 1200
               )
-              # Another cluster of the old exporter has gone over to exporters that monitor no missing cluster.
+              # The same target has moved to another scrape job, with the same agents.
+              or nomad_agent_live offset 5m and ignoring (job) (nomad_agent_live unless on (job, instance) up offset 5m)
+              # Another cluster of the old exporter has only new exporters, and none of them had a missing cluster.
               or nomad_internal:cluster_last_seen:timestamp and ignoring (nomad_cluster) (
                 nomad_internal:cluster_first_seen:timestamp < on (job, nomad_cluster) group_left () (
                   min by (job, nomad_cluster) (
@@ -1759,13 +1764,11 @@ groups:
           count by (job) (nomad_internal:exporter_without_alerts:info)
           # Another exporter of the scrape job can raise alerts.
           unless on (job) (nomad_exporter_build_info unless on (job, instance) nomad_internal:exporter_without_alerts:info)
-          # That does not help if it monitors only other clusters.
+          # That does not help if it monitors only other clusters, or has found no agent.
           or count by (job) (
-            nomad_internal:exporter_clusters:timestamp
-            # An exporter of this cluster can raise alerts.
-            unless on (job, nomad_cluster) (
-              last_over_time(nomad_internal:exporter_clusters:timestamp[3m]) unless on (job, instance) nomad_internal:exporter_without_alerts:info
-            )
+            nomad:region_agents:count and on (job, instance) nomad_internal:exporter_without_alerts:info
+            # An exporter that polls agents of this cluster can raise alerts.
+            unless on (job, nomad_cluster) (nomad:region_agents:count unless on (job, instance) nomad_internal:exporter_without_alerts:info)
           )
         for: 2m
         labels:

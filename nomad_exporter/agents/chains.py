@@ -1,4 +1,7 @@
-"""Whose certificate the exporter sees: that of the agent, or that of a proxy that ends TLS in front of it."""
+"""Whose certificate the exporter sees: that of the agent, or that of a proxy that ends TLS in front of it.
+
+An agent that is polled at a seed can show two: one at the seed, and one at its discovered address.
+"""
 
 from __future__ import annotations
 
@@ -9,36 +12,33 @@ from nomad_exporter.nomad.sources import SELF
 
 def chain_of_agent(snapshot: Snapshot) -> Chain:
     """Return the chain of the agent's own certificate. It is empty if the exporter does not see that certificate."""
-    if snapshot.agent.direct_chain or is_behind_tls_proxy(snapshot):
-        return snapshot.agent.direct_chain
-    return snapshot.certificates.peer
+    answer = snapshot[SELF].answer
+    if answer and answer.tls_http is False:
+        return ()
+    direct = snapshot.agent.direct_chain
+    presented = snapshot.certificates.peer
+    for chain in (direct, presented):
+        if chain and chain[0].has_nomad_name:
+            return chain
+    if presented and not direct and _needs_nomad_name_elsewhere(snapshot):
+        return ()
+    return direct or presented
 
 
 def chain_of_proxy(snapshot: Snapshot) -> Chain:
-    """Return the chain of a proxy in front of the agent. It is empty unless there is evidence of such a proxy."""
-    return snapshot.certificates.peer if is_behind_tls_proxy(snapshot) else ()
+    """Return the chain of a certificate that is not the agent's own, if any. Of two, return the first to expire."""
+    own_leaf = chain_of_agent(snapshot)[:1]
+    seen = (snapshot.certificates.peer, snapshot.agent.direct_chain)
+    others = [chain for chain in seen if chain and chain[:1] != own_leaf]
+    return min(others, key=lambda chain: min(certificate.expires for certificate in chain), default=())
 
 
-def has_own_tls(snapshot: Snapshot) -> bool | None:
-    """Return whether the agent itself ends TLS at the polled address, or None if it has never answered ``self``."""
+def _needs_nomad_name_elsewhere(snapshot: Snapshot) -> bool:
+    """Return whether the agent's certificate must have a name below ``nomad``, and is served at another port.
+
+    An agent has one certificate for RPC and HTTP. At its own port, one without that name is only a wrong certificate.
+    """
     answer = snapshot[SELF].answer
-    if answer is None:
-        return None
-    return bool(answer.tls_http) and not is_behind_tls_proxy(snapshot)
-
-
-def is_behind_tls_proxy(snapshot: Snapshot) -> bool:
-    """Return whether there is evidence that another program than the agent ends TLS at the polled address."""
-    presented = snapshot.certificates.peer
-    if not presented:
+    if answer is None or not answer.tls_rpc or not answer.tls_verify_server_hostname:
         return False
-    answer = snapshot[SELF].answer
-    if answer and answer.tls_http is False:
-        return True
-    if presented[0].has_nomad_name:
-        return False
-    direct = snapshot.agent.direct_chain
-    if direct:
-        return presented[0] != direct[0]
-    # An agent has one certificate for RPC and HTTP, and with this setting it needs a name below "nomad".
-    return bool(answer and answer.tls_rpc and answer.tls_verify_server_hostname)
+    return not answer.http_address.endswith(f":{snapshot.agent.address.port}")

@@ -10,7 +10,6 @@ from typing import Any, Protocol
 
 from msgspec import structs
 
-from nomad_exporter.agents.chains import has_own_tls
 from nomad_exporter.agents.judge.ready import HEARTBEAT_TTL
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.node_name import with_node_name
@@ -184,7 +183,8 @@ class Poller:
         if wire is None:
             return PollOutcome.COMPLETED
         before = self._snapshot(agent)
-        wire.has_own_tls = has_own_tls(before)
+        if last_answer := before[SELF].answer:
+            wire.has_own_tls = bool(last_answer.tls_http)
         reading = poll(source, wire, self.clock, self.seconds, lateness)
         if isinstance(reading.outcome, Failure) and reading.seconds > self.seconds + PAUSE_SECONDS:
             reading = poll(source, wire, self.clock, self.seconds, lateness)

@@ -12,13 +12,19 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
-from nomad_exporter.agents.judge.live import has_stopped_responding, may_listen_elsewhere
+from nomad_exporter.agents.judge.live import may_listen_elsewhere
 from nomad_exporter.agents.judge.quorum.leader import Leader
 from nomad_exporter.agents.judge.quorum.messages import describe_voters
 from nomad_exporter.agents.judge.quorum.server import NO_CONFIGURATION, find_problem, quorum_verdict
 from nomad_exporter.agents.judge.quorum.state import QuorumState, VoterHealth
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
-from nomad_exporter.agents.judge.server_health import are_polls_overdue, find_lockout_from_all, is_healthy, is_lost
+from nomad_exporter.agents.judge.server_health import (
+    are_polls_overdue,
+    find_lockout_from_all,
+    is_healthy,
+    is_lost,
+    is_unresponsive,
+)
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.agents.judge.verdict import Verdict, lockout_verdict
@@ -29,6 +35,7 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.output.reports.remedy import Remedy
 
 TOLERANT_VOTERS = 3
@@ -361,7 +368,8 @@ def _is_out_of_reach(servers: Sequence[Snapshot]) -> bool:
 
 def _has_lost_all_answers(servers: Sequence[Snapshot], now: Instant, thresholds: Thresholds) -> bool:
     once_heard = [server for server in servers if server.roles]
-    return bool(once_heard) and all(has_stopped_responding(server, now, thresholds) for server in once_heard)
+    silent = [each for each in once_heard if is_unresponsive(each) and each[HEALTH].age(now) > thresholds.stall_timeout]
+    return bool(silent) and len(silent) == len(once_heard)
 
 
 def _find_namesakes(servers: Iterable[Snapshot]) -> Mapping[str, tuple[str, ...]]:

@@ -95,11 +95,6 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     return Verdict(Question.LIVE, VerdictReason.UNRESPONSIVE, f"{silence}.")
 
 
-def has_stopped_responding(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> bool:
-    """Return whether enough polls had no response for "not live", even if a doubt keeps the agent live."""
-    return _count_recent_failures(snapshot, now, thresholds) >= thresholds.failure_threshold
-
-
 def _count_recent_failures(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> int:
     """Return the number of health polls in a row without a response, or 0 if even the newest of them is too old."""
     if snapshot.unresponsive_at is None:

@@ -252,8 +252,9 @@ def _admit(discovery: Discovery, seed: SeedInfo, agent: DiscoveredAgent) -> Agen
     admission: Agent | Refusal
     # After a reload, the agent's seed may be gone. Its address then gets no more trust than any other address.
     if own_seed and own_seed.region == seed.region:
-        direct_chain = discovery.regions[seed.region].inventory.direct_chains.get(agent.registration.id, ())
-        admission = replace(admit_at_seed(seed.seed, seed.region, agent.role, own_seed.seed), direct_chain=direct_chain)
+        admission = admit_at_seed(seed.seed, seed.region, agent.role, own_seed.seed)
+        if seen := discovery.regions[seed.region].inventory.direct_chains.get(agent.registration.id):
+            admission = replace(admission, direct_chain=seen.chain)
     else:
         admission = seed.admit(agent.role, agent.address)
     if isinstance(admission, Refusal):

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from nomad_exporter.base.certificates import Chain
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.agent import Address, Registration, advertised_address
@@ -85,6 +86,13 @@ class Clients:
         return advertised_address(unchecked.scheme, unchecked.host_port)
 
 
+class SeenChain(NamedTuple):
+    """The certificates at an address, and when they were last seen there."""
+
+    chain: Chain
+    at: Instant
+
+
 @dataclass(frozen=True, slots=True)
 class Inventory:
     """The servers and the clients of a region."""
@@ -97,7 +105,7 @@ class Inventory:
     """Why a part of the inventory is missing or out of date."""
     seed_addresses: Mapping[str, Address] = field(default_factory=dict)
     """The address of the seed, by the Raft ID or the node ID of each agent that answers only there."""
-    direct_chains: Mapping[str, Chain] = field(default_factory=dict)
+    direct_chains: Mapping[str, SeenChain] = field(default_factory=dict)
     """The certificates that these agents have last shown at their discovered addresses, by the same IDs."""
 
     def client_address(self, node: Node, seed: SeedInfo) -> Address | None:

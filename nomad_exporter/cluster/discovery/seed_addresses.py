@@ -17,8 +17,7 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.attribution import is_answer_of
 from nomad_exporter.agents.identity import agent_id
-from nomad_exporter.base.certificates import Chain
-from nomad_exporter.cluster.discovery.inventory import Inventory, client_registration, server_registration
+from nomad_exporter.cluster.discovery.inventory import Inventory, SeenChain, client_registration, server_registration
 from nomad_exporter.cluster.discovery.presence import Presence
 from nomad_exporter.cluster.discovery.round import RoundContext
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
@@ -29,6 +28,9 @@ from nomad_exporter.nomad.models import AgentSelf
 
 CONFIRMATIONS = 4
 """How many new connections to a seed must lead to the same agent. A load balancer usually spreads them."""
+
+CHAIN_SECONDS = 3 * 3600.0
+"""For how long the certificates at an address count after it has fallen silent. The rules hold an alert as long."""
 
 
 class _Registered(NamedTuple):
@@ -41,7 +43,7 @@ class _Registered(NamedTuple):
 class _Detour(NamedTuple):
     """Says that an agent cannot be polled at its discovered address."""
 
-    direct_chain: Chain = ()
+    direct_chain: SeenChain | None = None
     """The certificates that were last seen at that address."""
 
 
@@ -61,7 +63,7 @@ class SeedAddressSearch:
     def run(self) -> Inventory:
         """Return the inventory with its ``seed_addresses`` and ``direct_chains``."""
         addresses: dict[str, Address] = {}
-        chains: dict[str, Chain] = {}
+        chains: dict[str, SeenChain] = {}
         for seed in self.seeds:
             own_id = agent_id(seed.answer)
             if not own_id or own_id in addresses:
@@ -71,7 +73,8 @@ class SeedAddressSearch:
                 continue
             for each_id in filter(None, (own_id, seed.answer.node_id)):
                 addresses[each_id] = seed.address
-                chains[each_id] = detour.direct_chain
+                if detour.direct_chain:
+                    chains[each_id] = detour.direct_chain
         return replace(self.inventory, seed_addresses=addresses, direct_chains=chains)
 
     def _find_detour(self, seed: SeedInfo, own_id: str) -> _Detour | None:
@@ -133,11 +136,15 @@ class SeedAddressSearch:
         outcome, chain = self.context.identify_with_chain(discovered)
         if isinstance(outcome, AgentSelf):
             return None if is_answer_of(registration, outcome) else _Detour()
-        has_moved_its_api = outcome.reason is FailureReason.REFUSED and seed.address not in self.failed_seeds
-        if chain or has_moved_its_api:
-            return _Detour(chain)
+        now = self.context.clock()
+        if chain:
+            return _Detour(SeenChain(chain, now))
         # An address that is only silent shows no renewal.
-        return _Detour(self.previous.direct_chains.get(registration.id, ()))
+        seen = self.previous.direct_chains.get(registration.id)
+        has_moved_its_api = outcome.reason is FailureReason.REFUSED and seed.address not in self.failed_seeds
+        if seen is None or has_moved_its_api or now.since(seen.at) > CHAIN_SECONDS:
+            return _Detour()
+        return _Detour(seen)
 
     def _answers(self, agent: Agent, registration: Registration) -> bool:
         """Return whether the registered agent answers ``self`` on a new connection with the settings of ``agent``."""

@@ -66,7 +66,7 @@ class Transport:
     ``files`` reads the agent's credential files. ``can_keep`` allows keep-alive. Without it, each connection is closed
     after its request, which saves file descriptors.
 
-    The poller sets ``has_own_tls`` once it knows whether the agent itself ends TLS at its address.
+    The poller sets ``has_own_tls`` once the agent has said whether it has TLS on for HTTP.
     """
 
     def __init__(self, agent: Agent, files: SharedCredentials, network: Network, *, can_keep: bool = True) -> None:

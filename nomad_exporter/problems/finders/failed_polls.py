@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
 from nomad_exporter.agents.attribution import is_rebuilt
+from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.server_health import is_unresponsive
@@ -14,6 +15,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.finders.agents import about_agent
@@ -146,7 +148,8 @@ def _find_doubtful_regions(situation: Situation) -> set[RegionKey]:
             working.add(region)
         elif _is_in_lasting_doubt(evaluation, situation):
             doubtful.add(region)
-    return doubtful - working
+    noticed = {cluster.key for cluster in situation.clusters if cluster.status is ClusterStatus.QUORUM_LOST}
+    return doubtful - working - noticed
 
 
 def _has_answered_lately(server: Snapshot, now: Instant) -> bool:
@@ -161,8 +164,9 @@ def _is_in_lasting_doubt(evaluation: Evaluation, situation: Situation) -> bool:
         return False
     if health.answered:
         return True
-    # Other failures from the start are mistakes in the configuration, but this one can stand for a dead agent.
-    if health.failure.reason is not FailureReason.CONNECTION_LIMIT:
+    # Other failures from the start are mistakes in the configuration, but these can stand for a dead agent.
+    may_hide_death = health.failure.reason is FailureReason.CONNECTION_LIMIT or health.failure.is_foreign
+    if not may_hide_death or Role.SERVER not in evaluation.snapshot.known_roles:
         return False
     since = since_last_change(situation.timeline_of_agent(evaluation), situation.now)
     return since is not None and situation.now.wall - since.time > DOUBT_SECONDS

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from nomad_exporter.agents.chains import is_behind_tls_proxy
+from nomad_exporter.agents.chains import chain_of_agent, chain_of_proxy
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.certificates import Certificate, Chain
 from nomad_exporter.base.clock import Instant
@@ -94,9 +94,9 @@ def _overdue_renewal(short_lived: Certificate, now: Instant, *, is_ca: bool) -> 
 def has_unseen_certificate(snapshot: Snapshot) -> bool:
     """Return whether an agent depends on a certificate for RPC, which it does not present to the exporter."""
     answer = snapshot[SELF].answer
-    if answer is None or not answer.tls_rpc or snapshot.agent.direct_chain:
+    if answer is None or not answer.tls_rpc or chain_of_agent(snapshot):
         return False
-    return not answer.tls_http or snapshot.agent.address.scheme != "https" or is_behind_tls_proxy(snapshot)
+    return not answer.tls_http or snapshot.agent.address.scheme != "https" or bool(chain_of_proxy(snapshot))
 
 
 def expiring_token(token: Validity | None, now: Instant) -> float | None:

@@ -14,8 +14,21 @@ from nomad_exporter import __version__
 from nomad_exporter.app.exporter import ReloadError
 from nomad_exporter.problems.record.recorder import Recorder
 from nomad_sim.api.acl import MANAGEMENT, Acl
-from tests.simulation.faults import stalled
-from tests.simulation.lasting import FEDERATED, LISTED, S2, SECURED, SERVERS, START, Site, alerts_of, healthy, observe
+from tests.simulation.faults import killed, stalled
+from tests.simulation.lasting import (
+    DISCOVERED,
+    FEDERATED,
+    LISTED,
+    S1,
+    S2,
+    SECURED,
+    SERVERS,
+    START,
+    Site,
+    alerts_of,
+    healthy,
+    observe,
+)
 from tests.simulation.scrapes import Scrapes
 from tests.simulation.watched import WatchedCluster, discovering, listing, machines
 from tests.support.sim_requests import MONITOR
@@ -151,9 +164,15 @@ def test_exporter_that_shares_one_cluster_does_not_replace_a_vanished_exporter_e
     assert_lasting(with_clusters("e1:9441", "prod", "staging").until(START) + staging, LAST_OF_PROD)
 
 
-@pytest.mark.parametrize("instance", ["e1:9441", pytest.param("new:9441", marks=pytest.mark.full)])
-def test_renamed_scrape_job_is_not_missed(instance):
-    assert_lasting(exporter().until(CHANGE) + exporter(instance).since(CHANGE + 1).labelled(job="renamed"), {})
+def test_renamed_scrape_job_is_not_missed():
+    assert_lasting(exporter().until(CHANGE) + exporter().since(CHANGE + 1).labelled(job="renamed"), {})
+
+
+@pytest.mark.full
+def test_scrape_job_that_gets_its_name_back_is_not_missed():
+    scrapes = exporter(until=26)
+
+    assert_lasting(scrapes.until(6) + scrapes.since(7).until(16).labelled(job="renamed") + scrapes.since(17), {}, 26)
 
 
 def test_exporter_of_the_same_servers_on_the_same_machine_does_not_replace_a_vanished_exporter():
@@ -166,10 +185,16 @@ def test_new_scrape_job_does_not_replace_an_exporter_whose_scrapes_fail():
 
 
 @pytest.mark.full
-def test_scrape_job_that_was_added_earlier_does_not_replace_a_vanished_exporter():
-    scrapes = exporter(until=35).until(25) + exporter(until=35).since(3).labelled(job="nodes")
+@pytest.mark.parametrize("added", [START - 1, START + 7])
+def test_new_scrape_job_on_the_servers_does_not_replace_a_vanished_exporter(added):
+    assert_lasting(exporter().until(START) + exporter("s1:9441").since(added).labelled(job="nodes"), ALL_DOWN)
 
-    assert set(alerts_of(scrapes)) == set(ALL_DOWN)
+
+@pytest.mark.full
+def test_name_that_the_servers_have_had_for_a_while_does_not_replace_a_vanished_exporter():
+    scrapes = exporter(until=35).until(25) + exporter("e2:9441", "live", until=35).since(3)
+
+    assert set(alerts_of(scrapes)) == set(LAST_OF_PROD)
 
 
 @pytest.mark.full
@@ -214,6 +239,15 @@ def test_stalled_exporter_pages_unless_its_partner_works():
     assert_lasting(scrapes + partner(), warning)
     assert_lasting(scrapes + exporter("e2:9441", "staging"), warning | page)
     assert_lasting(scrapes + scrapes.labelled(instance="e2"), warning | page | {"NomadExporterStalled e2": 6})
+
+
+@pytest.mark.full
+def test_stalled_exporter_pages_although_its_partner_runs_without_agents():
+    without_agents = observe(DISCOVERED, END, killed(S1), start=0).labelled(instance="e2:9441")
+
+    alerts = alerts_of(observe(LISTED, END - START, stalled(*SERVERS)) + without_agents)
+
+    assert alerts["NomadExporterStalled critical"].last == END
 
 
 @pytest.mark.full

@@ -40,6 +40,7 @@ REGRESSIONS = {
 """Histories that once broke a promise."""
 
 RARE_REGRESSIONS = {
+    "new name while a server is dead": History(steps=(Step("kill", "s2", wait=250), Step("rename_cluster", wait=130))),
     "lost exporter whose instance is in a second scrape job": History(
         layout="shared instance", steps=(Step("crash_exporters", wait=700),)
     ),

@@ -147,13 +147,15 @@ def test_last_scrape_before_a_lockout_is_no_lost_quorum(watched, exporter):
 
 def test_limit_from_the_start_pages_after_a_while_and_the_status_page_says_so(watched):
     with failing(FailureReason.CONNECTION_LIMIT, *SERVERS)(watched):
-        exporter = watched.start_exporter(LISTED.config)
+        exporter = watched.start_exporter(listing(LISTED.setups, role="server", region="global"))
+        on_unknown_agent = watched.start_exporter(listing(LISTED.setups[:1]), "e2:9441")
         watched.watch(2)
         early = exporter.get_page("/")
         watched.watch(3)
         late = exporter.get_page("/")
 
     assert alerts_of(exporter.scrapes)["NomadAllPollsFailing critical"].first == 4
+    assert pages(on_unknown_agent.scrapes) == set(), "the agent may be a single client"
     assert "alerts as critical" not in early
     assert "The state of 3 agents is unknown (alerts as critical)" in late
 
@@ -392,8 +394,14 @@ def test_silent_agents_that_were_seen_as_clients_are_no_lost_quorum(shares):
 
 
 @full
-def test_seed_that_never_responded_pages():
-    assert alerts_of(observe(DISCOVERED, 4, killed(S1), start=0))["NomadDiscoveryFailing unknown critical"].first <= 3
+def test_seed_that_never_responded_pages_unless_a_partner_polls_servers():
+    setups = machines(servers=1, clients=1)
+    scrapes = observe(DISCOVERED, 4, killed(S1), start=0)
+    on_client = healthy(Site(setups, listing(setups[1:])), 4)
+
+    assert alerts_of(scrapes)["NomadDiscoveryFailing unknown critical"].first <= 3
+    assert pages(scrapes + on_client) == {"NomadDiscoveryFailing"}
+    assert pages(scrapes + healthy(LISTED, 4)) == set()
 
 
 @full

@@ -40,7 +40,7 @@ class Fact(Enum):
     DROPPED_METRICS = auto()
     BROKEN_JOB = auto()
     RENAMED_WITHOUT_EVIDENCE = auto()
-    """The cluster has lost a name under which no exporter has seen a server in the last three hours."""
+    """No server was seen under both the present and an earlier name of the cluster, within three hours."""
 
     RENAMED_WITH_BROKEN_JOB = auto()
 
@@ -160,6 +160,7 @@ class Monitoring:
         self._note_evidence()
         is_true = {
             Fact.NO_QUORUM: not has_quorum,
+            Fact.RENAMED_WITHOUT_EVIDENCE: len(self._cluster_names) > 1,
             Fact.NO_EXPORTER: not self.running,
             Fact.WRONG_ADDRESS: self.settings.has_wrong_address,
             Fact.DEAD_SEED: not self.cluster.world.agents["s1.global"].is_running,

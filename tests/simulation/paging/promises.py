@@ -64,8 +64,8 @@ class Minute:
     def unexcused(self) -> set[str]:
         """The alerts that fire, without those that the manual allows under an earlier name of the cluster."""
         alerts = self.firing()
-        if self.ever(Fact.RENAMED_WITHOUT_EVIDENCE, 1):
-            alerts -= self.firing(alertname="NomadExporterDown")
+        if self.ever(Fact.RENAMED_WITHOUT_EVIDENCE, 3):
+            alerts &= self.firing(nomad_cluster=self.cluster_name)
         if self.ever(Fact.RENAMED_WITH_BROKEN_JOB, 1):
             alerts -= self.firing(nomad_job="payments") - self.firing(nomad_cluster=self.cluster_name)
         return alerts
@@ -96,9 +96,10 @@ def find_unnoticed_loss(minute: Minute) -> str:
     """Promise 3: a cluster without an exporter pages, whichever other exporters there are."""
     if not minute.always(Fact.NO_EXPORTER, PAGE_MINUTES + 1):
         return ""
-    return (
-        "" if minute.firing(alertname="NomadExporterDown", severity="critical") else "NomadExporterDown does not page"
-    )
+    # When its scrape job gets another exporter, the alert gains the label of the cluster, and waits for two minutes.
+    if any(minute.firing(ago, alertname="NomadExporterDown", severity="critical") for ago in range(3)):
+        return ""
+    return "NomadExporterDown does not page"
 
 
 def find_false_all_clear(minute: Minute) -> str:

@@ -11,12 +11,14 @@ from types import SimpleNamespace
 import pytest
 
 from nomad_exporter.base.certificates import Certificate
+from nomad_exporter.cluster.discovery import seed_addresses
 from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, Reply
 from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.situation.situation import whole_situation
 from tests.support.clusters import calm_cluster, elected_cluster, server_setups
 from tests.support.discovery import Watcher, seed
 
@@ -149,6 +151,15 @@ def test_expiry_behind_the_seed_ends_only_on_evidence(reason, chain, kinds):
     assert urgent_kinds(watcher.run()) == kinds
 
 
+def test_certificate_at_a_silent_address_is_forgotten_in_the_end(monkeypatch):
+    monkeypatch.setattr(seed_addresses, "CHAIN_SECONDS", 45.0)
+    watcher = expired_behind_the_seed()
+    watcher.failure = Failure(FailureReason.TIMEOUT, "no connection in time")
+    del watcher.chains[S1]
+
+    assert urgent_kinds(watcher.run(2)) == []
+
+
 def test_agent_gets_the_tls_settings_of_its_own_seed():
     first = seed("127.0.0.1", tls=Tls(server_name="one.example.org"))
     second = seed("127.0.0.2", tls=Tls(server_name="two.example.org"))
@@ -252,6 +263,24 @@ def count_voters(watcher, health):
         if line.startswith("nomad_cluster_voters{") and f'health="{health}"' in line
     )
     return float(line.split()[-1])
+
+
+@pytest.mark.parametrize(
+    ("reason", "hidden", "is_silent"),
+    [
+        pytest.param(FailureReason.REFUSED, [S1, S2, S3], True, id="refused"),
+        pytest.param(FailureReason.UNREACHABLE, [S1, S2, S3], True, id="no route"),
+        pytest.param(FailureReason.REFUSED, [S1, S2], False, id="another server answers"),
+    ],
+)
+def test_silence_of_the_only_server_that_has_answered_counts_although_it_stays_live(reason, hidden, is_silent):
+    watcher = Network(seed("127.0.0.1"), hidden=hidden, fronts={"127.0.0.1": [S1]}).run()
+    watcher.failure = Failure(reason, "the request has failed")
+
+    [state] = whole_situation(watcher.lead("127.0.0.1").run(2).site, watcher.now()).clusters
+
+    assert watcher.verdict("live", "s1")["ok"]
+    assert state.are_servers_silent is is_silent
 
 
 @pytest.mark.ci

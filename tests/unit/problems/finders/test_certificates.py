@@ -185,7 +185,8 @@ def test_facts_of_an_agent_name_its_first_ca_to_expire():
 
 OF_PROXY = (certificate(3, name="proxy"),)
 OF_NOMAD = (certificate(3)._replace(has_nomad_name=True),)
-NAMES_VERIFIED = {"tls_rpc": True, "tls_verify_server_hostname": True}
+NAMES_VERIFIED = {"tls_rpc": True, "tls_verify_server_hostname": True, "http_address": "10.0.0.1:5656"}
+AT_OWN_PORT = {**NAMES_VERIFIED, "http_address": f"10.0.0.1:{client().agent.address.port}"}
 
 
 @pytest.mark.parametrize(
@@ -196,6 +197,8 @@ NAMES_VERIFIED = {"tls_rpc": True, "tls_verify_server_hostname": True}
         pytest.param({"peer": OF_PROXY, "tls": NAMES_VERIFIED}, "Proxy", id="name that RPC would reject"),
         pytest.param({"peer": OF_NOMAD, "tls": NAMES_VERIFIED}, "Agent", id="name that RPC requires"),
         pytest.param({"peer": OF_PROXY, "direct_chain": (LEAF,)}, "Proxy", id="other certificate at its own address"),
+        pytest.param({"peer": OF_PROXY, "tls": AT_OWN_PORT}, "Agent", id="wrong name at the agent's own port"),
+        pytest.param({"peer": OF_NOMAD, "direct_chain": (LEAF,)}, "Agent", id="proxy at the discovered address"),
         pytest.param({"peer": OF_PROXY, "direct_chain": OF_PROXY}, "Agent", id="tunnel"),
         pytest.param({"peer": (LEAF,), "direct_chain": OF_NOMAD}, "Agent", id="valid certificate of a proxy"),
     ],

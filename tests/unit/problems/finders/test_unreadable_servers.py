@@ -133,6 +133,13 @@ def test_lasting_doubt_pages_unless_another_agent_would_show_an_outage(other, is
     assert bool(find_unreadable_regions(situation_of(fleet))) is is_unreadable
 
 
+def test_doubt_about_the_last_server_adds_no_page_to_a_lost_quorum():
+    fleet = {name: locked(server, TIMEOUT, 600) for name, server in cluster(3).items()}
+    fleet["s1"] = locked(cluster(3)["s1"], seconds=600)
+
+    assert not find_unreadable_regions(situation_of(fleet))
+
+
 def test_client_at_its_limit_pages_nobody():
     assert not find_unreadable_regions(situation_of({"c1": locked(client(), seconds=600)}))
 
