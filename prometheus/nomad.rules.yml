@@ -1627,13 +1627,13 @@ groups:
             nomad_cluster_state or nomad_cluster_servers or nomad_cluster_clients or nomad_exporter_discovery_agents
           )
 
-      # The identity of the monitored agents. A server is its Raft ID. Prometheus knows a client only by its name, so
-      # clients count only for an exporter without servers.
+      # The identity of the monitored agents: Nomad's name for them, and the Raft ID of a server. A name alone is weak
+      # evidence, so clients count only for an exporter without servers.
       - record: nomad_internal:agent_ids:timestamp
         expr: |
-          time() * group by (job, nomad_cluster, agent, role, id) (
+          time() * group by (job, nomad_cluster, agent, role, member, id) (
             nomad_agent_member_info and on (job, instance, nomad_cluster, agent, member) nomad_agent_info{role!="client"}
-            or label_replace(nomad_agent_info{role="client"} unless on (job, instance) nomad_cluster_servers, "id", "$1", "member", "(.+)")
+            or nomad_agent_info{role="client"} unless on (job, instance) nomad_cluster_servers
           )
 
       # The clusters whose last exporter has a successor. An exporter that was there all along is none.
@@ -1643,7 +1643,7 @@ groups:
             topk by (job, nomad_cluster) (1, nomad_internal:cluster_last_seen:timestamp)
             and on (job, nomad_cluster) (
               # The same agents are monitored under a name of their cluster that is at most 20 minutes old.
-              nomad_internal:agent_first_seen:timestamp < on (job, id) group_left () max by (job, id) (
+              nomad_internal:agent_first_seen:timestamp < on (job, member, id) group_left () max by (job, member, id) (
                 nomad_internal:agent_first_seen:timestamp and on (job, nomad_cluster) nomad_internal:exporter_clusters:timestamp
                 unless on (job, nomad_cluster) nomad_internal:agent_first_seen:timestamp < time() - 1200
               )
