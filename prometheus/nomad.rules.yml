@@ -52,7 +52,7 @@ groups:
               nomad_internal:alerts_last_due:timestamp and on (job, nomad_cluster) nomad_internal:removed_cluster:info
               # The exporter's only agent has never answered, and nobody monitors it now, as after a corrected address.
               or last_over_time(nomad_alert_due_timestamp_seconds{scope=~"agent .*", member=""}[3h])
-                and on (job, nomad_cluster) nomad_agent_live
+                and on (job, nomad_cluster) nomad_internal:exporter_clusters:timestamp
                 unless on (job, nomad_cluster, agent) nomad_agent_live
             )
             unless on (job, instance) up

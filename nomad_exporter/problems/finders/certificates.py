@@ -81,9 +81,9 @@ def _problems_of_region(region: RegionKey, agents: Sequence[Evaluation], situati
         for renewal in (*of_agent, *of_proxy):
             if renewal.is_ca:
                 dependents.setdefault(renewal, snapshot.agent.name)
-        first_own = min((each for each in (*of_agent, *of_proxy) if not each.is_ca), key=by_urgency, default=None)
-        if first_own:
-            problem = _problem_of_leaf(region, first_own, now, is_of_proxy=first_own in of_proxy)
+        first_leaf = min((each for each in (*of_agent, *of_proxy) if not each.is_ca), key=by_urgency, default=None)
+        if first_leaf:
+            problem = _problem_of_leaf(region, first_leaf, now, is_of_proxy=first_leaf in of_proxy)
             yield replace(problem, name=snapshot.agent.name, about=about_agent(snapshot))
 
     if dependents:
