@@ -13,7 +13,6 @@ from nomad_sim.setup import Setup
 from tests.simulation.machines import OWN_NETWORK, client_setup
 from tests.simulation.prometheus import Timeline
 from tests.simulation.watched import WatchedCluster, WatchedExporter, discovering, machines
-from tests.support.profiles import share
 
 pytestmark = [
     pytest.mark.ci,
@@ -128,7 +127,8 @@ INCIDENTS: Mapping[str, Incident] = {
 }
 
 
-@pytest.mark.parametrize("name", share(INCIDENTS, full=list(INCIDENTS)[1:]))
+@pytest.mark.full
+@pytest.mark.parametrize("name", INCIDENTS)
 def test_two_exporters_raise_the_same_alerts_as_one_in_every_minute(watched, divided, name):
     undivided = watched.start_exporter(has_telemetry=True)
     watched.watch(HEALTHY_MINUTES)

@@ -134,7 +134,7 @@ def test_new_cluster_does_not_replace_an_exporter_whose_scrapes_fail():
     assert_lasting(exporter().failing(AFTER_START) + exporter("new:9441", "lab").since(START + 1), LAST_OF_PROD | DOWN)
 
 
-@pytest.mark.parametrize("added", [START - 2, START + 2])
+@pytest.mark.parametrize("added", [START - 2, pytest.param(START + 2, marks=pytest.mark.full)])
 def test_new_cluster_with_other_servers_does_not_replace_a_vanished_exporter(added):
     assert_lasting(exporter().until(START) + exporter("new:9441", "lab").since(added), LAST_OF_PROD)
 
@@ -185,7 +185,7 @@ def test_new_scrape_job_does_not_replace_an_exporter_whose_scrapes_fail():
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("added", [START - 1, START + 7])
+@pytest.mark.parametrize("added", [START - 1, pytest.param(START + 7, marks=pytest.mark.full)])
 def test_new_scrape_job_on_the_servers_does_not_replace_a_vanished_exporter(added):
     assert_lasting(exporter().until(START) + exporter("s1:9441").since(added).labelled(job="nodes"), ALL_DOWN)
 

@@ -76,8 +76,8 @@ LONG = {
     name
     for name, expected_alerts in EXPECTED_ALERTS.items()
     if expected_alerts.fire_within + expected_alerts.end_within > 15
-}
-"""Incidents that mostly wait. For every change, other files play their steps and test when their alerts fire."""
+} | {"region-lost", "second-cluster"}
+"""Incidents that mostly wait, or need many agents. Only the daily run plays them here."""
 
 SLOW_TO_FIRE = ("client-ineligible", "version-skew")
 """Incidents whose alerts fire only after hours. test_node_rules.py and test_server_histories.py test when."""

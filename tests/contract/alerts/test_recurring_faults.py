@@ -95,7 +95,7 @@ def checks_fail(play, bad, good):
         (checks_fail, 30, 20, "NomadJobDown"),
         pytest.param(follower_dies, 150, 50, "NomadAgentNotLive", marks=pytest.mark.full),
         (follower_dies, 10, 60, "NomadAgentNotLive"),
-        (client_dies, 150, 50, "NomadNodeDown"),
+        pytest.param(client_dies, 150, 50, "NomadNodeDown", marks=pytest.mark.full),
         pytest.param(client_dies, 10, 60, "NomadAgentNotLive", marks=pytest.mark.full),
         pytest.param(docker_dies, 150, 80, "NomadDriverUnhealthy", marks=pytest.mark.full),
     ],

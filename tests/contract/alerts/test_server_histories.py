@@ -377,7 +377,9 @@ def test_client_that_does_not_return_after_a_reboot_pages_nobody():
     assert pages(on_client.scrapes) == pages(on_client.scrapes + on_server.scrapes) == set()
 
 
-@pytest.mark.parametrize("shares", [[["c1"], ["c2"]], [["c1", "c2"]]], ids=["an exporter each", "one exporter"])
+@pytest.mark.parametrize(
+    "shares", [[["c1"], ["c2"]], pytest.param([["c1", "c2"]], marks=full)], ids=["an exporter each", "one exporter"]
+)
 def test_silent_agents_that_were_seen_as_clients_are_no_lost_quorum(shares):
     with WatchedCluster(machines(servers=1, clients=2)) as watched:
         configs = [listing(each for each in watched.setups if each.name in names) for names in shares]

@@ -30,7 +30,6 @@ FOR_EVERY_CHANGE = (
     "hanging leader",
     "most clients dead",
     "ACLs off and certificates on their last day",
-    "broken proxy",
 )
 
 

@@ -232,7 +232,7 @@ def test_jobs_that_break_at_once_have_state_and_cause_after_one_read(task):
 
 
 @pytest.mark.slow
-@pytest.mark.ci
+@pytest.mark.full
 def test_slow_server_gives_states_after_one_read_and_causes_after_four_while_the_jobs_keep_changing():
     region = Region(SIZE_WITH_LOOPS)
     region.seconds_per_request = 0.007  # The time of a read is just enough for one request about each job.

@@ -29,7 +29,7 @@ METRIC = re.compile(r"\b(nomad[_:][\w:]+|ALERTS\w*|up)(?=\{)")
 MINUTES = 16
 """How long an incident lasts before the dashboards are read. Some alerts, which prove a problem, wait for long."""
 
-COMMON = ("quorum-lost", "client-replaced", "task-crashes")
+COMMON = ("quorum-lost", "task-crashes")
 
 # The simulated demo has no TLS.
 OTHERS = [name for name in INCIDENTS if name not in (*COMMON, "certificate-expired")]

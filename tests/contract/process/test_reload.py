@@ -402,6 +402,7 @@ def test_settings_of_one_agent_are_ignored_with_a_list_of_agents(
 # Tokens.
 
 
+@pytest.mark.full
 def test_each_of_fifty_agents_gets_only_its_own_tokens(tmp_path: Path) -> None:
     # Half of the agents have a token file. Some agents are removed and added, and two swap their addresses.
     with contextlib.ExitStack() as stack:

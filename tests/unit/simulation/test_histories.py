@@ -20,7 +20,7 @@ pytestmark = [
 GENERATED = 40
 """How many of the random histories are played, from the first one on."""
 
-FURTHER = range(8, GENERATED)
+FURTHER = range(4, GENERATED)
 
 REGRESSIONS = {
     "client with the name of a needed server": History(

@@ -31,7 +31,7 @@ PLAYED_FOR_ALERTS = (
     "deployment-fails",
     "driver-unhealthy",
     "gossip-encryption-off",
-    "region-lost",
+    "rolling-restart",
     "scheduler-paused",
     "service-down",
     "task-out-of-memory",
@@ -42,8 +42,10 @@ PLAYED_FOR_ALERTS = (
 
 VARIANTS = (
     "client-cut-off-acl",
+    "region-lost",
     "server-failed-and-back",
     "server-overloaded",
+    "server-replaced",
     "telemetry-filtered",
     "unstable-network",
 )

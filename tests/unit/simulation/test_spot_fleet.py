@@ -52,6 +52,7 @@ def test_fleet_that_replaces_its_machines_notifies_nobody(tmp_path: Path) -> Non
     assert all(reason == "unknown" and restart < minute < restart + 5 for minute, reason in refusals.items()), refusals
 
 
+@pytest.mark.full
 def test_loss_of_most_clients_is_critical_until_the_capacity_is_back(tmp_path: Path) -> None:
     loss, half_refill, refill = 5, 18, 32
     events = (
