@@ -1819,7 +1819,7 @@ groups:
           count by (job, nomad_cluster, nomad_region) (
             group by (job, nomad_cluster, nomad_region, state) (
               last_over_time(nomad_cluster_state{state!="unknown"}[3m]) == 1
-              and on (job, instance) count by (job, instance) (last_over_time(nomad_agent_live[3m])) > 1
+              and on (job, instance) sum by (job, instance) (nomad:region_agents:count) > 1
             )
           ) > 1
         for: 10m
