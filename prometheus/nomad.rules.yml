@@ -43,7 +43,7 @@ groups:
           max by (cluster, job, instance, topic) (last_over_time(nomad_alert_judged_timestamp_seconds{scope="all"}[3m]))
           and on (cluster, job, instance, topic) nomad_internal:alerts_last_due:timestamp
 
-      # The same time of its successor, if the exporter is no longer a target.
+      # If an exporter that has an alert is no longer a target: when its successor has last judged all that it monitors.
       - record: nomad_internal:successor_judged_all:timestamp
         expr: |
           group by (cluster, job, instance, topic) (

@@ -34,9 +34,9 @@ def chain_of_proxy(snapshot: Snapshot) -> Chain:
 
 
 def _needs_nomad_name_elsewhere(snapshot: Snapshot) -> bool:
-    """Return whether the agent's certificate must have a name below ``nomad``, and is served at another port.
+    """Return whether the agent needs a certificate with a name below ``nomad``, and is not polled at its own port.
 
-    An agent has one certificate for RPC and HTTP. At its own port, one without that name is only a wrong certificate.
+    A certificate without such a name then belongs to a proxy. At the agent's own port, it may just be misconfigured.
     """
     answer = snapshot[SELF].answer
     if answer is None or not answer.tls_rpc or not answer.tls_verify_server_hostname:

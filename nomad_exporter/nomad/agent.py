@@ -261,7 +261,10 @@ class Agent:
     is_at_seed: bool = False
     """Whether a discovered agent is polled at the address of a seed, which may turn out to be a load balancer."""
     direct_chain: Chain = field(default=(), compare=False)
-    """The certificates at the discovered address of an agent that is polled at a seed. A renewal changes no poll."""
+    """The certificates at the discovered address of an agent that is polled at a seed.
+
+    This field is not compared, so that an agent keeps its connections and its polls when its certificate is renewed.
+    """
     id: str = ""
     """The Raft ID or the node ID of a discovered agent. An answer with another ID is from another agent."""
     registration: Registration | None = field(default=None, compare=False)

@@ -368,8 +368,9 @@ def _is_out_of_reach(servers: Sequence[Snapshot]) -> bool:
 
 def _has_lost_all_answers(servers: Sequence[Snapshot], now: Instant, thresholds: Thresholds) -> bool:
     once_heard = [server for server in servers if server.roles]
-    silent = [each for each in once_heard if is_unresponsive(each) and each[HEALTH].age(now) > thresholds.stall_timeout]
-    return bool(silent) and len(silent) == len(once_heard)
+    if not once_heard:
+        return False
+    return all(is_unresponsive(each) and each[HEALTH].age(now) > thresholds.stall_timeout for each in once_heard)
 
 
 def _find_namesakes(servers: Iterable[Snapshot]) -> Mapping[str, tuple[str, ...]]:

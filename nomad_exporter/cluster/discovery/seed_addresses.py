@@ -6,7 +6,7 @@ seed's address. The user has already trusted that address, so polling it sends n
 A seed may also be a load balancer, and an answer to ``health`` does not say which agent has sent it. So an agent is
 polled at a seed only while no other agent answers there. ``agents/poller.py`` checks the ID after each poll of health.
 
-The seed repairs nothing at the agent's own address. So the certificates at that address are still read in each round.
+Other programs still connect to the agent's own address, so each round also reads the certificates at that address.
 """
 
 from __future__ import annotations
@@ -136,15 +136,19 @@ class SeedAddressSearch:
         outcome, chain = self.context.identify_with_chain(discovered)
         if isinstance(outcome, AgentSelf):
             return None if is_answer_of(registration, outcome) else _Detour()
-        now = self.context.clock()
         if chain:
-            return _Detour(SeenChain(chain, now))
-        # An address that is only silent shows no renewal.
-        seen = self.previous.direct_chains.get(registration.id)
+            return _Detour(SeenChain(chain, self.context.clock()))
         has_moved_its_api = outcome.reason is FailureReason.REFUSED and seed.address not in self.failed_seeds
-        if seen is None or has_moved_its_api or now.since(seen.at) > CHAIN_SECONDS:
+        if has_moved_its_api:
             return _Detour()
-        return _Detour(seen)
+        # Silence does not prove that the certificate was renewed, so the last one still counts.
+        return _Detour(self._recent_chain(registration.id))
+
+    def _recent_chain(self, own_id: str) -> SeenChain | None:
+        seen = self.previous.direct_chains.get(own_id)
+        if seen is None or self.context.clock().since(seen.at) > CHAIN_SECONDS:
+            return None
+        return seen
 
     def _answers(self, agent: Agent, registration: Registration) -> bool:
         """Return whether the registered agent answers ``self`` on a new connection with the settings of ``agent``."""

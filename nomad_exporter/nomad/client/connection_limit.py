@@ -46,7 +46,7 @@ _PIECE_BYTES = 16 * KIB
 """How many bytes are read at once."""
 
 _ANSWER_BYTES = 128 * KIB
-"""How much of the answer to a handshake is kept. OpenSSL accepts no longer chain of certificates."""
+"""How much of the answer to a handshake is kept. OpenSSL rejects a chain of certificates that is larger."""
 
 
 class ConnectionLimit:
@@ -149,7 +149,10 @@ def try_half_handshake(
 
 
 def _has_nomad_name(handshake: ssl.SSLObject) -> bool:
-    """Read the certificate in the answer. That needs TLS 1.3, in which the other side has nothing more to say."""
+    """Return whether the answer has a valid certificate with a name below ``nomad``.
+
+    Python reveals the certificate only after a complete handshake, and only in TLS 1.3 does one answer complete it.
+    """
     try:
         handshake.do_handshake()
     except ssl.SSLError:
