@@ -6,11 +6,11 @@ from collections import Counter
 from collections.abc import Callable
 
 from nomad_exporter.cluster.drain.judge.claims import find_replaced
-from nomad_exporter.cluster.drain.judge.constraints import resolve
 from nomad_exporter.cluster.drain.judge.groups import GroupState
 from nomad_exporter.cluster.drain.read.layout import Layout
-from nomad_exporter.cluster.drain.read.nodes import Client
-from nomad_exporter.cluster.drain.read.specifications import Constraint
+from nomad_exporter.cluster.jobs.read.constraints import resolve
+from nomad_exporter.cluster.jobs.read.endpoints.node import Client
+from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Constraint
 
 
 def has_free_value(state: GroupState, layout: Layout, constraint: Constraint) -> Callable[[Client], bool | None]:

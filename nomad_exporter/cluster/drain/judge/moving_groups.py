@@ -15,8 +15,8 @@ from nomad_exporter.cluster.drain.judge.replacement import find_dropped
 from nomad_exporter.cluster.drain.judge.requirements import Requirement, not_understood, requirements_of
 from nomad_exporter.cluster.drain.judge.rooms import Resource, find_rooms
 from nomad_exporter.cluster.drain.read.layout import Layout
-from nomad_exporter.cluster.drain.read.nodes import Client
 from nomad_exporter.cluster.drain.read.specifications import Group
+from nomad_exporter.cluster.jobs.read.endpoints.node import Client
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

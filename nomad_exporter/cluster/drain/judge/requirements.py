@@ -3,14 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from fnmatch import fnmatchcase
 from functools import partial
 from typing import NamedTuple
 
 from nomad_exporter.base.text import truncate
-from nomad_exporter.cluster.drain.judge.constraints import DISTINCT_HOSTS, DISTINCT_PROPERTY, meets
-from nomad_exporter.cluster.drain.read.nodes import Client
-from nomad_exporter.cluster.drain.read.specifications import Constraint, Group, Specification, Task, Volume
+from nomad_exporter.cluster.drain.read.specifications import Group, Specification, Task, Volume
+from nomad_exporter.cluster.jobs.read.constraints import (
+    DISTINCT_HOSTS,
+    DISTINCT_PROPERTY,
+    is_in_datacenters,
+    is_in_pool,
+    meets,
+)
+from nomad_exporter.cluster.jobs.read.endpoints.node import Client
+from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Constraint
 
 _SHOWN_LENGTH = 60
 """How many characters of a constraint's attribute a message shows."""
@@ -36,8 +42,8 @@ def requirements_of(job: Specification, group: Group) -> list[Requirement]:
     of_group = [*(group.constraints or ()), *of_job]
     own = [each for each in of_group if each not in of_job or len(job.task_groups) == 1]
     return [
-        Requirement("the job's datacenters", partial(_is_in_datacenters, job.datacenters)),
-        Requirement("the job's node pool", partial(_is_in_pool, job.node_pool)),
+        Requirement("the job's datacenters", partial(is_in_datacenters, job.datacenters)),
+        Requirement("the job's node pool", partial(is_in_pool, job.node_pool)),
         *(
             _of_constraint(constraint, is_of_group=constraint in own)
             for constraint in constraints
@@ -53,15 +59,6 @@ def requirements_of(job: Specification, group: Group) -> list[Requirement]:
 def is_distinct_hosts(constraint: Constraint) -> bool:
     """Return whether a constraint allows only one allocation on each client. It is then counted like a resource."""
     return constraint.operator == DISTINCT_HOSTS and constraint.right.lower() not in ("false", "f", "0")
-
-
-def _is_in_datacenters(patterns: list[str], client: Client) -> bool:
-    # Nomad's only wildcard is the asterisk.
-    return any(fnmatchcase(client.datacenter, each.replace("[", "[[]").replace("?", "[?]")) for each in patterns)
-
-
-def _is_in_pool(pool: str | None, client: Client) -> bool:
-    return (pool or "default") in ("all", client.node_pool or "default")
 
 
 def _of_constraint(constraint: Constraint, *, is_of_group: bool) -> Requirement:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from nomad_exporter.cluster.drain.judge.arithmetic import Rooms, Span
 from nomad_exporter.cluster.drain.read.allocations import LASTING_ROLES, Allocation
 from nomad_exporter.cluster.drain.read.layout import Layout
-from nomad_exporter.cluster.drain.read.nodes import Address, Client
+from nomad_exporter.cluster.jobs.read.endpoints.node import Address, Client
 
 
 class Amount(NamedTuple):

@@ -9,7 +9,6 @@ import msgspec
 from msgspec import Struct
 from msgspec.json import Decoder
 
-from nomad_exporter.cluster.drain.read.nodes import Cpu, Memory
 from nomad_exporter.cluster.jobs.read.endpoints.allocation_lists import ALLOCATIONS_PATH
 from nomad_exporter.cluster.jobs.read.endpoints.deployments import access_request
 from nomad_exporter.cluster.jobs.read.endpoints.fields import (
@@ -20,6 +19,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import (
     job_key,
     to_seconds,
 )
+from nomad_exporter.cluster.jobs.read.endpoints.node import Cpu, Memory
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.sizes import MIB

@@ -17,9 +17,9 @@ from nomad_exporter.cluster.drain.read.allocations import (
     crashed_jobs_request,
 )
 from nomad_exporter.cluster.drain.read.namespaces import NAMESPACES_WITH_QUOTA
-from nomad_exporter.cluster.drain.read.nodes import Client, client_request
 from nomad_exporter.cluster.drain.read.specifications import Specification, versions_request
 from nomad_exporter.cluster.drain.read.tasks import IdleTasks, idle_tasks_request
+from nomad_exporter.cluster.jobs.read.endpoints.node import Client, client_request
 from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_denied
 from nomad_exporter.cluster.nodes.read.model import Nodes

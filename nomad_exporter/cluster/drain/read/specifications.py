@@ -9,18 +9,11 @@ from msgspec.json import Decoder
 from nomad_exporter.cluster.drain.read.allocations import Allocation, Lifecycle, Network
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, job_path
 from nomad_exporter.cluster.jobs.read.endpoints.specification import PeriodicBlock
+from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Constraint
 from nomad_exporter.cluster.jobs.read.endpoints.versions import NO_SUCH_JOB
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
-
-
-class Constraint(Struct, frozen=True, gc=False):
-    """A ``constraint`` block."""
-
-    left: str = msgspec.field(name="LTarget", default="")
-    operator: str = msgspec.field(name="Operand", default="")
-    right: str = msgspec.field(name="RTarget", default="")
 
 
 class Volume(Struct, frozen=True, gc=False, rename="pascal"):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from enum import Enum, StrEnum, auto
 
+import msgspec
 from msgspec import Struct
 
 from nomad_exporter.cluster.jobs.read.check_results import Provider
@@ -27,6 +28,14 @@ class OnUpdate(StrEnum):
     REQUIRE_HEALTHY = "require_healthy"
     IGNORE_WARNINGS = "ignore_warnings"
     IGNORE = "ignore"
+
+
+class Constraint(Struct, frozen=True, gc=False):
+    """A ``constraint`` block."""
+
+    left: str = msgspec.field(name="LTarget", default="")
+    operator: str = msgspec.field(name="Operand", default="")
+    right: str = msgspec.field(name="RTarget", default="")
 
 
 class CheckBlock(Struct, gc=False, rename="pascal"):

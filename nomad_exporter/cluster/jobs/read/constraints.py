@@ -1,13 +1,14 @@
-"""Whether a client meets a constraint: True, False, or None if the check does not know."""
+"""Whether a client meets a constraint: True, False, or None if that is not known."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from fnmatch import fnmatchcase
 from functools import partial
 
-from nomad_exporter.cluster.drain.read.nodes import Client
-from nomad_exporter.cluster.drain.read.specifications import Constraint
+from nomad_exporter.cluster.jobs.read.endpoints.node import Client
+from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Constraint
 
 DISTINCT_HOSTS = "distinct_hosts"
 DISTINCT_PROPERTY = "distinct_property"
@@ -35,6 +36,16 @@ _NODE_FIELDS: Mapping[str, Callable[[Client], str | None]] = {
     "${node.class}": lambda client: client.node_class,
     "${node.pool}": lambda client: client.node_pool,
 }
+
+
+def is_in_datacenters(patterns: Iterable[str], client: Client) -> bool:
+    """Return whether a client is in one of a job's ``datacenters``, whose only wildcard is the asterisk."""
+    return any(fnmatchcase(client.datacenter, each.replace("[", "[[]").replace("?", "[?]")) for each in patterns)
+
+
+def is_in_pool(pool: str | None, client: Client) -> bool:
+    """Return whether a client is in a job's node pool."""
+    return (pool or "default") in ("all", client.node_pool or "default")
 
 
 def meets(constraint: Constraint, client: Client) -> bool | None:
@@ -115,4 +126,4 @@ _COMPARISONS: Mapping[str, Callable[[str, str], bool | None]] = {
     **{operator: partial(_is_in_order, signs) for operator, signs in _ORDERS.items()},
     "regexp": _matches,
 }
-"""The operators that the check understands."""
+"""The operators that are understood."""
