@@ -18,6 +18,7 @@ from nomad_exporter.cluster.jobs.judge.patterns import is_selected
 from nomad_exporter.cluster.jobs.metrics import job_metrics
 from nomad_exporter.cluster.jobs.read.check_results import RegionChecks
 from nomad_exporter.cluster.jobs.read.model import Jobs
+from nomad_exporter.cluster.jobs.read.options import EligibleNodes
 from nomad_exporter.cluster.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
@@ -89,7 +90,7 @@ def _read_jobs(
         _options_of(server),
         meta_keys=config.meta_keys,
         is_required=server.agent.cluster in config.required_clusters,
-        eligible_nodes=nodes.answer.eligible_ids if nodes else None,
+        eligible_nodes=nodes.answer.eligible if nodes else None,
         nodes_age=session.began.since(nodes.requested) if nodes else 0.0,
         read_eligible_nodes=partial(_read_eligible_nodes, session),
     )
@@ -98,9 +99,9 @@ def _read_jobs(
     return read_jobs(session, options, previous)
 
 
-def _read_eligible_nodes(session: Session) -> frozenset[str] | None:
+def _read_eligible_nodes(session: Session) -> EligibleNodes | None:
     nodes = read_node_list(session, None)
-    return None if isinstance(nodes, Failure) else nodes.eligible_ids
+    return None if isinstance(nodes, Failure) else nodes.eligible
 
 
 def _read_checks(

@@ -35,15 +35,34 @@ def json_reply(body, index=1):
 
 def read_recording(**options):
     """Return the jobs of a real cluster whose jobs are broken in many ways, and the Unix time of the recording."""
-    recording = json.loads(RECORDING.read_text(encoding="utf-8"))
+    server = RecordedServer(RECORDING.name)
+    return server.read(**options), server.now.wall
 
-    def send(path, *_, **__):
-        response = recording["responses"].get(path) or _unrecorded(recording["responses"], path)
-        assert response["status"] == 200
+
+class RecordedServer:
+    """A server that replays one read of a real Nomad. A test may change its ``responses``, which are by path."""
+
+    def __init__(self, name):
+        recording = json.loads(RECORDING.with_name(name).read_text(encoding="utf-8"))
+        self.responses = recording["responses"]
+        self.eligible_nodes = recording.get("eligible_nodes")
+        self.now = Instant(recording["time"], 0.0)
+        self.paths = []
+        """The paths of the newest read."""
+        self.previous = None
+
+    def read(self, **options):
+        self.paths = []
+        session = Session(self.send, lambda: self.now, 10.0)
+        self.previous = read_jobs(session, JobOptions(eligible_nodes=self.eligible_nodes, **options), self.previous)
+        return self.previous
+
+    def send(self, path, *_, **__):
+        self.paths.append(path)
+        response = self.responses.get(path) or _unrecorded(self.responses, path)
+        if response["status"] != 200:
+            return Reply(response["status"], response["body"].encode())
         return json_reply(response["body"], response["index"])
-
-    now = Instant(recording["time"], 0.0)
-    return read_jobs(Session(send, lambda: now, 10.0), JobOptions(**options), None), now.wall
 
 
 def recorded_allocations(version):
@@ -53,7 +72,7 @@ def recorded_allocations(version):
 
 def _unrecorded(responses, path):
     """Return the answer about allocations that the recording has under another path, or else an empty answer."""
-    if path.startswith("/v1/job/") and "/allocations" not in path:
+    if path.startswith(("/v1/job/", "/v1/namespace/", "/v1/jobs?namespace=*&per_page")) and "/allocations" not in path:
         return {"status": 200, "body": {}, "index": 1}
     assert "/allocations" in path or "&prefix=" in path or "&status=pending" in path or "&status=failed" in path
     if path.startswith("/v1/job/"):

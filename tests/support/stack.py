@@ -74,7 +74,7 @@ class Stack:
         """Let some seconds pass, read everything, and return the problems of the record."""
         now: Instant = self.server.now + after
         self.judged_nodes = judge_nodes(Nodes(tuple(self.nodes.values())), self.judged_nodes, now.wall)
-        eligible = frozenset(each.id for each in self.nodes.values() if each.eligible)
+        eligible = {each.id: each.modify_index for each in self.nodes.values() if each.eligible}
         jobs = self.server.read(after, eligible_nodes=eligible)
         self.judged_jobs = judge_jobs(self.critical, jobs, self.judged_jobs, now.wall)
         self.situation = Situation(

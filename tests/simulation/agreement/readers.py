@@ -68,7 +68,7 @@ class Readers:
         """Return what the exporter finds, with all that its earlier reads have left."""
         nodes = read_nodes(self._session(), None)
         assert isinstance(nodes, Nodes), nodes
-        options = JobOptions(eligible_nodes=nodes.eligible_ids, version=self._version)
+        options = JobOptions(eligible_nodes=nodes.eligible, version=self._version)
         # Each read refreshes the oldest counts. With a few jobs that would be all of them, and hide an outdated cache.
         with patch.object(fact_kinds, "SCALE_REFRESHES", 0):
             jobs = read_jobs(self._session(), options, self._jobs)

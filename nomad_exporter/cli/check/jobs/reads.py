@@ -101,7 +101,7 @@ class JobReader:
         if isinstance(nodes, Failure):
             return jobs
         age = self.clock().since(session.began)
-        options = replace(self._options(agent), eligible_nodes=nodes.eligible_ids, nodes_age=age)
+        options = replace(self._options(agent), eligible_nodes=nodes.eligible, nodes_age=age)
         outcome = self._read_all(agent, options, jobs, deadline)
         return outcome if isinstance(outcome, Jobs) else jobs
 
@@ -154,7 +154,7 @@ def job_options(agent: Snapshot) -> JobOptions:
 
 
 def _depends_on_nodes(job: Job) -> bool:
-    """Return whether a system job has allocations that have ended, and that count only if their nodes are eligible."""
+    """Return whether a system job has ended or outdated allocations, which count only if their nodes are eligible."""
     if job.kind is not JobKind.SYSTEM:
         return False
-    return bool(job.missing_nodes) or any(group.troubles for group in job.groups)
+    return bool(job.missing_nodes or job.unfinished_update) or any(group.troubles for group in job.groups)

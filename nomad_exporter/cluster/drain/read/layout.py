@@ -128,8 +128,8 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
         crashed = session.get(crashed_jobs_request(drained.id))
         if isinstance(crashed, Failure):
             return crashed
-        return _with_details(sessions, replace(layout, crashed_on_drained=crashed), nodes.eligible_ids)
-    return _with_details(sessions, layout, nodes.eligible_ids - {drained.id}) if layout.leaving else layout
+        return _with_details(sessions, replace(layout, crashed_on_drained=crashed), frozenset(nodes.eligible))
+    return _with_details(sessions, layout, frozenset(nodes.eligible) - {drained.id}) if layout.leaving else layout
 
 
 def _with_details(sessions: Sequence[JobSession], layout: Layout, node_ids: frozenset[str]) -> Layout | Failure:

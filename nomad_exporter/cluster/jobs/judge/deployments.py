@@ -6,7 +6,7 @@ import math
 from collections.abc import Mapping
 
 from nomad_exporter.cluster.jobs.judge.texts import format_time
-from nomad_exporter.cluster.jobs.read.model import Deployment, DeploymentStatus
+from nomad_exporter.cluster.jobs.read.model import Deployment, DeploymentStatus, Job, UnfinishedUpdate
 
 DEFAULT_PROGRESS_DEADLINE = 600.0
 """Nomad's default, in seconds. It stands in for a deadline that the job has switched off."""
@@ -35,11 +35,17 @@ def is_stuck(deployment: Deployment, now: float) -> bool:
     return deployment.status is DeploymentStatus.RUNNING and now >= progress_expected_by(deployment)
 
 
-def next_change(deployment: Deployment | None, now: float) -> float:
-    """Return the time at which an unchanged deployment may be judged differently."""
-    if deployment is None or now >= progress_expected_by(deployment):
+def update_expected_by(update: UnfinishedUpdate | None) -> float:
+    """Return the time by which an update without a deployment should have made its next step."""
+    if update is None or update.may_be_intended:
         return math.inf
-    return progress_expected_by(deployment)
+    return update.next_step + STUCK_GRACE
+
+
+def next_change(job: Job, now: float) -> float:
+    """Return the time at which the unchanged deployment or update of a job may be judged differently."""
+    deadline = progress_expected_by(job.deployment) if job.deployment else update_expected_by(job.unfinished_update)
+    return deadline if now < deadline else math.inf
 
 
 def describe_deployment(deployment: Deployment, *, is_stuck: bool = False) -> str:

@@ -13,7 +13,12 @@ from dataclasses import dataclass, replace
 from nomad_exporter.base.text import format_count, format_list, printable
 from nomad_exporter.cluster.jobs.judge import deployments
 from nomad_exporter.cluster.jobs.judge.causes import CAUSES, advice_about, describe_trouble
-from nomad_exporter.cluster.jobs.judge.deployments import describe_deployment, is_stuck, progress_expected_by
+from nomad_exporter.cluster.jobs.judge.deployments import (
+    describe_deployment,
+    is_stuck,
+    progress_expected_by,
+    update_expected_by,
+)
 from nomad_exporter.cluster.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.cluster.jobs.judge.remedy import JobRemedy
 from nomad_exporter.cluster.jobs.judge.shortage import Shortage, has_counts, measure_shortage, wanted_groups
@@ -62,6 +67,11 @@ _STOPPED_ADVICE = (
     "(nomad job eval)."
 )
 
+_STUCK_UPDATE_ADVICE = (
+    "No deployment watches this update. If the new version works, repeat nomad job eval until all clients have that "
+    "version. Otherwise, revert the job first."
+)
+
 _PROMOTION_ADVICE = "The canaries run, and can take the place of the missing allocations. Check and promote them."
 
 
@@ -98,7 +108,7 @@ def judge_service(job: Job, now: float) -> JobVerdict:
         inputs.shortage.finding,
         condition=condition if condition in JOB_STATES[diagnosis.state].conditions else None,
         deployment_id=job.deployment.id if job.deployment else "",
-        valid_until=min(deployments.next_change(job.deployment, now), next_change(job, now)),
+        valid_until=min(deployments.next_change(job, now), next_change(job, now)),
     )
     if _is_mended_by_promotion(inputs):
         return replace(verdict, next_step=JobRemedy(JobState.AWAITING_PROMOTION, job.key, _PROMOTION_ADVICE))
@@ -234,6 +244,16 @@ def _partly_running(inputs: _RuleInputs) -> Diagnosis | None:
     )
 
 
+def _stuck_update(inputs: _RuleInputs) -> Diagnosis | None:
+    update = inputs.job.unfinished_update
+    if update is None or inputs.now < update_expected_by(update):
+        return None
+    explanation = printable(
+        f"the update to version {update.version} has not reached {format_list(update.waiting_nodes)}"
+    )
+    return Diagnosis(JobState.DEPLOYMENT_STUCK, explanation, advice=_STUCK_UPDATE_ADVICE)
+
+
 _RULES: tuple[Callable[[_RuleInputs], Diagnosis | None], ...] = (
     _given_up,
     _unplaceable,
@@ -245,6 +265,7 @@ _RULES: tuple[Callable[[_RuleInputs], Diagnosis | None], ...] = (
     _runs_nowhere,
     _missing_on_node,
     _partly_running,
+    _stuck_update,
 )
 """The faults, with causes before their symptoms."""
 

@@ -1,18 +1,24 @@
-"""Finds out in which namespaces the token has ``read-job``.
+"""Finds out in which namespaces the token has ``read-job``, and which namespaces were deleted.
 
 A list of all namespaces silently leaves out those that the token may not read. So an empty list of failed deployments
 proves nothing about a namespace until a request for that namespace alone has been answered.
+
+A namespace can be deleted once all its jobs have ended. Nomad goes on listing these jobs, and refuses to stop them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.read.endpoints.deployments import access_request
-from nomad_exporter.cluster.jobs.read.session import JobSession, is_denied
+from nomad_exporter.cluster.jobs.read.endpoints.fields import escape
+from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.cluster.jobs.read.model import Capability
+from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_denied
 from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.reply import Reply
 
 RECHECK_SECONDS = 300.0
 """How long the result for a namespace is used before it is checked again."""
@@ -23,15 +29,19 @@ class Access(NamedTuple):
 
     is_granted: bool
     checked: Instant
+    is_deleted: bool = False
 
 
-def check_access(session: JobSession, namespaces: Collection[str], previous: Mapping[str, Access]) -> dict[str, Access]:
-    """Return the access to each namespace. Leave out a namespace that could never be checked."""
-    access = {namespace: previous[namespace] for namespace in namespaces if namespace in previous}
+def check_access(session: JobSession, jobs: Sequence[ListedJob], previous: Mapping[str, Access]) -> dict[str, Access]:
+    """Return the access to the namespace of each job. Leave out a namespace that could never be checked."""
+    namespaces = sorted({job.key.namespace for job in jobs})
+    # A deleted namespace hides its jobs and can be created again, so each read checks it anew.
+    access = {name: previous[name] for name in namespaces if name in previous and not previous[name].is_deleted}
     unchecked = [namespace for namespace in namespaces if namespace not in access]
     expired = [
         namespace for namespace, known in access.items() if session.began.since(known.checked) >= RECHECK_SECONDS
     ]
+    in_use = {"default"} | {job.key.namespace for job in jobs if not job.has_ended}
     for namespace in unchecked + expired:
         if not session.can_get_single:
             break
@@ -39,5 +49,17 @@ def check_access(session: JobSession, namespaces: Collection[str], previous: Map
         if is_denied(outcome):
             access[namespace] = Access(is_granted=False, checked=session.began)
         elif not isinstance(outcome, Failure):
-            access[namespace] = Access(is_granted=True, checked=session.began)
+            is_deleted = namespace not in in_use and _is_deleted(session, namespace)
+            access[namespace] = Access(is_granted=True, checked=session.began, is_deleted=is_deleted)
     return access
+
+
+def _is_deleted(session: JobSession, namespace: str) -> bool:
+    """Return whether Nomad says that a namespace does not exist. After a failure, its jobs stay monitored."""
+    path = f"/v1/namespace/{escape(namespace)}?namespace={escape(namespace)}"
+    return session.get(JobRequest(path, _is_not_found, Capability.READ_JOB, statuses=(200, 404))) is True
+
+
+def _is_not_found(reply: Reply) -> bool:
+    # The 404 of a proxy has another body.
+    return reply.status == 404 and reply.body.startswith(b"Namespace not found")

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+from nomad_exporter.cluster.jobs.read.changed_nodes import ChangedNodes, is_obsolete
 from nomad_exporter.cluster.jobs.read.details import RegionDetails
-from nomad_exporter.cluster.jobs.read.endpoints.allocations import Allocation
+from nomad_exporter.cluster.jobs.read.endpoints.allocations import Allocation, Allocations
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import JobList, ListedJob
 from nomad_exporter.cluster.jobs.read.evidence import needs_specification
 from nomad_exporter.cluster.jobs.read.fact_kinds import JobFacts, to_examine
 from nomad_exporter.cluster.jobs.read.model import JobKind
+from nomad_exporter.cluster.jobs.read.options import EligibleNodes
 from nomad_exporter.cluster.jobs.read.run_lists import RunLists
 
 _NODES_LAG = 5.0
@@ -24,10 +26,11 @@ class Answers:
     run_lists: RunLists
     details: RegionDetails
     facts: JobFacts
-    eligible_nodes: frozenset[str] | None
-    """The IDs of the nodes that can get allocations. None if the nodes are not known."""
+    eligible_nodes: EligibleNodes | None
+    """None if the nodes are not known."""
     nodes_read: float
     """The Unix time at which the nodes were requested. Infinity if they were read after the allocations."""
+    changed_nodes: ChangedNodes = field(default_factory=dict)
 
     def differs_from(self, old: Answers) -> bool:
         """Return whether any job may have changed since the previous read."""
@@ -36,13 +39,23 @@ class Answers:
             or self.run_lists.has_changed
             or self.facts.has_changed
             or self.eligible_nodes != old.eligible_nodes
+            or self.changed_nodes != old.changed_nodes
             or self.details.deployments is not old.details.deployments
             or self.details.unstable.marks != old.details.unstable.marks
             or self.details.unstable.is_current != old.details.unstable.is_current
             or self.details.placement_reasons != old.details.placement_reasons
             or self.details.access.keys() != old.details.access.keys()
+            or self.details.deleted_namespaces != old.details.deleted_namespaces
             or old.awaits_nodes
         )
+
+    def allocations_of(self, job: ListedJob) -> Allocations:
+        """Return the last known allocations of a job, except those that a change of their client has made obsolete."""
+        allocations = self.facts.allocations.last_known(job) or ()
+        specification = self.facts.specifications.of(job)
+        if specification is None or not self.changed_nodes:
+            return allocations
+        return tuple(each for each in allocations if not is_obsolete(each, specification, self.changed_nodes))
 
     def may_hide_drain(self, allocation: Allocation) -> bool:
         """Return whether the list of nodes may be older than a drain that has stopped an allocation."""
@@ -74,4 +87,7 @@ class Answers:
         allocations = self.facts.allocations.of(job)
         if allocations is None:
             return False
-        return not needs_specification(allocations) or self.facts.specifications.of(job) is not None
+        if self.facts.specifications.of(job) is not None:
+            return True
+        may_be_stuck = job.kind is JobKind.SYSTEM and any(each.is_live and each.is_outdated for each in allocations)
+        return not may_be_stuck and not needs_specification(allocations)

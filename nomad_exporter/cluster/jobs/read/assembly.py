@@ -22,11 +22,13 @@ from nomad_exporter.cluster.jobs.read.groups import (
     is_drain_in_doubt,
     missing_nodes,
     uncounted_groups,
+    with_present_groups,
 )
 from nomad_exporter.cluster.jobs.read.known_images import with_images_of_earlier_runs
 from nomad_exporter.cluster.jobs.read.model import Job, JobKey, JobKind, Runs
 from nomad_exporter.cluster.jobs.read.run_lists import KINDS_WITH_RUNS
 from nomad_exporter.cluster.jobs.read.runs import Earlier, ending_by_facts, sum_up_runs
+from nomad_exporter.cluster.jobs.read.system_updates import unfinished_update
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +47,7 @@ def assemble(answers: Answers, before: Memory, now: float) -> Mapping[JobKey, Jo
     jobs = {}
     for key, listed in answers.job_list.jobs.items():
         scale = answers.facts.scales.of(listed)
-        if scale and scale.is_purged:
+        if (scale and scale.is_purged) or key.namespace in answers.details.deleted_namespaces:
             continue
         job = _assemble_job(listed, answers, before, now)
         old = before.jobs.get(key)
@@ -111,12 +113,18 @@ def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
     scale = answers.facts.scales.of(listed)
     if scale is None:
         return replace(job, groups=uncounted_groups(listed, answers), is_read=False)
-    deployment = answers.details.deployments.of(listed) if job.has_details else None
+    allocations = answers.allocations_of(listed)
+    specification = answers.facts.specifications.of(listed)
+    version = specification.version if specification else 0
+    deployment = answers.details.deployments.of(listed, version) if job.has_details else None
     if deployment:
-        deployment = with_outcome(deployment, answers.facts.allocations.last_known(listed) or ())
+        deployment = with_outcome(deployment, allocations)
     job = replace(job, groups=counted_groups(listed, scale, answers), deployment=deployment)
     if job.kind is not JobKind.SYSTEM or not job.has_details or job.is_stopped:
         return job
+    if deployment is None:
+        update = unfinished_update(listed, allocations, specification, answers.details, answers.eligible_nodes)
+        job = replace(job, unfinished_update=update)
     if is_drain_in_doubt(listed, job.groups, answers):
         job = replace(job, is_read=False)
     nodes = missing_nodes(listed, answers)
@@ -124,6 +132,7 @@ def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
 
 
 def _with_ending(job: Job, listed: ListedJob, answers: Answers) -> Job:
+    listed = with_present_groups(listed, answers)
     allocations = answers.facts.allocations if job.has_details else None
     return replace(job, groups=batch_groups([listed], answers), ending=ending_by_facts(listed, allocations))
 

@@ -38,6 +38,7 @@ class RegionDetails:
 
     access: Mapping[str, Access] = field(default_factory=dict)
     """The access by namespace. A namespace is missing until it has been checked."""
+    deleted_namespaces: frozenset[str] = frozenset()
     deployments: Deployments = _NO_DEPLOYMENTS
     unstable: UnstableJobs = _NO_UNSTABLE
     placement_reasons: PlacementReasons = field(default_factory=dict)
@@ -60,16 +61,16 @@ def read_details(
     If the token is at fault, return no details. If the deployments cannot be read for any other reason, return the
     failure, because a job with a failed deployment would otherwise look healthy.
     """
-    namespaces = sorted({job.key.namespace for job in jobs})
     index = session.get(DEPLOYMENTS_INDEX)
     if isinstance(index, Failure):
         if not is_token_at_fault(index):
             return index
         if session.has_jobs_token:
             session.report(replace(index, detail=f"jobs token: {index.detail}", remedy=_DENIAL_REMEDY))
+        namespaces = {job.key.namespace for job in jobs}
         return RegionDetails(access=dict.fromkeys(namespaces, Access(is_granted=False, checked=session.began)))
 
-    access = check_access(session, namespaces, previous.access if previous.is_token_accepted else {})
+    access = check_access(session, jobs, previous.access if previous.is_token_accepted else {})
     granted = frozenset(namespace for namespace, known in access.items() if known.is_granted)
     deployments = _read_deployments(session, index, granted, previous.deployments)
     if isinstance(deployments, Failure):
@@ -77,6 +78,7 @@ def read_details(
     request = _placement_request(jobs, run_lists)
     details = RegionDetails(
         access=access,
+        deleted_namespaces=frozenset(namespace for namespace, known in access.items() if known.is_deleted),
         deployments=deployments,
         unstable=_read_unstable(session, granted, previous.unstable),
         queue=read_queue(

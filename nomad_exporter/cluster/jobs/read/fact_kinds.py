@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Container, Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -13,10 +13,12 @@ from nomad_exporter.cluster.jobs.read.endpoints.scale import Scale, scale_reques
 from nomad_exporter.cluster.jobs.read.endpoints.specification import Specification, specification_request
 from nomad_exporter.cluster.jobs.read.evidence import has_failed_pull, has_silent_wait, needs_specification
 from nomad_exporter.cluster.jobs.read.facts import NO_FACTS, FactKind, Facts, read_missing_facts, refresh_facts
-from nomad_exporter.cluster.jobs.read.model import JobKind, PlacementReason
+from nomad_exporter.cluster.jobs.read.model import DeploymentStatus, JobKey, JobKind, PlacementReason
+from nomad_exporter.cluster.jobs.read.options import EligibleNodes
 from nomad_exporter.cluster.jobs.read.outcomes import has_mixed_results, launch_time
 from nomad_exporter.cluster.jobs.read.run_lists import KINDS_WITH_RUNS, RunLists
 from nomad_exporter.cluster.jobs.read.session import JobSession
+from nomad_exporter.cluster.jobs.read.system_updates import unfinished_update
 
 SCALE_REFRESHES = 18
 """How many unchanged jobs each read counts again. With the four indexes, a read at rest has 22 requests."""
@@ -91,11 +93,26 @@ def _are_allocations_unsettled(job: ListedJob, allocations: Allocations, seconds
     return False
 
 
-def _allocations_revision(details: RegionDetails, scales: Facts[Scale], job: ListedJob) -> Hashable:
+def _allocations_revision(
+    details: RegionDetails, scales: Facts[Scale], updating: Container[JobKey], job: ListedJob
+) -> Hashable:
     scale = scales.of(job)
     counts = tuple(scale.groups.values()) if scale else ()
+    # An update in place moves only the index of all allocations.
+    index = details.unstable.index if job.key in updating else None
     # An old Nomad calls a job dead until it has planned a replacement, and only the status shows that it has.
-    return _any_change(job), job.status, details.unstable.marks.get(job.key), counts
+    return _any_change(job), job.status, details.unstable.marks.get(job.key), counts, index
+
+
+def _updating_jobs(facts: JobFacts, details: RegionDetails, eligible: EligibleNodes | None) -> Iterator[JobKey]:
+    """Yield the system jobs whose newest version has not reached all clients, according to these ``facts``."""
+    for job in facts.examined:
+        if job.kind is not JobKind.SYSTEM:
+            continue
+        allocations = facts.allocations.last_known(job) or ()
+        update = unfinished_update(job, allocations, facts.specifications.of(job), details, eligible)
+        if update and not update.may_be_intended:
+            yield job.key
 
 
 _SPECIFICATIONS: FactKind[Specification] = FactKind(request=specification_request, revision=lambda job: job.spec_index)
@@ -109,6 +126,7 @@ def read_job_facts(
     previous: JobFacts,
     *,
     previous_list: JobList | None,
+    eligible_nodes: EligibleNodes | None,
     is_at_rest: bool,
 ) -> JobFacts:
     """Return the facts that these ``jobs`` of the list need, as far as the session and the token allow.
@@ -134,9 +152,10 @@ def read_job_facts(
     # A refresh can have changed the previous counts after that read had chosen its jobs.
     if not is_at_rest or scales.has_changed or previous.scales.has_changed:
         examined = [each for job in detailed for each in to_examine(job, run_lists, details, scales.of(job))]
+    updating = set(_updating_jobs(previous, details, eligible_nodes))
     allocations_kind: FactKind[Allocations] = FactKind(
         request=allocations_request,
-        revision=partial(_allocations_revision, details, scales),
+        revision=partial(_allocations_revision, details, scales, updating),
         is_unsettled=_are_allocations_unsettled,
         keeps_outdated=True,
     )
@@ -145,7 +164,13 @@ def read_job_facts(
     without_driver = {
         key for (key, _), failure in details.placement_reasons.items() if failure.reason is PlacementReason.DRIVER
     }
-    specified = [job for job in examined if job.key in without_driver or _needs_more(job, scales, allocations)]
+    specified = [
+        job
+        for job in examined
+        if job.key in without_driver
+        or _may_have_old_records(job, details, allocations)
+        or _needs_more(job, scales, allocations)
+    ]
     specified += filter(_may_be_scaled_to_zero, detailed)
     if previous_list and scales.has_changed:
         already_specified = {job.key for job in specified}
@@ -171,6 +196,17 @@ def _needs_more(job: ListedJob, scales: Facts[Scale], allocations: Facts[Allocat
     scale = scales.of(job)
     has_outage = scale is not None and scale.has_outage
     return has_outage or needs_specification(known) or has_silent_wait(known) or has_failed_pull(known)
+
+
+def _may_have_old_records(job: ListedJob, details: RegionDetails, allocations: Facts[Allocations]) -> bool:
+    """Return whether the specification must show if a rollback, an allocation or a summary still concerns a job."""
+    is_changed = job.spec_index != job.create_index
+    if job.kind is JobKind.SYSTEM:
+        return is_changed or not all(allocation.is_live for allocation in allocations.last_known(job) or ())
+    if job.kind is JobKind.BATCH:
+        return is_changed and not job.has_ended and len(job.summaries) > 1
+    deployment = details.deployments.of(job)
+    return deployment is not None and deployment.status in (DeploymentStatus.ROLLED_BACK, DeploymentStatus.FAILED)
 
 
 def _has_begun_to_run(job: ListedJob, scales: Facts[Scale], previous: Facts[Scale], previous_list: JobList) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace
@@ -33,18 +34,43 @@ def counted_groups(job: ListedJob, scale: Scale, answers: Answers) -> tuple[Grou
 def _is_unused(job: ListedJob, name: str, answers: Answers) -> bool:
     """Return whether the group of a system job is for a kind of client that the cluster lacks, or has retired."""
     summary = job.summaries.get(name)
-    if summary is None or replace(summary, complete=0) != _NO_ALLOCATIONS:
+    if summary is None or replace(summary, complete=0, failed=0, lost=0) != _NO_ALLOCATIONS:
         return False
-    if summary.complete == 0:
+    if summary == _NO_ALLOCATIONS:
         return True
     # As long as Nomad has the allocations that have ended, they show whether a drain was the reason.
-    allocations = answers.facts.allocations.last_known(job)
-    return allocations is not None and all(allocation.group != shown(name) for allocation in allocations)
+    listed = answers.facts.allocations.last_known(job)
+    if listed is None or any(allocation.group == shown(name) for allocation in answers.allocations_of(job)):
+        return False
+    has_obsolete_allocations = any(allocation.group == shown(name) for allocation in listed)
+    return has_obsolete_allocations or not (summary.failed or summary.lost)
 
 
 def uncounted_groups(job: ListedJob, answers: Answers) -> tuple[Group, ...]:
     """Return the task groups of a service or a system job whose counts were not read."""
     return tuple(replace(_from_summary(job, name, answers), running=None) for name in sorted(job.summaries))
+
+
+def with_present_groups(job: ListedJob, answers: Answers) -> ListedJob:
+    """Return a batch job whose summaries count only what its newest version wants.
+
+    Nomad keeps the summary of a removed group. If a new version places anything, Nomad also keeps the number of queued
+    allocations of each group that needs no more.
+    """
+    specification = answers.facts.specifications.of(job)
+    if specification is None or not specification.counts:
+        return job
+    newest = [each for each in answers.allocations_of(job) if each.version == specification.version]
+    placed = Counter(each.group for each in newest if each.is_live or each.has_finished)
+    summaries = {}
+    for name, summary in job.summaries.items():
+        count = specification.counts.get(shown(name))
+        if count is None:
+            continue
+        # The count of a sysbatch job is for each node.
+        needs_more = count > (0 if job.type == "sysbatch" else placed[shown(name)])
+        summaries[name] = summary if needs_more else replace(summary, queued=0)
+    return replace(job, summaries=summaries)
 
 
 def batch_groups(owners: Iterable[ListedJob], answers: Answers) -> tuple[Group, ...]:
@@ -60,7 +86,7 @@ def batch_groups(owners: Iterable[ListedJob], answers: Answers) -> tuple[Group, 
 def missing_nodes(job: ListedJob, answers: Answers) -> tuple[str, ...]:
     """Return the names of the nodes on which the allocation of a system job has ended and was not replaced."""
     names = {}
-    for allocation in answers.facts.allocations.last_known(job) or ():
+    for allocation in answers.allocations_of(job):
         # What has ended in an older version may no longer be wanted, for example because of a new constraint.
         if allocation.is_outdated:
             continue
@@ -74,7 +100,7 @@ def missing_nodes(job: ListedJob, answers: Answers) -> tuple[str, ...]:
 
 def is_drain_in_doubt(job: ListedJob, groups: Iterable[Group], answers: Answers) -> bool:
     """Return whether the verdict must wait for a list of nodes that shows if a drain has stopped an allocation."""
-    stopped = list(filter(answers.may_hide_drain, answers.facts.allocations.last_known(job) or ()))
+    stopped = list(filter(answers.may_hide_drain, answers.allocations_of(job)))
     if answers.eligible_nodes is None:
         return bool(stopped)
     # Every drain raises this doubt for a moment, which does not matter while the group runs on other nodes.
@@ -104,7 +130,7 @@ def _count_newly_pending(listed: Group, counts: GroupScale) -> int:
 
 
 def _of_system_job(job: ListedJob, group: Group, counts: GroupScale, answers: Answers) -> Group:
-    allocations = _of_group(answers.facts.allocations.last_known(job) or (), group)
+    allocations = _of_group(answers.allocations_of(job), group)
     if any(allocation.awaits_promotion for allocation in allocations):
         counts = _with_canaries(counts, allocations)
         # Nomad also counts the allocations as queued whose update only waits for the promotion.
@@ -131,7 +157,7 @@ def _with_canaries(counts: GroupScale, allocations: Sequence[Allocation]) -> Gro
 
 def _was_drained(job: ListedJob, group: Group, answers: Answers) -> bool:
     """Return whether a drain has ended the newest allocation of a group, and none of its other clients is eligible."""
-    allocations = _of_group(answers.facts.allocations.last_known(job) or (), group)
+    allocations = _of_group(answers.allocations_of(job), group)
     if group.queued or group.disconnected or not allocations:
         return False
     if any(_is_eligible(allocation, answers) and not allocation.is_outdated for allocation in allocations):
@@ -152,7 +178,7 @@ def _is_eligible(allocation: Allocation, answers: Answers) -> bool:
 
 def _with_allocations(group: Group, owner: ListedJob, answers: Answers) -> Group:
     """Return a group with what the allocations of its job or its run show, if they were read."""
-    allocations = answers.facts.allocations.last_known(owner)
+    allocations = answers.allocations_of(owner)
     if not allocations:
         return group
     examined = with_evidence(group, _of_group(allocations, group), answers.facts.specifications.of(owner))

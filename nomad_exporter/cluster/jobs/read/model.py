@@ -143,6 +143,18 @@ class Deployment(Struct, frozen=True, kw_only=True, gc=False):
     """Whether it ``is_rolled_out``, and all these allocations have become healthy."""
 
 
+class UnfinishedUpdate(Struct, frozen=True, kw_only=True, gc=False):
+    """A version of a system job that has no deployment, and has not reached all clients."""
+
+    version: int
+    waiting_nodes: tuple[str, ...]
+    """The names of the nodes that still have an older version."""
+    next_step: float
+    """When Nomad should update the next client."""
+    may_be_intended: bool = False
+    """Whether these nodes may be ineligible, and no failed deployment points to a fault. Nomad skips such nodes."""
+
+
 class Outcome(StrEnum):
     """How a batch job, or a run, has ended."""
 
@@ -242,6 +254,7 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     deployment: Deployment | None = None
     missing_nodes: tuple[str, ...] | None = None
     """The names of the nodes on which the allocation of a system job has ended and was not replaced."""
+    unfinished_update: UnfinishedUpdate | None = None
     ending: Ending | None = None
     """How a batch job has ended. None while it has not ended."""
     runs: Runs | None = None

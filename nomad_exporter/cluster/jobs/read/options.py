@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from nomad_exporter.cluster.jobs.read.model import JobKey
+
+EligibleNodes = Mapping[str, int]
+"""The IDs of the nodes on which Nomad places allocations, each with the Raft index of the node's last change."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -20,11 +23,11 @@ class JobOptions:
     """If set, jobs with another ID are only listed, and count as not read."""
     only_namespace: str = ""
     """If set, jobs in other namespaces are only listed, and count as not read."""
-    eligible_nodes: frozenset[str] | None = None
-    """The IDs of the nodes on which Nomad places allocations, if they are known. No job is missing on another node."""
+    eligible_nodes: EligibleNodes | None = None
+    """None if the nodes are not known. No job is missing on a node that is not eligible."""
     nodes_age: float = 0.0
     """How many seconds ago the ``eligible_nodes`` were requested. Infinity if their first list is still expected."""
-    read_eligible_nodes: Callable[[], frozenset[str] | None] | None = None
+    read_eligible_nodes: Callable[[], EligibleNodes | None] | None = None
     """Reads the ``eligible_nodes`` anew, if a verdict cannot wait for their next list. Returns None after a failure."""
     allows_stale: bool = True
     """Whether the server may answer from its own copy of the state. Otherwise it asks its leader."""

@@ -23,7 +23,12 @@ No single endpoint of Nomad says whether a job runs as it should, so a read join
   there is such a client, if its index has moved.
 - ``/v1/job/ID`` gives the schedule of a periodic job, the lifecycles of tasks if a running allocation has a pending
   task, and the drivers of tasks if no client has them. It also says whether a task group has checks, if that group runs
-  nowhere or has just begun to run, and what a silent allocation can wait for. It is read once for each version.
+  nowhere or has just begun to run, and what a silent allocation can wait for. For a job with old records, it gives the
+  present version, task groups and constraints. It is read once for each version.
+- ``/v1/node/ID`` shows whether a system job still wants a client on which its allocation has ended. It is read once
+  after each change of that node.
+- ``/v1/namespace/NAME`` shows whether a namespace still exists. It is read every five minutes if all jobs there have
+  ended.
 
 Nomad's ``/v1/jobs/statuses`` is not used, because it needs ``read-job`` and has no index that shows every change.
 """
@@ -35,6 +40,7 @@ from dataclasses import replace
 
 from nomad_exporter.cluster.jobs.read.answers import Answers
 from nomad_exporter.cluster.jobs.read.assembly import Memory, assemble
+from nomad_exporter.cluster.jobs.read.changed_nodes import read_changed_nodes
 from nomad_exporter.cluster.jobs.read.client_symptoms import clients_with_failures
 from nomad_exporter.cluster.jobs.read.details import RegionDetails, read_details
 from nomad_exporter.cluster.jobs.read.endpoints.dispatched import REVERSE_VERSION
@@ -128,15 +134,23 @@ def _read_rest(
     earlier_facts = before.facts if before else JobFacts()
     previous_list = before.job_list if before else None
     facts = read_job_facts(
-        session, selected, run_lists, details, earlier_facts, previous_list=previous_list, is_at_rest=is_at_rest
+        session,
+        selected,
+        run_lists,
+        details,
+        earlier_facts,
+        previous_list=previous_list,
+        eligible_nodes=options.eligible_nodes,
+        is_at_rest=is_at_rest,
     )
     nodes_read = session.began.wall - options.nodes_age
     answers = Answers(job_list, run_lists, details, facts, options.eligible_nodes, nodes_read)
     if options.read_eligible_nodes and answers.needs_nodes_now:
         eligible = options.read_eligible_nodes()
         if eligible is not None:
-            return Answers(job_list, run_lists, details, facts, eligible, nodes_read=math.inf)
-    return answers
+            answers = replace(answers, eligible_nodes=eligible, nodes_read=math.inf)
+    known_nodes = before.changed_nodes if before else {}
+    return replace(answers, changed_nodes=read_changed_nodes(session, facts, answers.eligible_nodes or {}, known_nodes))
 
 
 def _is_at_rest(run_lists: RunLists, details: RegionDetails, before: Answers) -> bool:
@@ -153,6 +167,8 @@ def _denied_capabilities(answers: Answers) -> dict[str, frozenset[Capability]]:
     """Return the namespaces that have jobs, each with the capabilities that the token lacks there."""
     denied_by_namespace = {}
     for namespace in dict.fromkeys(key.namespace for key in answers.job_list.jobs):
+        if namespace in answers.details.deleted_namespaces:
+            continue
         denied = set()
         if namespace in answers.facts.scales.denied:
             denied.add(Capability.READ_JOB_SCALING)

@@ -70,9 +70,9 @@ class Nodes:
         return {(status, eligible): tally[status, eligible] for status in NODE_STATUSES for eligible in (True, False)}
 
     @cached_property
-    def eligible_ids(self) -> frozenset[str]:
-        """The IDs of the nodes on which Nomad may place allocations."""
-        return frozenset(node.id for node in self.listed if node.status == "ready" and node.eligible)
+    def eligible(self) -> Mapping[str, int]:
+        """The IDs of the nodes on which Nomad may place allocations, each with the Raft index of its last change."""
+        return {node.id: node.modify_index for node in self.listed if node.status == "ready" and node.eligible}
 
 
 def with_names(names_by_region: Mapping[RegionKey, NodeNames], region: RegionKey, nodes: Nodes) -> Nodes:

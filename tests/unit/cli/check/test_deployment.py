@@ -160,6 +160,23 @@ def test_system_job_may_keep_its_old_version_on_an_ineligible_client(pipeline, e
     assert report.message.endswith(ending)
 
 
+@pytest.mark.parametrize(("other_version", "reason"), [(3, "ok"), (2, "deployment_stuck")])
+def test_repair_of_a_rolled_back_system_job_must_reach_every_client(pipeline, other_version, reason):
+    pipeline.server.submit("api", Type="system")
+    pipeline.roll_back()
+    pipeline.server.submit("api", Type="system", summary={"Running": 3, "Complete": 1})
+    pipeline.server.specifications["api"] = {"Version": 3}
+    # Nomad 1.11 opens no new deployment, and writes the failed one again.
+    pipeline.server.deployments[-1]["ModifyIndex"] = pipeline.server.index + 1
+    pipeline.run(running(3), running(3, node="c2"), running(other_version, node="c3"))
+    nodes = [{"ID": f"id-c{number}", "Status": "ready", "SchedulingEligibility": "eligible"} for number in (1, 2, 3)]
+    pipeline.server.faults["/v1/nodes"] = json_reply(nodes)
+
+    report, _ = pipeline.wait()
+
+    assert (report.reason, pipeline.check.is_final) == (reason, True)
+
+
 def test_task_that_has_crashed_once_must_recover_before_a_yes(pipeline):
     pipeline.server.submit("api")
     main = {**running_since(0, *crash(-27, -15)), "Restarts": 1}

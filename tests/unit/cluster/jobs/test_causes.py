@@ -261,7 +261,7 @@ def test_promotion_is_seen_although_it_moves_no_index(server):
     assert (group.running, group.canaries) == (1, 0)
 
 
-@pytest.mark.parametrize(("eligible", "state"), [(frozenset(), "drained"), (frozenset({"id-c1"}), "not_running")])
+@pytest.mark.parametrize(("eligible", "state"), [({}, "drained"), ({"id-c1": 1}, "not_running")])
 def test_system_job_is_drained_until_its_client_is_eligible_again(server, eligible, state):
     server.put("logs", Type="system", summary={"Complete": 1})
     stopped = task("dead", event("Started", 0), event("Killing", 5), event("Terminated", 5))
@@ -290,8 +290,8 @@ def test_system_job_is_neither_down_nor_drained_while_the_list_of_nodes_is_older
     server.put("logs", Type="system", summary={"Complete": 1})
     server.allocations["logs"] = [allocation("complete", desired="stop", DesiredTransition={"Migrate": True})]
 
-    assert verdict_of(server, "logs", eligible_nodes=frozenset({"id-c1"}), nodes_age=31).state == "unread"
-    assert verdict_of(server, "logs", eligible_nodes=frozenset()).state == "drained"
+    assert verdict_of(server, "logs", eligible_nodes={"id-c1": 1}, nodes_age=31).state == "unread"
+    assert verdict_of(server, "logs", eligible_nodes={}).state == "drained"
 
 
 @pytest.mark.parametrize(

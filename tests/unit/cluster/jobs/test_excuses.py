@@ -11,7 +11,7 @@ from nomad_exporter.cluster.jobs.read.check_results import GroupChecks, JobCheck
 from tests.support.job_server import START, JobServer, allocation
 from tests.support.task_events import crash, event, running_since, task
 
-BOTH_NODES = frozenset({"id-c1", "id-c2"})
+BOTH_NODES = {"id-c1": 1, "id-c2": 1}
 RUNS = {"app": running_since(0)}
 
 
@@ -133,7 +133,7 @@ def test_system_job_is_drained_even_if_it_stops_slowly_or_badly(server, status):
     server.put("web", Type="system", summary={status.title(): 1}, scale={"Running": 0, "Placed": 0})
     server.allocations["web"] = [allocation(status, desired="stop", DesiredTransition={"Migrate": True})]
 
-    assert verdict_of(server, eligible_nodes=frozenset()).state == "drained"
+    assert verdict_of(server, eligible_nodes={}).state == "drained"
 
 
 BEFORE_A_START = {
@@ -196,7 +196,7 @@ def test_deployment_is_no_excuse_if_only_its_canary_runs(server):
     assert verdict_of(server).condition == "degraded"
 
 
-@pytest.mark.parametrize(("fresh", "state"), [(frozenset(), "drained"), (BOTH_NODES, "not_running"), (None, "unread")])
+@pytest.mark.parametrize(("fresh", "state"), [({}, "drained"), (BOTH_NODES, "not_running"), (None, "unread")])
 def test_nodes_are_read_at_once_if_a_system_job_is_either_drained_or_down(server, fresh, state):
     server.put("web", Type="system", summary={"Complete": 1})
     server.allocations["web"] = [allocation("complete", desired="stop", DesiredTransition={"Migrate": True})]
@@ -222,7 +222,7 @@ def test_second_deployment_of_a_version_takes_the_place_of_its_collected_failure
     assert server.read_job("web").deployment is None
 
 
-@pytest.mark.parametrize(("eligible", "state"), [(BOTH_NODES, "missing_on_node"), (frozenset({"id-c1"}), "running")])
+@pytest.mark.parametrize(("eligible", "state"), [(BOTH_NODES, "missing_on_node"), ({"id-c1": 1}, "running")])
 def test_stopped_system_allocation_is_missing_once_newer_nodes_show_no_drain(server, eligible, state):
     server.put("web", Type="system", summary={"Running": 1, "Complete": 1})
     stopped = allocation("complete", node="c2", desired="stop", DesiredTransition={"Migrate": True})

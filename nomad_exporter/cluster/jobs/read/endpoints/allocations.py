@@ -81,6 +81,7 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     desired_status: str
     version: int = 0
     """The version of the job."""
+    create_index: int = 0
     is_outdated: bool
     """Whether the job has allocations of a newer version, other than canaries."""
     is_canary: bool
@@ -347,6 +348,7 @@ def _allocation(entry: _EntryWithTasks, inherited: Mapping[str, FailureStreak], 
         status=entry.client_status,
         desired_status=entry.desired_status,
         version=entry.job_version,
+        create_index=entry.create_index,
         is_outdated=entry.job_version < context.newest_version,
         is_canary=entry.is_canary,
         awaits_promotion=entry.awaits_promotion,

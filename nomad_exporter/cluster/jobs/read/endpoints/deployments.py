@@ -67,13 +67,16 @@ class Deployments:
     namespaces: frozenset[str] = frozenset()
     """The namespaces in which the token was known to have ``read-job`` when the list was read."""
 
-    def of(self, job: ListedJob) -> Deployment | None:
-        """Return the deployment that explains the current version of a job, if there is one."""
-        newest = _if_current(self._newest(job), job)
+    def of(self, job: ListedJob, version: int = 0) -> Deployment | None:
+        """Return the deployment that explains the current version of a job, if there is one.
+
+        Without the number of that ``version``, the result can also be a rollback that a later version has replaced.
+        """
+        newest = _if_current(self._newest(job), job, version)
         if newest is None or newest.status is not DeploymentStatus.AWAITING_PROMOTION:
             return newest
         # A rollback can have canaries, too. Until somebody promotes them, the version that has failed keeps running.
-        failure = _if_current(self.failures.get(job.key), job)
+        failure = _if_current(self.failures.get(job.key), job, version)
         if failure and failure.status is DeploymentStatus.ROLLED_BACK:
             return replace(failure, status=DeploymentStatus.FAILED)
         return newest
@@ -88,7 +91,7 @@ class Deployments:
         return failure if listed is None or listed.create_index < failure.create_index else listed
 
 
-def _if_current(listed: ListedDeployment | None, job: ListedJob) -> Deployment | None:
+def _if_current(listed: ListedDeployment | None, job: ListedJob, version: int) -> Deployment | None:
     """Return a deployment, unless it has failed and the job has been changed or restored since."""
     if listed is None or listed.job_create_index != job.create_index:
         return None
@@ -97,7 +100,9 @@ def _if_current(listed: ListedDeployment | None, job: ListedJob) -> Deployment |
         return None
     # Nomad reverts the job in the Raft entry in which the deployment fails. A later change of the job is a user's.
     # After a snapshot restore, the job can also be back at the version from before the revert.
-    is_result_of_revert = listed.job_spec_index < job.spec_index <= listed.modify_index
+    may_be_result_of_revert = listed.job_spec_index < job.spec_index <= listed.modify_index
+    # Nomad can write a failed deployment again, as with each new version of a system job, which moves its index.
+    is_result_of_revert = may_be_result_of_revert and version <= deployment.version + 1
     if deployment.status is DeploymentStatus.ROLLED_BACK and not is_result_of_revert:
         return None
     return deployment

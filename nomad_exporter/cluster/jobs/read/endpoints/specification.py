@@ -12,15 +12,24 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.text import printable
 from nomad_exporter.cluster.jobs.read.check_results import Provider
-from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Name, job_path, shown, to_seconds
+from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Name, Nanoseconds, job_path, shown, to_seconds
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
-from nomad_exporter.cluster.jobs.read.endpoints.task_groups import GroupBlock, Lifecycle
+from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Constraint, GroupBlock, Lifecycle
 from nomad_exporter.cluster.jobs.read.model import Capability, Schedule
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
 
 CRONS_LIMIT = 100
 """The maximum number of cron expressions of a job."""
+
+
+class WantedClients(Struct, frozen=True, gc=False):
+    """The clients on which a system job should run. The values of constraints may be private, and are never shown."""
+
+    datacenters: tuple[str, ...]
+    node_pool: str | None
+    constraints: Mapping[str, tuple[Constraint, ...]]
+    """The constraints of the job, a task group and its tasks together, by the name of the task group."""
 
 
 class Specification(Struct, frozen=True, gc=False):
@@ -41,9 +50,20 @@ class Specification(Struct, frozen=True, gc=False):
     """The task groups that mount a CSI volume, except those whose start may also wait for migrated data."""
     longest_shutdown_delay: float = 0.0
     """The longest ``shutdown_delay`` of its tasks, in seconds. A task runs for so long after the event ``Killing``."""
-    is_scaled_to_zero: bool = False
+    counts: Mapping[str, int] = msgspec.field(default_factory=dict)
+    """The count by the name of the task group. Empty if the specification is not known."""
+    version: int = 0
     stable_version: int | None = None
     """The job's version, if its deployment has succeeded."""
+    stagger: float = 0.0
+    """The seconds between two steps in the update of a system job that has no deployment."""
+    wanted_clients: WantedClients | None = None
+    """None unless the job is a system job."""
+
+    @property
+    def is_scaled_to_zero(self) -> bool:
+        """Whether every task group has the count 0."""
+        return set(self.counts.values()) == {0}
 
 
 _UNKNOWN_SCHEDULE = Schedule(crons=())
@@ -74,10 +94,19 @@ class _KeptPeriodic(PeriodicBlock, frozen=True):
     specs: Annotated[list[Name], msgspec.Meta(max_length=CRONS_LIMIT)] | None = None
 
 
+class _UpdateBlock(Struct, gc=False, rename="pascal"):
+    stagger: Nanoseconds = 0
+
+
 class _SpecificationBody(Struct, rename="pascal"):
     id: Name = msgspec.field(name="ID", default="")
     version: Count = 0
     stable: bool = False
+    type: Name = ""
+    datacenters: list[str] | None = None
+    node_pool: str | None = None
+    constraints: list[Constraint] | None = None
+    update: _UpdateBlock | None = None
     periodic: _KeptPeriodic | None = None
     task_groups: list[GroupBlock] | None = None
 
@@ -113,9 +142,20 @@ def _decode(job_id: str, reply: Reply) -> Specification:
             name for name, group in groups.items() if group.has_csi_volume and not group.migrates_data
         ),
         longest_shutdown_delay=to_seconds(max(shutdown_delays, default=0)),
-        is_scaled_to_zero={group.count for group in groups.values()} == {0},
+        counts={name: group.count for name, group in groups.items()},
+        version=body.version,
         stable_version=body.version if body.stable else None,
+        stagger=to_seconds(body.update.stagger) if body.update else 0.0,
+        wanted_clients=_wanted_clients(body, groups) if body.type == "system" else None,
     )
+
+
+def _wanted_clients(body: _SpecificationBody, groups: Mapping[str, GroupBlock]) -> WantedClients:
+    constraints = {}
+    for name, group in groups.items():
+        of_tasks = [constraint for task in group.tasks or () for constraint in task.constraints or ()]
+        constraints[name] = (*(body.constraints or ()), *(group.constraints or ()), *of_tasks)
+    return WantedClients(tuple(body.datacenters or ["*"]), body.node_pool, constraints)
 
 
 def _is_judged_by_tasks(group: GroupBlock) -> bool:

@@ -82,6 +82,7 @@ class TaskBlock(Struct, gc=False, rename="pascal"):
     lifecycle: _LifecycleBlock | None = None
     vault: _VaultBlock | None = None
     shutdown_delay: Nanoseconds = 0
+    constraints: list[Constraint] | None = None
     services: list[ServiceBlock] | None = None
 
     @property
@@ -113,6 +114,7 @@ class GroupBlock(Struct, gc=False, rename="pascal"):
 
     name: Name = ""
     count: Count = 1
+    constraints: list[Constraint] | None = None
     tasks: list[TaskBlock] | None = None
     services: list[ServiceBlock] | None = None
     update: StrategyBlock | None = None

@@ -72,8 +72,8 @@ def test_system_job_is_missing_only_where_its_newest_allocation_has_failed(serve
 
 def test_system_job_is_not_missing_on_a_node_that_was_drained_or_removed(server):
     put_system(server, allocation("failed"))
-    assert server.read_job("logs", eligible_nodes=frozenset({"id-c1"})).missing_nodes == ("c1",)
-    assert server.read_job("logs", eligible_nodes=frozenset()).missing_nodes == ()
+    assert server.read_job("logs", eligible_nodes={"id-c1": 1}).missing_nodes == ("c1",)
+    assert server.read_job("logs", eligible_nodes={}).missing_nodes == ()
 
 
 def test_failures_in_the_summary_prove_no_missing_node(server):
