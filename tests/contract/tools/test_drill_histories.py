@@ -6,11 +6,13 @@ from tools.drill_nomad.histories.actions import ACTIONS
 from tools.drill_nomad.histories.assertions import (
     DEMANDS,
     Answer,
+    Garbage,
     Look,
     Record,
     exporters_agree,
     healthy_job_has_no_problem,
     outage_is_not_ok,
+    submitted_version_is_ok,
 )
 from tools.drill_nomad.histories.faults import FAULTS
 from tools.drill_nomad.histories.generate import generate
@@ -63,14 +65,48 @@ def test_job_is_not_healthy_with_an_old_release_or_a_missing_allocation() -> Non
     assert healthy_job_has_no_problem(seen(NO, 400, truth(0, DB))) is None
 
 
-def test_rollback_excuses_no_other_problem() -> None:
-    def excuse_for(*problems: str):
-        return DEMANDS.find_excuse(
-            healthy_job_has_no_problem, seen(YES._replace(problems=problems), 400, truth(0, WEB, DB))
-        )
+def test_rolled_back_is_wrong_soon_after_the_submitted_version_serves_in_full() -> None:
+    rolled_back = Answer(True, Report("rolled_back", "ok"))
+
+    def judge(answer: Answer, at: float = 75, **order):
+        return submitted_version_is_ok(seen(answer, at, truth(0, WEB, DB, order=ORDER._replace(**order))))
+
+    assert judge(YES) is True
+    assert judge(NO) is False
+    assert judge(rolled_back) is False
+    assert judge(rolled_back, at=74) is None
+    assert judge(rolled_back, is_rollback=True) is None
+    assert judge(NO, unwanted=frozenset({WEB.allocation})) is None
+
+
+def test_system_job_serves_in_full_if_it_serves_on_each_client_that_suits_it() -> None:
+    order = ORDER._replace(counts={"web": 1}, clients=frozenset({"c1", "c2"}))
+
+    def is_fulfilled_on(*clients: str):
+        return truth(0, *(WEB._replace(client=client) for client in clients), order=order).fulfils(order)
+
+    assert is_fulfilled_on("c1", "c2")
+    assert is_fulfilled_on("c1", "c2", "unfit")
+    assert not is_fulfilled_on("c1", "unfit")
+
+
+def test_rollback_excuses_no_other_problem_and_no_later_version() -> None:
+    def excuse_for(*problems: str, is_rollback: bool = True):
+        healthy = truth(0, WEB, DB, order=ORDER._replace(is_rollback=is_rollback))
+        return DEMANDS.find_excuse(healthy_job_has_no_problem, seen(YES._replace(problems=problems), 400, healthy))
 
     assert excuse_for("job_rolled_back")
     assert not excuse_for("job_rolled_back", "job_down")
+    assert not excuse_for("job_rolled_back", is_rollback=False)
+
+
+def test_garbage_collection_excuses_only_a_running_exporter_that_knows_more() -> None:
+    def excuse_for(running: Answer, fresh: Answer, *collected: Garbage):
+        return DEMANDS.find_excuse(exporters_agree, Record(SERVICE, [truth(0)], [Look(50, running, fresh)], collected))
+
+    assert excuse_for(NO, YES, Garbage.ALLOCATION)
+    assert not excuse_for(YES, NO, Garbage.ALLOCATION)
+    assert not excuse_for(NO, YES)
 
 
 def test_exporters_may_differ_only_for_a_while() -> None:

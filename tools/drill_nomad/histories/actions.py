@@ -9,9 +9,9 @@ from typing import NamedTuple
 from tools.drill_nomad import steps
 from tools.drill_nomad.agents import CLIENT_MEMORY_MB
 from tools.drill_nomad.cluster import DrillError
-from tools.drill_nomad.histories.shapes import MAIN_GROUP
+from tools.drill_nomad.histories.shapes import MAIN_GROUP, TAGGED_CLIENT, UNFIT
 from tools.drill_nomad.histories.world import Harm, World
-from tools.drill_nomad.specs import Spec
+from tools.drill_nomad.specs import Spec, on
 
 
 class Subject(NamedTuple):
@@ -48,6 +48,40 @@ def _update_in_place(subject: Subject) -> None:
     job = _current(subject)
     job["Priority"] += 1
     subject.stage.cluster.put("/v1/jobs", {"Job": job})
+
+
+def _rename_group(subject: Subject) -> None:
+    """Submit the first specification with another name for its main group, which no fault then affects."""
+    main, *others = subject.spec["TaskGroups"]
+    groups = [main | {"Name": "renamed"}, *others]
+    _update(subject._replace(spec=subject.spec | {"TaskGroups": groups}))
+
+
+def _add_group(subject: Subject) -> None:
+    job = _current(subject)
+    job["TaskGroups"].append(subject.spec["TaskGroups"][0] | {"Name": "added", "Count": 1})
+    subject.stage.cluster.put("/v1/jobs", {"Job": job})
+
+
+def _remove_group(subject: Subject) -> None:
+    job = _current(subject)
+    del job["TaskGroups"][0]
+    subject.stage.cluster.put("/v1/jobs", {"Job": job})
+
+
+def _constrain(selection: slice, subject: Subject) -> None:
+    """Allow only a ``selection`` of the job's clients."""
+    clients = subject.stage.clients[selection] or [UNFIT]
+    job = _current(subject)
+    job["Constraints"][:1] = on(*clients)
+    subject.stage.cluster.put("/v1/jobs", {"Job": job})
+
+
+def _tag_client(subject: Subject, *, is_fit: bool) -> None:
+    stage = subject.stage
+    node = stage.cluster.get(stage.node_path("", TAGGED_CLIENT))
+    stage.cluster.put(f"/v1/client/metadata?node_id={node['ID']}", {"Meta": {stage.name: "fit" if is_fit else UNFIT}})
+    subject.world.unfit_clients = frozenset() if is_fit else frozenset({TAGGED_CLIENT})
 
 
 def _stop(subject: Subject) -> None:
@@ -109,9 +143,14 @@ def _put(subject: Subject, rest: str, **fields: object) -> None:
 
 
 def _running_allocations(subject: Subject) -> list[str]:
+    """Return the IDs of the running allocations of the main group, beginning with those on the job's last client."""
+
+    def rank(allocation: Spec) -> tuple[bool, str, int]:
+        return allocation["NodeName"] != subject.stage.clients[-1], allocation["Name"], allocation["CreateIndex"]
+
     running = [
         each["ID"]
-        for each in sorted(subject.stage.allocations(), key=lambda each: (each["Name"], each["CreateIndex"]))
+        for each in sorted(subject.stage.allocations(), key=rank)
         if (each["TaskGroup"], each["DesiredStatus"], each["ClientStatus"]) == (MAIN_GROUP, "run", "running")
     ]
     if not running:
@@ -124,6 +163,14 @@ ACTIONS: dict[str, Callable[..., None]] = {
     "update": _update,
     "update-in-place": _update_in_place,
     "update-too-large": _update_too_large,
+    "rename-group": _rename_group,
+    "add-group": _add_group,
+    "remove-group": _remove_group,
+    "allow-no-client": partial(_constrain, slice(0)),
+    "allow-one-client": partial(_constrain, slice(1)),
+    "allow-all-clients": partial(_constrain, slice(None)),
+    "make-client-unfit": partial(_tag_client, is_fit=False),
+    "make-client-fit": partial(_tag_client, is_fit=True),
     "promote": partial(_steer_deployment, "promote", All=True),
     "pause": partial(_steer_deployment, "pause", Pause=True),
     "fail": partial(_steer_deployment, "fail"),

@@ -1,8 +1,9 @@
-"""The three assertions about every history, and their exceptions. Nothing here reads a clock."""
+"""The assertions about every history, and their exceptions. Nothing here reads a clock."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
+from enum import Enum
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -16,6 +17,9 @@ READ_SECONDS = 15
 
 OUTAGE_SECONDS = 60
 
+SETTLED_SECONDS = 60 + READ_SECONDS
+"""The time in which a job that serves in full must become ok: for its checks to pass, and for their results."""
+
 HEALTHY_SECONDS = 300 + 2 * READ_SECONDS
 """Five minutes, and the time that the exporter needs to notice their end."""
 
@@ -24,6 +28,13 @@ AGREEMENT_SECONDS = 50
 
 LONGEST_START_SECONDS = 300
 """The longest ``healthy_deadline`` of any shape."""
+
+
+class Garbage(Enum):
+    """The records that Nomad's garbage collection removes, and that an exporter can remember."""
+
+    DEPLOYMENT = "a failed deployment"
+    ALLOCATION = "an allocation"
 
 
 class Answer(NamedTuple):
@@ -61,8 +72,8 @@ class Record(NamedTuple):
     shape: Shape
     truths: Sequence[Truth]
     looks: Sequence[Look]
-    is_deployment_collected: bool = False
-    """Whether Nomad's garbage collection has removed a failed deployment of the job."""
+    collected: Container[Garbage] = ()
+    """What Nomad has removed of the job."""
     processes: Sequence[Process] = ()
 
     def started_within(self, seconds: float) -> list[Process]:
@@ -73,11 +84,19 @@ class Record(NamedTuple):
 def outage_is_not_ok(record: Record) -> bool | None:
     """Demand that a job is not ok if a group that should serve has served nobody for a minute."""
     look = record.looks[-1]
-    if seconds_of_outage(record.truths, look.at) < OUTAGE_SECONDS:
+    if not record.shape.is_lasting or seconds_of_outage(record.truths, look.at) < OUTAGE_SECONDS:
         return None
     if look.fresh and look.fresh.is_yes:
         return False
     return not look.running.is_yes and look.running.report.condition != "ok"
+
+
+def submitted_version_is_ok(record: Record) -> bool | None:
+    """Demand that a job is ok, and not rolled back, soon after the version that was submitted last serves in full."""
+    look = record.looks[-1]
+    if record.truths[-1].order.is_rollback or seconds_in_full(record.truths, look.at) < SETTLED_SECONDS:
+        return None
+    return look.running.is_yes and look.running.report.state != "rolled_back"
 
 
 def healthy_job_has_no_problem(record: Record) -> bool | None:
@@ -118,12 +137,18 @@ def _has_only_problems_with(words: str, record: Record) -> bool:
 
 
 def _is_rollback(record: Record) -> bool:
-    return record.truths[-1].order.version > 1 and _has_only_problems_with("job_rolled_back", record)
+    return record.truths[-1].order.is_rollback and _has_only_problems_with("job_rolled_back", record)
 
 
 def _is_recurring(record: Record) -> bool:
     has_lost_server = any(before.servers - after.servers for before, after in pairwise(record.truths))
     return has_lost_server and _has_only_problems_with("again and again", record)
+
+
+def _is_recovering_from_loop(record: Record) -> bool:
+    report = record.looks[-1].running.report
+    has_started = any(each.role == report.task for each in record.started_within(HEALTHY_SECONDS))
+    return has_started and report.state == "crash_looping"
 
 
 def _has_looping_hook(record: Record) -> bool:
@@ -135,7 +160,13 @@ def _has_looping_hook(record: Record) -> bool:
 def _remembers_deployment(record: Record) -> bool:
     look = record.looks[-1]
     states = {answer.report.state for answer in (look.running, look.fresh) if answer}
-    return record.is_deployment_collected and bool(states & {"deployment_failed", "rolled_back"})
+    return Garbage.DEPLOYMENT in record.collected and bool(states & {"deployment_failed", "rolled_back"})
+
+
+def _remembers_allocation(record: Record) -> bool:
+    look = record.looks[-1]
+    knows_more = not look.running.is_yes or record.shape.kind == "periodic"
+    return Garbage.ALLOCATION in record.collected and knows_more
 
 
 def _remembers_failing_check(record: Record) -> bool:
@@ -168,14 +199,17 @@ _BUSY = "The machine is too busy, and an exporter says that its reads are late o
 EXCUSES = (
     Excuse(outage_is_not_ok, _is_new_and_unchecked, "Without a check, a new task looks well until it fails twice."),
     Excuse(outage_is_not_ok, _is_in_shutdown_delay, "Nomad calls a crashed sidecar running during a shutdown_delay."),
+    Excuse(submitted_version_is_ok, _is_recovering_from_loop, "A crash loop ends after up to five healthy minutes."),
+    Excuse(submitted_version_is_ok, _is_behind, _BUSY),
     Excuse(healthy_job_has_no_problem, _is_rollback, "After a rollback, the submitted version does not run."),
     Excuse(healthy_job_has_no_problem, _is_recurring, "A recurring problem stays for up to ten minutes."),
     Excuse(healthy_job_has_no_problem, _has_looping_hook, "A poststart or poststop task still fails again and again."),
     Excuse(healthy_job_has_no_problem, _is_behind, _BUSY),
     Excuse(exporters_agree, _remembers_deployment, "One exporter remembers a failed deployment that Nomad removed."),
+    Excuse(exporters_agree, _remembers_allocation, "The running exporter remembers a fault or run that Nomad removed."),
     Excuse(exporters_agree, _remembers_failing_check, "A fresh exporter takes a failing check for a recent start."),
     Excuse(exporters_agree, _remembers_passed_check, "A fresh exporter has not seen an unhealthy allocation recover."),
     Excuse(exporters_agree, _was_either_behind, _BUSY),
 )
 
-DEMANDS = Demands((outage_is_not_ok, healthy_job_has_no_problem, exporters_agree), EXCUSES)
+DEMANDS = Demands((outage_is_not_ok, submitted_version_is_ok, healthy_job_has_no_problem, exporters_agree), EXCUSES)

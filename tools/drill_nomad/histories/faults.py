@@ -46,6 +46,6 @@ def behaviour_of(role: Role, shape: Shape, faults: Iterable[str]) -> Behaviour:
             return FAULTS[fault]
     if role not in (Role.APP, Role.SIDECAR):
         return Behaviour(role, exits_after=1)
-    if role is Role.APP and not shape.is_lasting:
+    if role is Role.APP and shape.is_short:
         return Behaviour(role, exits_after=20)
     return Behaviour(role)

@@ -8,9 +8,18 @@ from typing import NamedTuple
 
 from tools.drill_nomad.agents import Version
 from tools.drill_nomad.histories.faults import FAULTS
-from tools.drill_nomad.histories.shapes import DRAINED_CLIENT, RESCHEDULES, RESTARTS, STEADY_CLIENTS, Role, Shape
+from tools.drill_nomad.histories.shapes import (
+    DRAINED_CLIENT,
+    MOVED_CLIENT,
+    RESCHEDULES,
+    RESTARTS,
+    STEADY_CLIENTS,
+    TAGGED_CLIENT,
+    Role,
+    Shape,
+)
 
-_KINDS = {"service": 70, "system": 20, "batch": 5, "periodic": 5}
+_KINDS = {"service": 45, "system": 35, "batch": 15, "periodic": 5}
 _PAUSES = (3, 15, 30, 50, 80)
 _SYSTEM_DEPLOYMENTS_SINCE = (1, 11)
 
@@ -43,7 +52,8 @@ def generate(number: int, version: Version) -> History:
     if random.random() < 0.15:
         steps.insert(0, Step(0, f"break {_fault(random, shape)}"))
     for _ in range(random.randint(1, 3)):
-        steps.extend(Step(random.choice(_PAUSES), command) for command in _episode(random, shape))
+        episode = random.choice((_episode, _routine_episode))(random, shape)
+        steps.extend(Step(random.choice(_PAUSES), command) for command in episode)
     if random.random() < 0.6:
         steps.append(Step(random.choice((30, 80)), "repair"))
         steps.extend(random.choice(([], [], [Step(15, "update"), Step(20, "promote")], [Step(15, "reschedule")])))
@@ -55,10 +65,11 @@ def generate(number: int, version: Version) -> History:
 def _shape(random: Random) -> Shape:
     [kind] = random.choices(list(_KINDS), list(_KINDS.values()))
     home, neighbour = random.sample(STEADY_CLIENTS, 2)
-    [clients] = random.choices([(home,), (home, neighbour), (home, DRAINED_CLIENT)], [50, 35, 15])
+    choices = [(), (neighbour,), (DRAINED_CLIENT,), (MOVED_CLIENT,), (TAGGED_CLIENT,)]
+    [others] = random.choices(choices, [20, 25, 15, 20, 20])
     shape = Shape(
         kind,
-        clients,
+        (home, *others),
         has_second_group=random.random() < 0.1,
         helpers=tuple(role for role in Role if role is not Role.APP and random.random() < 0.17),
         restart=random.choice(["default", *RESTARTS]),
@@ -66,7 +77,8 @@ def _shape(random: Random) -> Shape:
     if kind != "system":
         shape = replace(shape, count=random.choice((1, 1, 1, 2, 2, 3)), reschedule=random.choice(list(RESCHEDULES)))
     if not shape.is_lasting:
-        return replace(shape, can_overlap=kind == "batch" or random.random() < 0.5)
+        is_short = kind == "periodic" or random.random() < 0.35
+        return replace(shape, is_short=is_short, can_overlap=kind == "batch" or random.random() < 0.5)
     check = random.choice(("", "group", "task"))
     max_parallel = random.choice((0, 1, 1, 1, 1, 3))
     has_canary = max_parallel > 0 and random.random() < 0.35
@@ -117,3 +129,31 @@ def _episode(random: Random, shape: Shape) -> list[str]:
     if shape.has_template:
         episodes += [["change-template"], [f"break {fault}", *["change-template"] * 4]] * 2
     return random.choice(episodes)
+
+
+def _routine_episode(random: Random, shape: Shape) -> list[str]:
+    """Return a change of the job or of a client, most often after a fault that leaves old records behind."""
+    fault = _fault(random, shape)
+    faults = [
+        [],
+        [f"update {fault}"],
+        [f"update {fault}", "fail"],
+        [f"break-one {fault}"],
+        ["stop-allocation"],
+        ["update-too-large"],
+        ["allow-no-client"],
+    ]
+    changes = [
+        ["update"],
+        ["rename-group"],
+        ["add-group", "remove-group"],
+        ["add-group", "scale 0"],
+        ["allow-one-client"],
+        ["allow-one-client", "allow-all-clients"],
+        ["scale 0", "scale 1"],
+        ["revert"],
+        ["stop", "start"],
+    ]
+    if TAGGED_CLIENT in shape.clients:
+        changes += [["make-client-unfit", then] for then in ("stop-allocation", "make-client-fit", "update")] * 3
+    return random.choice(faults) + random.choice(changes)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from math import inf
 from typing import Any
 
@@ -13,11 +13,12 @@ import requests
 
 from tools.drill_nomad.cluster import DrillError
 from tools.drill_nomad.histories.actions import ACTIONS, Subject
-from tools.drill_nomad.histories.assertions import DEMANDS, HEALTHY_SECONDS, Answer, Look, Record
+from tools.drill_nomad.histories.assertions import DEMANDS, HEALTHY_SECONDS, Answer, Garbage, Look, Record
 from tools.drill_nomad.histories.generate import History
 from tools.drill_nomad.histories.shapes import job_spec
 from tools.drill_nomad.histories.truth import Order, seconds_in_full
 from tools.drill_nomad.histories.world import World
+from tools.drill_nomad.specs import Spec
 from tools.drill_nomad.steps import Stage
 from tools.drill_nomad.tally import Assertion, Tally
 
@@ -36,9 +37,10 @@ class Play:
         self._looks: list[Look] = []
         self._notes: list[tuple[float, str]] = []
         self._last_step = inf
-        self._spec_index = 0
-        self._failed_deployments: set[str] = set()
-        self._is_deployment_collected = False
+        self._spec_index: int | None = None
+        self._specified = Order(0, 0, {})
+        self._records: dict[Garbage, set[str]] = {}
+        self._collected: set[Garbage] = set()
 
     def perform(self, desk_port: int) -> None:
         """Take the steps. Skip those that are not possible, such as the promotion of an unhealthy canary."""
@@ -60,32 +62,49 @@ class Play:
         """Add a line to the story."""
         self._notes.append((time.monotonic(), text))
 
-    def read_order(self, spec_index: int) -> None:
-        """Read the job's specification if it has changed. The steps do not tell, because Nomad can revert a job."""
-        if spec_index == self._spec_index:
-            return
-        self._spec_index = spec_index
-        job = self.stage.cluster.get(self.stage.path())
+    def read_order(self, spec_index: int | None, allocations: Sequence[Spec], absent_clients: set[str]) -> None:
+        """Record what the job should do now. ``spec_index`` is None if Nomad does not have the job."""
+        if spec_index != self._spec_index:
+            self._spec_index = spec_index
+            self._specified = self._read_specification()
+        order = self._specified
+        if order.clients:
+            order = order._replace(clients=order.clients - absent_clients - self.world.unfit_clients)
+        serving = frozenset(server.allocation for server in self.world.truths[-1].servers)
+        unwanted = {
+            each["ID"].partition("-")[0]
+            for each in allocations
+            if each["DesiredStatus"] != "run" or each["JobVersion"] < order.version
+        }
+        self.world.set_order(order._replace(unwanted=serving & unwanted))
+
+    def _read_specification(self) -> Order:
+        """Return what the newest version asks for. The steps do not tell, because Nomad can revert a job."""
+        try:
+            job, *older = self.stage.cluster.get(self.stage.path("/versions"))["Versions"]
+        except DrillError:  # Nomad has collected the job as garbage.
+            return Order(0, 0, {})
         shape = self.history.shape
         counts = {}
-        if shape.is_lasting and not job["Stop"]:
-            factor = len(shape.clients) if shape.kind == "system" else 1
-            counts = {group["Name"]: factor * group["Count"] for group in job["TaskGroups"] if group["Count"]}
-        self.world.set_order(Order(job["Version"], int(job["Meta"]["release"]), counts))
+        if not shape.is_short and not job["Stop"]:
+            counts = {group["Name"]: group["Count"] for group in job["TaskGroups"] if group["Count"]}
+        clients = frozenset(job["Constraints"][0]["RTarget"].split(",")) if shape.kind == "system" else None
+        # Only an automatic revert keeps the time of the version that it copies.
+        is_rollback = bool(older) and job["SubmitTime"] < older[0]["SubmitTime"]
+        return Order(job["Version"], int(job["Meta"]["release"]), counts, clients, is_rollback)
 
-    def track_deployments(self, failed: set[str]) -> None:
-        """Take note of the IDs of the job's failed deployments that Nomad lists now."""
-        if self._failed_deployments - failed:
-            self._is_deployment_collected = True
-            self.note("cluster  a failed deployment is collected")
-        self._failed_deployments = failed
+    def track(self, kind: Garbage, records: Sequence[Spec]) -> None:
+        """Take note of the job's records of one kind that Nomad lists now."""
+        listed = {record["ID"] for record in records}
+        if self._records.get(kind, set()) - listed:
+            self._collected.add(kind)
+            self.note(f"cluster  {kind.value} is collected")
+        self._records[kind] = listed
 
     def judge(self, look: Look) -> list[Assertion[Record]]:
         """Add a look, and return the assertions that the history violates for the first time."""
         self._looks.append(look)
-        record = Record(
-            self.history.shape, self.world.truths, self._looks, self._is_deployment_collected, self.world.processes
-        )
+        record = Record(self.history.shape, self.world.truths, self._looks, self._collected, self.world.processes)
         found = self.tally.judge(record)
         for assertion in found:
             self.note(f"VIOLATES {assertion.__name__}")
@@ -108,6 +127,7 @@ class Play:
         """Return Nomad's present answers about the job, by their path."""
         rests = ("", "/summary", "/scale", "/versions", "/deployments", "/evaluations", "/allocations")
         paths = [*map(self.stage.path, rests), f"/v1/jobs?prefix={self.history.job}/"]
+        paths += [self.stage.node_path("", client) for client in self.stage.clients]
         paths += [f"/v1/client/allocation/{each['ID']}/checks" for each in self.stage.allocations()]
         answers = {}
         for path in paths:

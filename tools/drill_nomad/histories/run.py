@@ -2,33 +2,37 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import re
 import shutil
 import threading
 import time
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
 from tools.drill_nomad.agents import Layout
-from tools.drill_nomad.cluster import Cluster, running_cluster, version_of
+from tools.drill_nomad.cluster import Cluster, DrillError, running_cluster, version_of
 from tools.drill_nomad.drill import threads
-from tools.drill_nomad.histories.assertions import DEMANDS, Look
+from tools.drill_nomad.histories.assertions import DEMANDS, Garbage, Look
 from tools.drill_nomad.histories.exporters import Exporter
 from tools.drill_nomad.histories.generate import History, generate
 from tools.drill_nomad.histories.play import Play
-from tools.drill_nomad.histories.shapes import DRAINED_CLIENT, STEADY_CLIENTS
+from tools.drill_nomad.histories.routine import Routine, move
+from tools.drill_nomad.histories.shapes import DRAINED_CLIENT, MOVED_CLIENT, STEADY_CLIENTS, TAGGED_CLIENT
 from tools.drill_nomad.histories.tasks import Desk, open_desk
-from tools.drill_nomad.specs import SECOND
+from tools.drill_nomad.specs import Spec
 from tools.drill_nomad.steps import Stage
 from tools.drill_nomad.tally import has_applied_all, summarize
 
 HISTORIES = "histories"
 
-LAYOUT = Layout((*STEADY_CLIENTS, DRAINED_CLIENT), heartbeat_grace="5m", ports_per_client=160)
+LAYOUT = Layout(
+    (*STEADY_CLIENTS, DRAINED_CLIENT, MOVED_CLIENT, TAGGED_CLIENT), heartbeat_grace="5m", ports_per_client=108
+)
 
 LOOK_SECONDS = 4.0
 """The pause between two looks. At most one history begins in each pause, which spreads the load."""
@@ -38,6 +42,8 @@ FRESH_SECONDS = 90.0
 
 SPARE_MEMORY_KIB = 2 * 1024**2
 """While the machine has less memory available, no further history begins."""
+
+_CHORES = (Routine.drain, Routine.move, Routine.collect_garbage)
 
 
 class Search(NamedTuple):
@@ -60,9 +66,11 @@ def play_histories(search: Search) -> bool:
     if search.evidence:
         search.evidence.mkdir(exist_ok=True)
     with open_desk() as desk, running_cluster(search.nomad, LAYOUT) as cluster:
+        for client in (MOVED_CLIENT, TAGGED_CLIENT):
+            move(cluster, client, {})
         run = _Run(search, cluster, desk)
         try:
-            with threads(search.at_once + 1) as (pool, stop):
+            with threads(search.at_once + len(_CHORES)) as (pool, stop):
                 run.play(deque(histories), pool, stop)
         finally:
             print(_summary(run.ended), flush=True)
@@ -98,7 +106,8 @@ class _Run:
         def stage(name: str, clients: Sequence[str]) -> Stage:
             return Stage(name, clients, self._cluster, lambda _: "", stop)  # No step waits for the exporter.
 
-        drains = pool.submit(self._drain_again_and_again, stage("drains", [DRAINED_CLIENT]))
+        routine = Routine(stage("routine", []), version_of(self._search.nomad), lambda: list(self._playing))
+        chores = [pool.submit(chore, routine) for chore in _CHORES]
         while waiting or self._playing:
             if waiting and self._has_room():
                 history = waiting.popleft()
@@ -107,10 +116,10 @@ class _Run:
                 self._playing[play] = pool.submit(play.perform, self._desk.port)
             time.sleep(LOOK_SECONDS)
             self._cluster.check_programs()
-            for future in (drains, *self._playing.values()):
+            for future in (*chores, *self._playing.values()):
                 if future.done():
                     future.result()
-            self._look()
+            self._look(set(routine.absent))
 
     def _has_room(self) -> bool:
         [available] = re.findall(r"MemAvailable: +(\d+)", Path("/proc/meminfo").read_text())
@@ -118,7 +127,7 @@ class _Run:
             return not self._playing
         return len(self._playing) < self._search.at_once
 
-    def _look(self) -> None:
+    def _look(self, absent_clients: set[str]) -> None:
         plays = {play.history.job: play for play in self._playing}
         fresh = {}
         if time.monotonic() - self._fresh.started > FRESH_SECONDS:
@@ -128,17 +137,26 @@ class _Run:
         now = time.monotonic()
         running = self._running.ask(plays)
         # The truth is read last, so that it has every change which an exporter can have seen.
-        for job in self._cluster.get("/v1/jobs"):
-            if job["ID"] in plays:
-                plays[job["ID"]].read_order(job["JobModifyIndex"])
-        failed = self._cluster.get('/v1/deployments?filter=Status=="failed"')
+        spec_indexes = {job["ID"]: job["JobModifyIndex"] for job in self._cluster.get("/v1/jobs")}
+        allocations = self._list_by_job("/v1/allocations?task_states=false")
+        failed_deployments = self._list_by_job('/v1/deployments?filter=Status=="failed"')
         for job, play in plays.items():
-            play.track_deployments({each["ID"] for each in failed if each["JobID"] == job})
+            play.read_order(spec_indexes.get(job), allocations[job], absent_clients)
+            play.track(Garbage.ALLOCATION, allocations[job])
+            play.track(Garbage.DEPLOYMENT, failed_deployments[job])
             for assertion in play.judge(Look(now, running[job], fresh.get(job))):
                 print(play.story(), flush=True)
                 self._save(f"{job}-{assertion.__name__}.json", json.dumps(play.evidence(), indent=1))
             if play.is_over(now):
                 self._end(play)
+
+    def _list_by_job(self, path: str) -> defaultdict[str, list[Spec]]:
+        """Return the records of one of Nomad's lists by their job. The records of a run belong to its periodic job."""
+        records = defaultdict(list)
+        for record in self._cluster.get(path):
+            job, _, _ = record["JobID"].partition("/")
+            records[job].append(record)
+        return records
 
     def _end(self, play: Play) -> None:
         self._save(f"{play.history.job}.txt", play.story())
@@ -146,7 +164,8 @@ class _Run:
             print(play.story(), flush=True)
         runs = self._cluster.get(f"/v1/jobs?prefix={play.history.job}/")
         for job in (play.history.job, *(run["ID"] for run in runs)):
-            self._cluster.delete(f"/v1/job/{job}?purge=true&no_shutdown_delay=true")
+            with contextlib.suppress(DrillError):  # Nomad may have collected the job as garbage.
+                self._cluster.delete(f"/v1/job/{job}?purge=true&no_shutdown_delay=true")
         del self._desk.worlds[play.history.job]
         del self._playing[play]
         self.ended.append(play)
@@ -154,17 +173,3 @@ class _Run:
     def _save(self, name: str, text: str) -> None:
         if self._search.evidence:
             (self._search.evidence / name).write_text(text)
-
-    def _drain_again_and_again(self, stage: Stage) -> None:
-        changes = (
-            (120, "begins", {"DrainSpec": {"Deadline": 30 * SECOND}}),
-            (60, "ends", {"DrainSpec": None, "MarkEligible": True}),
-        )
-        while True:
-            for pause, verb, body in changes:
-                stage.pause(pause)
-                self._cluster.put(stage.node_path("/drain"), body)
-                for play in list(self._playing):
-                    if DRAINED_CLIENT in play.history.shape.clients:
-                        play.note(f"cluster  the drain {verb}")
-            stage.pause(240)  # The jobs get their five healthy minutes between two drains.

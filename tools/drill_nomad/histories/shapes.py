@@ -10,6 +10,12 @@ from tools.drill_nomad.specs import SECOND, Spec
 
 STEADY_CLIENTS = ("c1", "c2", "c3")
 DRAINED_CLIENT = "drained"
+MOVED_CLIENT = "moved"
+TAGGED_CLIENT = "tagged"
+"""The client whose meta a history can change, so that it does not suit the job of that history."""
+
+UNFIT = "unfit"
+"""A datacenter, node pool, class or value of meta that no job accepts."""
 
 MAIN_GROUP = "main"
 """The task group that faults and scaling affect."""
@@ -44,7 +50,7 @@ RESCHEDULES: dict[str, Spec] = {"default": {}, "never": specs.NO_RESCHEDULE, "co
 # The other end of this connection is in tasks.py. Without braces, Nomad leaves the variables to the shell.
 _SCRIPT = """exec 3<>/dev/tcp/127.0.0.1/$NOMAD_META_desk
 echo $NOMAD_META_incident,$NOMAD_GROUP_NAME,$NOMAD_TASK_NAME,$NOMAD_SHORT_ALLOC_ID,$NOMAD_META_release,\
-$NOMAD_PORT_http >&3
+$CLIENT,$NOMAD_PORT_http >&3
 read -r code <&3
 exit $code"""
 
@@ -73,6 +79,8 @@ class Shape:
     has_auto_promote: bool = False
     has_auto_revert: bool = False
     can_overlap: bool = True
+    is_short: bool = False
+    """Whether the main task ends by itself. Other batch jobs work for longer than the history lasts."""
 
     @property
     def is_lasting(self) -> bool:
@@ -88,6 +96,15 @@ class Shape:
         return " ".join(words)
 
 
+def datacenter_of(client: str) -> str:
+    """Return the usual datacenter of a client.
+
+    After each change of a client, Nomad evaluates all system jobs in its datacenter, which repairs many of their
+    faults. So each client that changes often has a datacenter of its own.
+    """
+    return client if client in (MOVED_CLIENT, TAGGED_CLIENT) else "dc1"
+
+
 def job_spec(shape: Shape, name: str, desk_port: int) -> Spec:
     """Return the release 0 of a job, whose tasks report at ``desk_port``."""
     groups = [_group(shape, name, MAIN_GROUP, shape.count)]
@@ -95,8 +112,12 @@ def job_spec(shape: Shape, name: str, desk_port: int) -> Spec:
         groups.append(_group(shape, name, "second", 1))
     kind = shape.kind if shape.is_lasting else "batch"
     spec = specs.job(kind, *groups, Meta={"desk": str(desk_port), "release": "0"})
-    if shape.kind != "system" and DRAINED_CLIENT in shape.clients:
-        spec["Affinities"] = [each | {"Weight": 100} for each in specs.on(DRAINED_CLIENT)]
+    spec["Datacenters"] = sorted(set(map(datacenter_of, shape.clients)))
+    spec["Constraints"] = specs.on(*shape.clients)
+    for target in ("${node.class}", "${meta." + name + "}"):
+        spec["Constraints"].append({"LTarget": target, "Operand": "!=", "RTarget": UNFIT})
+    if shape.kind != "system" and shape.clients[-1] not in STEADY_CLIENTS:
+        spec["Affinities"] = [each | {"Weight": 100} for each in specs.on(shape.clients[-1])]
     if shape.kind == "periodic":
         return specs.periodic(spec, "* * * * *", ProhibitOverlap=not shape.can_overlap)
     return spec
@@ -127,6 +148,7 @@ def _group(shape: Shape, job: str, name: str, count: int) -> Spec:
 def _task(role: Role) -> Spec:
     config = {"command": "/bin/bash", "args": ["-c", _SCRIPT]}
     task = specs.task(name=role, memory_mb=20, Config=config, Lifecycle=_LIFECYCLES[role])
+    task["Env"] = {"CLIENT": "${node.unique.name}"}
     task["LogConfig"]["Disabled"] = True  # Nomad would start another process for the logs of each task.
     return task
 

@@ -53,11 +53,11 @@ class _Task(StreamRequestHandler):
         line = self.rfile.readline().decode().strip()
         if not line:
             return  # Nomad has killed the task in its first moment.
-        job, group, role, allocation, release, port = line.split(",")
+        job, group, role, allocation, release, client, port = line.split(",")
         world = self.server.worlds.get(job)
         if world is None:
             return
-        process = world.start(Role(role), Server(group, int(release), allocation))
+        process = world.start(Role(role), Server(group, int(release), allocation, client))
         with contextlib.ExitStack() as stack, contextlib.suppress(ConnectionError):
             stack.callback(world.set_working, process, is_working=False)
             selector = stack.enter_context(selectors.PollSelector())

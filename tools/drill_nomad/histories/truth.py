@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from itertools import takewhile
+from itertools import product, takewhile
 from typing import NamedTuple
 
 from tools.drill_nomad.histories.shapes import Role
@@ -17,6 +18,12 @@ class Order(NamedTuple):
     """The number of the job's software. A revert creates a new version with an old release."""
     counts: Mapping[str, int]
     """The number of allocations for each task group that should serve."""
+    clients: frozenset[str] | None = None
+    """For a system job, the clients on each of which these groups should serve."""
+    is_rollback: bool = False
+    """Whether Nomad has made this version, because the version that was submitted last has failed."""
+    unwanted: frozenset[str] = frozenset()
+    """The allocations that still serve, although they have an older version or were told to stop."""
 
 
 class Server(NamedTuple):
@@ -25,6 +32,7 @@ class Server(NamedTuple):
     group: str
     release: int
     allocation: str
+    client: str = ""
 
 
 class Process(NamedTuple):
@@ -50,16 +58,26 @@ class Truth(NamedTuple):
 
     def fulfils(self, order: Order) -> bool:
         """Return whether this is the order, and exactly the allocations serve that it asks for."""
-        wanted = [(group, order.release) for group, count in order.counts.items() for _ in range(count)]
-        serving = [(server.group, server.release) for server in self.servers]
-        return self.order == order and bool(wanted) and sorted(serving) == sorted(wanted)
+        if self.order != order or order.unwanted or any(server.release != order.release for server in self.servers):
+            return False
+        if order.clients is None:
+            return bool(order.counts) and Counter(server.group for server in self.servers) == order.counts
+        # Nomad lets an allocation run on when its client stops meeting a constraint.
+        serving = {(server.group, server.client) for server in self.servers if server.client in order.clients}
+        return bool(serving) and serving == set(product(order.counts, order.clients))
 
     def __str__(self) -> str:
         servers = ", ".join(
-            f"{each.allocation} ({each.group}, release {each.release})" for each in sorted(self.servers)
+            f"{each.allocation} ({each.group} on {each.client}, release {each.release})"
+            for each in sorted(self.servers)
         )
-        version, release, counts = self.order
-        return f"version {version} wants {counts} of release {release}; serving: {servers or 'nobody'}"
+        order = self.order
+        wanted = f"{order.counts} of release {order.release}"
+        if order.clients is not None:
+            wanted += f" on {sorted(order.clients)}"
+        if order.unwanted:
+            wanted += f" without {sorted(order.unwanted)}"
+        return f"version {order.version} wants {wanted}; serving: {servers or 'nobody'}"
 
 
 def seconds_of_outage(truths: Sequence[Truth], now: float) -> float:

@@ -29,6 +29,8 @@ class World:
 
     def __init__(self, shape: Shape) -> None:
         self.harms: tuple[Harm, ...] = ()
+        self.unfit_clients: frozenset[str] = frozenset()
+        """The clients whose meta excludes the job."""
         self.truths: tuple[Truth, ...] = (Truth(time.monotonic(), Order(0, 0, {}), frozenset()),)
         self.processes: tuple[Process, ...] = ()
         self._shape = shape
