@@ -46,7 +46,8 @@ def remedy_lines(reports: Sequence[Report]) -> list[str]:
         title = "Remedy"
         if len(reports) > 1:
             title += f" for {format_list([report.name for report in group])}"
-        lines.append(to_plain_text(f"  {title}: {group[0].remedy}"))
+        remedy = group[0].remedy if len(group) == 1 else group[0].remedy.for_several()
+        lines.append(to_plain_text(f"  {title}: {remedy}"))
     return lines
 
 

@@ -181,7 +181,7 @@ def arrange(
                 alerting=key.alerting,
                 runbook=key.runbook,
                 reason=key.reason,
-                advice="" if has_advice_of_cause else key.advice,
+                advice="" if has_advice_of_cause else _advice(members[key]),
                 depth=depth,
                 rows=tuple(_row(problem, now, has_several_regions=has_several_regions) for problem in shown),
                 omitted=len(members[key]) - len(shown),
@@ -202,6 +202,14 @@ def _key(problem: Problem, paging: Container[ProblemKey]) -> _Key:
         advice=problem.remedy.advice if problem.remedy else "",
         cause=_key(problem.cause, paging) if problem.cause else None,
     )
+
+
+def _advice(problems: Sequence[Problem]) -> str:
+    """Return the advice that the problems of a group share."""
+    remedy = problems[0].remedy
+    if remedy is None:
+        return ""
+    return remedy.own_advice if len(problems) == 1 else remedy.advice
 
 
 def _alerting(problem: Problem, paging: Container[ProblemKey]) -> str:
@@ -248,6 +256,6 @@ def _row(problem: Problem, now: Instant, *, has_several_regions: bool) -> Proble
     if problem.since:
         duration = duration_text(now.wall - problem.since.time, is_exact=problem.since.is_exact)
     command = problem.remedy.command if problem.remedy else ""
-    if problem.cause and problem.cause.remedy == problem.remedy:
+    if problem.cause and problem.remedy and problem.cause.remedy == problem.remedy.for_several():
         command = ""
     return ProblemRow(problem=problem, name=name, duration=duration, command=command)

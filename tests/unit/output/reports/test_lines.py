@@ -26,3 +26,16 @@ def test_each_action_keeps_its_command() -> None:
         "  Remedy for a: Fix it. To do that: nomad x a",
         "  Remedy for b: Fix it. To do that: nomad x b",
     ]
+
+
+def test_advice_names_a_job_only_if_no_other_job_shares_the_line() -> None:
+    a, b = (failing(name)._replace(remedy=Remedy("Retry (nomad x JOB).", job_arguments=name)) for name in "ab")
+
+    assert remedy_lines([a]) == ["  Remedy: Retry (nomad x a)."]
+    assert remedy_lines([a, b]) == ["  Remedy for a, b: Retry (nomad x JOB)."]
+
+
+def test_advice_in_a_label_names_its_job() -> None:
+    remedy = Remedy("Retry (nomad x JOB).", "nomad y 1", stable_command="nomad y a", job_arguments="a")
+
+    assert str(remedy.for_label()).startswith("Retry (nomad x a).")

@@ -51,13 +51,13 @@ def test_job_that_is_down_has_finding_age_cause_and_remedy() -> None:
         "  critical: Job shop/payments is down (alerts as warning)",
         f"    shop/payments (for 4m): 0 of 2 running; {GIVEN_UP}.",
         "      nomad job status -region=global -namespace=shop payments",
-        f"    Remedy: {remedy.advice}",
+        f"    Remedy: {remedy.own_advice}",
         "    Runbook: /runbooks?alert=NomadJobDown",
         "",
         "Jobs of default/global: 1 job in the namespace shop: 1 down",
     ]
     row = f"shop/payments for 4m · 0 of 2 running; {GIVEN_UP}. {remedy.command}"
-    assert f"✖ Job shop/payments is down alerts as warning {row} What to do: {remedy.advice}" in html_text(region)
+    assert f"✖ Job shop/payments is down alerts as warning {row} What to do: {remedy.own_advice}" in html_text(region)
     assert f"<code>{remedy.command}</code>" in page_of(region, accept="text/html")
 
 

@@ -47,6 +47,15 @@ def test_problems_share_their_advice_and_keep_their_commands():
     assert [row.command for row in group.rows] == [problem.remedy.command for problem in problems]
 
 
+def test_advice_names_a_job_only_if_its_group_has_no_other():
+    problems = problems_of(nodes={REGION: judged(down("a"), down("b"))})
+    problems = [replace(each, remedy=Remedy("Retry JOB.", job_arguments=each.name)) for each in problems]
+
+    [alone] = arrange(problems[:1], NOW, has_several_regions=False).groups
+    [shared] = arrange(problems, NOW, has_several_regions=False).groups
+    assert (alone.advice, shared.advice) == ("Retry a.", "Retry JOB.")
+
+
 def test_page_promises_no_alert_for_a_problem_that_raises_none():
     [dead] = problems_of(with_dead("c1"))
     problems = [
