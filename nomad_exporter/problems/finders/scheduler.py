@@ -62,7 +62,7 @@ _BY_PAUSE: Mapping[bool | None, _Reason] = {
 _ERRORS = _Reason(
     "evaluations have failed",
     "The scheduler has failed to process the evaluations.",
-    "Search the logs of the servers for errors of the worker. After the repair, run nomad job eval for each job.",
+    "Search the servers' logs for errors of the worker. After the repair, run nomad job eval for each job or run.",
     "eval list",
     {"namespace": "*", "status": "failed"},
 )

@@ -91,8 +91,8 @@ ERRORS: Mapping[TaskError, ErrorRow] = {
     ),
     TaskError.CSI_PLUGIN_UNHEALTHY: ErrorRow(
         "the CSI plugin {detail} was unhealthy",
-        "Read the plugin's logs, and repair or restart the plugin. When it is healthy, retry each job (nomad job "
-        "eval JOB).",
+        "Read the plugin's logs, and repair or restart the plugin. Once healthy, retry each job or run (nomad job "
+        "eval ID).",
     ),
     TaskError.CSI_PLUGIN_MISSING: ErrorRow(
         "the CSI plugin {detail} did not run on a suitable client",

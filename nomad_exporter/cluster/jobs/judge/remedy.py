@@ -8,16 +8,35 @@ from typing import NamedTuple
 
 from nomad_exporter.cluster.jobs.judge.causes import CAUSES, WhereToLook, advice_about
 from nomad_exporter.cluster.jobs.judge.errors import retry_advice
-from nomad_exporter.cluster.jobs.judge.states import JOB_STATES, JobState
-from nomad_exporter.cluster.jobs.read.model import JobKey
-from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, EVICTIONS, TaskError, Trouble
-from nomad_exporter.output.reports.remedy import Remedy, nomad_command
+from nomad_exporter.cluster.jobs.judge.states import JOB_STATES, RETRY_SEQUEL, JobState, Retry
+from nomad_exporter.cluster.jobs.read.model import DeploymentStatus, Job, JobKey, JobKind
+from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, EVICTIONS, Phase, TaskError, Trouble
+from nomad_exporter.output.reports.remedy import ANY_JOB, Remedy, nomad_arguments, nomad_command
 
 _ACTIONS: Mapping[JobState, str] = {
     JobState.AWAITING_PROMOTION: "job promote",
     JobState.OVERDUE: "job periodic force",
 }
 """The command that carries out the advice of a state. For any other state, the command shows more about the cause."""
+
+_RETRIES: Mapping[JobKind, Retry] = {
+    JobKind.SERVICE: Retry.RESCHEDULE,
+    JobKind.SYSTEM: Retry.EVALUATE,
+    JobKind.BATCH: Retry.RESUBMIT,
+    JobKind.PERIODIC: Retry.LAUNCH,
+    JobKind.PARAMETERIZED: Retry.DISPATCH,
+}
+
+_GENTLER_RETRIES: Mapping[tuple[str, JobState], Retry] = {
+    ("batch", JobState.FAILED): Retry.RESCHEDULE,
+    ("batch", JobState.CRASH_LOOPING): Retry.RESCHEDULE,
+    ("sysbatch", JobState.UNPLACEABLE): Retry.EVALUATE,
+}
+"""The types and states in which a job that runs once needs no new version, so that no successful work is repeated."""
+
+_REPEATING_WORK = (Retry.RESUBMIT, Retry.LAUNCH, Retry.DISPATCH)
+
+_SHORT_OF_ALLOCATIONS = (JobState.NOT_RUNNING, JobState.PARTLY_RUNNING)
 
 _COLLECTED = "Nomad has removed the allocation, so launch another run to get new events and logs."
 
@@ -42,7 +61,8 @@ class JobRemedy(NamedTuple):
 
     def in_region(self, region: str) -> Remedy:
         """Return the remedy with its commands, for the job in this ``region``."""
-        command = partial(nomad_command, region=region, options={"namespace": self.key.namespace})
+        options = {"namespace": self.key.namespace}
+        command = partial(nomad_command, region=region, options=options)
         advice = self.advice
         if "{" in advice:  # Most advice has no placeholder, and thousands of jobs can break at once.
             advice = advice.format(
@@ -51,7 +71,8 @@ class JobRemedy(NamedTuple):
             )
         if self.state in _ACTIONS:
             return Remedy(advice, command(_ACTIONS[self.state], self.key.id), is_action=True)
-        return Remedy(advice, self._first_look(region))
+        job_arguments = nomad_arguments(self.key.id, region=region, options=options) if ANY_JOB in self.advice else ""
+        return Remedy(advice, self._first_look(region), job_arguments=job_arguments)
 
     def _first_look(self, region: str) -> str:
         trouble = self.trouble.to_repair if self.trouble else None
@@ -75,12 +96,26 @@ class JobRemedy(NamedTuple):
                 return nomad_command("alloc status", allocation, region=region, options=options)
 
 
-def advice_for(state: JobState, trouble: Trouble | None) -> str:
+def retry_for(job: Job, state: JobState) -> Retry:
+    """Return what makes Nomad try a job in this ``state`` again, although its file needs no repair."""
+    if job.kind is JobKind.SERVICE and job.deployment and job.deployment.status is DeploymentStatus.FAILED:
+        return Retry.REDEPLOY  # Nomad reschedules no allocation of a failed deployment, even if it is forced to.
+    if job.kind is JobKind.BATCH and (job.type, state) in _GENTLER_RETRIES:
+        return _GENTLER_RETRIES[job.type, state]
+    return _RETRIES[job.kind]
+
+
+def advice_for(state: JobState, trouble: Trouble | None, retry: Retry = Retry.RESCHEDULE) -> str:
     """Return the advice about a cause and the step after its repair, or else the general advice of the state."""
     about_cause = _about_cause(trouble) if trouble else ""
     if trouble is None or not about_cause:
-        return JOB_STATES[state].advice
-    return f"{about_cause} {_sequel(state, trouble.error)}".rstrip()
+        return with_retry(JOB_STATES[state].advice, retry)
+    return with_retry(f"{about_cause} {_sequel(state, trouble, retry)}".rstrip(), retry)
+
+
+def with_retry(advice: str, retry: Retry) -> str:
+    """Return the advice with ``{retry}`` filled in."""
+    return advice.replace("{retry}", retry)
 
 
 def _about_cause(trouble: Trouble) -> str:
@@ -93,10 +128,21 @@ def _about_cause(trouble: Trouble) -> str:
     return advice
 
 
-def _sequel(state: JobState, error: TaskError | None) -> str:
+def _sequel(state: JobState, trouble: Trouble, retry: Retry) -> str:
     """Return the one step that follows the repair of the cause, or an empty text if none is needed."""
-    retry = retry_advice(error)
+    after_outage = _after_outage(trouble.error, retry)
     # A new version that meets a dead registry or a full disk is not to blame.
-    if state is JobState.CRASH_LOOPING and (retry or error in CLIENT_ERRORS):
-        return retry
-    return JOB_STATES[state].sequel or retry
+    if state is JobState.CRASH_LOOPING and (retry_advice(trouble.error) or trouble.error in CLIENT_ERRORS):
+        return after_outage
+    has_failed = trouble.last_failure > 0 and trouble.phase in (Phase.AWAITING_REPLACEMENT, Phase.GONE)
+    if state in _SHORT_OF_ALLOCATIONS and has_failed:
+        return after_outage or RETRY_SEQUEL
+    return JOB_STATES[state].sequel or after_outage
+
+
+def _after_outage(error: TaskError | None, retry: Retry) -> str:
+    """Return the step that follows the repair of a registry or of Vault, for a job that has not ended."""
+    advice = retry_advice(error)
+    if not advice or retry in _REPEATING_WORK:  # The active run would do the work, too.
+        return ""
+    return RETRY_SEQUEL if retry is Retry.REDEPLOY else advice

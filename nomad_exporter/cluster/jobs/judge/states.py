@@ -79,9 +79,26 @@ class JobState(StrEnum):
     UNREAD = "unread"
 
 
+class Retry(StrEnum):
+    """What makes Nomad try again after a repair outside the job. The value ends a sentence of the advice.
+
+    ``nomad job run`` with an unchanged file only has the job evaluated. Stopping the job first does not help a service
+    or a sysbatch job, and purging it would delete its history.
+    """
+
+    EVALUATE = "have the job evaluated (nomad job eval JOB)."
+    RESCHEDULE = "retry the job (nomad job eval -force-reschedule JOB). If nothing starts, see the runbook."
+    """Replaces only the failed allocations. It does nothing if rescheduling is off, which is not read."""
+    REDEPLOY = "resubmit with a changed meta value, which replaces all allocations."
+    RESUBMIT = "resubmit with a changed meta value, which also repeats successful work."
+    LAUNCH = "launch a whole new run (nomad job periodic force JOB)."
+    DISPATCH = "repeat the whole run with the same inputs (nomad job dispatch)."
+    """The command is incomplete on purpose. A run without the meta and the payload could do other work."""
+
+
 @dataclass(frozen=True, slots=True)
 class StateRow:
-    """What a state means, and what to do about it, in plain sentences."""
+    """What a state means, and what to do about it, in plain sentences. ``{retry}`` stands for a ``Retry``."""
 
     conditions: tuple[Condition, ...]
     """The conditions that a job in this state can have."""
@@ -92,7 +109,14 @@ class StateRow:
     """What follows the advice about a known cause, which then takes the place of ``advice``."""
 
 
-SYSTEM_JOB_SEQUEL = "After the repair, run the job again. Nomad does not reschedule system jobs."
+RETRY_SEQUEL = "After the repair, {retry}"
+
+SYSTEM_JOB_SEQUEL = f"After the repair, {Retry.EVALUATE} Nomad does not reschedule system jobs."
+
+_ENDED_ADVICE = (
+    "Find out why the allocations ended. Nomad may be waiting before it replaces them, or may have given up. "
+    f"{RETRY_SEQUEL}"
+)
 
 _OK = (Condition.OK,)
 _DOWN = (Condition.DOWN,)
@@ -145,8 +169,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     JobState.GIVEN_UP: StateRow(
         _DOWN,
         "A service runs nowhere, and Nomad does not replace its allocations any more.",
-        "The job does not recover by itself. Find out why its allocations ended, fix the cause, and run the job again.",
-        "After the repair, run the job again. It does not recover by itself.",
+        "The job does not recover by itself. Find out why its allocations ended, fix the cause, and {retry}",
+        "After the repair, you must {retry}",
     ),
     JobState.UNPLACEABLE: StateRow(
         _BY_COUNTS,
@@ -178,7 +202,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         _DOWN,
         "A task group has no running and no starting allocation. That includes a task group of a system job that "
         "matches no client.",
-        "Find out why the allocations ended. Nomad may be waiting before it replaces them, or may have given up.",
+        _ENDED_ADVICE,
     ),
     JobState.STARTING: StateRow(
         (Condition.STARTING,),
@@ -189,7 +213,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     JobState.PARTLY_RUNNING: StateRow(
         _DEGRADED,
         "A service runs fewer allocations than it should, and not all missing allocations are starting.",
-        "Find out why the allocations ended. Nomad may be waiting before it replaces them, or may have given up.",
+        _ENDED_ADVICE,
     ),
     JobState.REPLACING: StateRow(
         _DEGRADED,
@@ -200,8 +224,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     JobState.MISSING_ON_NODE: StateRow(
         _DEGRADED,
         "The allocation of a system job has failed or was stopped on an eligible node, and was not replaced.",
-        "Nomad does not reschedule system jobs. Find out why the allocation failed, fix the cause, and run the job "
-        "again.",
+        f"Find out why the allocation failed. {SYSTEM_JOB_SEQUEL}",
         SYSTEM_JOB_SEQUEL,
     ),
     JobState.CHECKS_FAILING: StateRow(
@@ -228,21 +251,23 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         _BY_COUNTS,
         "A deployment has failed. Either Nomad has not reverted the job, or the restored version has canaries that "
         "wait for promotion.",
-        "Nomad does not continue the deployment. Submit a fixed version, or revert the job to a stable version.",
-        "Then submit a fixed version, or revert the job.",
+        "Nomad does not continue the deployment. Submit a fixed version, or revert the job to a stable version. "
+        f"After a repair outside the job, {Retry.REDEPLOY}",
+        f"Then submit a fixed version, revert the job, or {Retry.REDEPLOY}",
     ),
     JobState.FAILED: StateRow(
         _FAULTY,
         "A batch job has failed, or a run of a periodic or parameterized job has failed and no later run has "
         "succeeded.",
-        "Read the logs of the failed allocation soon, before Nomad deletes them.",
+        f"Read the logs of the failed allocation soon, before Nomad deletes them. {RETRY_SEQUEL}",
+        RETRY_SEQUEL,
     ),
     JobState.INTERRUPTED: StateRow(
         _FAULTY,
         "Nomad has stopped a batch job or a run before its work was done, as at the deadline of a drain. No later run "
         "has succeeded.",
-        "Find out why the allocation was stopped. If its work is still needed, repeat it, because Nomad does not.",
-        "If the work is still needed, repeat it, because Nomad does not.",
+        "Find out why the allocation was stopped. Nomad does not repeat its work. If that is still needed, {retry}",
+        "If the work is still needed, you must {retry}",
     ),
     JobState.OVERDUE: StateRow(
         _FAULTY,

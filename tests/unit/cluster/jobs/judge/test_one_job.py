@@ -581,7 +581,7 @@ def test_due_time(situation, due):
 @pytest.mark.parametrize(
     ("situation", "ending"),
     [
-        ("service is dead", f"run the job again. {BEFORE_COMMAND}nomad job status -namespace=shop pay"),
+        ("service is dead", f"see the runbook. {BEFORE_COMMAND}nomad job status -namespace=shop pay"),
         ("deployment waits for promotion", "promote them. To do that: nomad job promote -namespace=shop pay"),
         ("system job has failed everywhere", f"any constraints. {BEFORE_COMMAND}nomad job status -namespace=shop pay"),
         ("periodic job is overdue", "launch it now. To do that: nomad job periodic force -namespace=shop pay"),
@@ -590,9 +590,9 @@ def test_due_time(situation, due):
             "nomad alloc logs -stderr -namespace=shop -task=web 0a1b2c3d; "
             "nomad alloc logs -namespace=shop -task=web 0a1b2c3d",
         ),
-        ("trouble has made Nomad give up", f"by itself. {BEFORE_COMMAND}nomad alloc status -namespace=shop 0a1b2c3d"),
+        ("trouble has made Nomad give up", f"the runbook. {BEFORE_COMMAND}nomad alloc status -namespace=shop 0a1b2c3d"),
         ("trouble has left only a canary", "promote them. To do that: nomad job promote -namespace=shop pay"),
-        ("batch job was killed by a drain", f"Nomad does not. {BEFORE_COMMAND}nomad node status 9f8e7d6c"),
+        ("batch job was killed by a drain", f"the runbook. {BEFORE_COMMAND}nomad node status 9f8e7d6c"),
         ("periodic job hangs", "nomad job status -namespace=shop pay/periodic-1798279200"),
     ],
 )
