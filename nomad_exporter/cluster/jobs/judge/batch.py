@@ -8,7 +8,7 @@ from typing import NamedTuple
 from nomad_exporter.base.text import format_count
 from nomad_exporter.cluster.jobs.judge.causes import CAUSES, describe_trouble
 from nomad_exporter.cluster.jobs.judge.diagnosis import Diagnosis, build_verdict
-from nomad_exporter.cluster.jobs.judge.states import JobState
+from nomad_exporter.cluster.jobs.judge.states import RETRY_SEQUEL, JobState
 from nomad_exporter.cluster.jobs.judge.texts import describe_disconnected, describe_queued, join_fragments
 from nomad_exporter.cluster.jobs.judge.troubles import (
     OUTSIDE_WAITS,
@@ -64,11 +64,11 @@ def judge_batch(job: Job, now: float) -> JobVerdict:
         row = OUTCOMES[job.ending.outcome]
         diagnosis = diagnose_ending(job.ending)
         diagnosis = diagnosis.adding(mention_new_version(job, diagnosis.trouble), row.about_job)
-        return build_verdict(job.key, diagnosis, row.of_job)
+        return build_verdict(job, diagnosis, row.of_job)
     running = sum(group.running or 0 for group in job.groups)
     diagnosis = find_hindrance(job) or find_failing_task(job, now) or Diagnosis(JobState.RUNNING, mention_queue(job))
     diagnosis = diagnosis.adding(mention_new_version(job, diagnosis.trouble))
-    return build_verdict(job.key, diagnosis, f"not finished, {running} running", valid_until=next_change(job, now))
+    return build_verdict(job, diagnosis, f"not finished, {running} running", valid_until=next_change(job, now))
 
 
 def diagnose_ending(ending: Ending) -> Diagnosis:
@@ -76,7 +76,7 @@ def diagnose_ending(ending: Ending) -> Diagnosis:
     state = OUTCOMES[ending.outcome].state
     if ending.outcome is Outcome.UNPLACED:
         # Unlike queued allocations, this run is over, and Nomad does not place it when a client comes.
-        advice = f"{CAUSES[Cause.NO_MATCH].advice} Nomad does not repeat the run."
+        advice = f"{CAUSES[Cause.NO_MATCH].advice} Nomad does not repeat the run. {RETRY_SEQUEL}"
         return Diagnosis(state, CAUSES[Cause.NO_MATCH].text, _NO_MATCH, advice)
     return Diagnosis(state, describe_trouble(ending.trouble), ending.trouble)
 

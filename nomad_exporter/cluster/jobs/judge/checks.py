@@ -92,7 +92,7 @@ def _with_starts(verdict: JobVerdict, job: Job, checks: JobChecks) -> JobVerdict
     diagnosis = Diagnosis(
         JobState.STARTING, explanation, Trouble(cause=Cause.UNKNOWN, group=silent[0].name), _START_ADVICE
     )
-    return build_verdict(job.key, diagnosis, verdict.finding, valid_until=verdict.valid_until)
+    return build_verdict(job, diagnosis, verdict.finding, valid_until=verdict.valid_until)
 
 
 def _are_all_starting(job: Job, group: Group, checks: GroupChecks) -> bool:
@@ -132,9 +132,7 @@ def _worsened(verdict: JobVerdict, job: Job, fault: _GroupFault) -> JobVerdict:
         began=fault.oldest.began,
     )
     diagnosis = Diagnosis(JobState.CHECKS_FAILING, trouble=trouble)
-    return build_verdict(
-        job.key, diagnosis, verdict.finding, condition=fault.condition, valid_until=verdict.valid_until
-    )
+    return build_verdict(job, diagnosis, verdict.finding, condition=fault.condition, valid_until=verdict.valid_until)
 
 
 def _describe_fault(job: Job, fault: _GroupFault) -> str:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
-from nomad_exporter.cluster.jobs.judge.remedy import JobRemedy, advice_for
+from nomad_exporter.cluster.jobs.judge.remedy import JobRemedy, advice_for, retry_for, with_retry
 from nomad_exporter.cluster.jobs.judge.states import BROKEN, JOB_STATES, Condition, JobState
 from nomad_exporter.cluster.jobs.judge.texts import join_fragments
 from nomad_exporter.cluster.jobs.judge.verdict import JobVerdict
-from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.cluster.jobs.read.model import Job, JobKey
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Trouble
 
 _UNKNOWN_TROUBLE = Trouble(cause=Cause.UNKNOWN, group="")
@@ -30,27 +30,29 @@ class Diagnosis(NamedTuple):
 
 
 def build_verdict(
-    key: JobKey,
+    job: Job,
     diagnosis: Diagnosis,
     finding: str,
     *,
+    run: JobKey | None = None,
     condition: Condition | None = None,
     deployment_id: str = "",
     valid_until: float = math.inf,
 ) -> JobVerdict:
-    """Return a verdict with the remedy of its state and its cause, whose command is about the job or the run ``key``.
+    """Return a verdict with the remedy of its state and its cause, whose command is about the ``run`` or else the job.
 
     Without a ``condition``, the verdict has the mildest condition of its state.
     """
     state = diagnosis.state
     condition = condition or JOB_STATES[state].conditions[-1]
-    advice = diagnosis.advice or advice_for(state, diagnosis.trouble)
+    retry = retry_for(job, state)
+    advice = with_retry(diagnosis.advice, retry) or advice_for(state, diagnosis.trouble, retry)
     return JobVerdict(
         state=state,
         condition=condition,
         finding=finding,
         explanation=diagnosis.explanation,
         trouble=(diagnosis.trouble or _UNKNOWN_TROUBLE) if condition in BROKEN else None,
-        next_step=JobRemedy(state, key, advice, deployment_id, diagnosis.trouble) if advice else None,
+        next_step=JobRemedy(state, run or job.key, advice, deployment_id, diagnosis.trouble) if advice else None,
         valid_until=valid_until,
     )

@@ -22,14 +22,14 @@ def judge_job(job: Job, now: float, checks: JobChecks = NO_CHECKS) -> JobVerdict
     """
     # A stopped job keeps its counts, its deployment and its schedule, and can have any status.
     if job.is_stopped:
-        return build_verdict(job.key, Diagnosis(JobState.STOPPED), "stopped")
+        return build_verdict(job, Diagnosis(JobState.STOPPED), "stopped")
     if job.is_scaled_to_zero:
-        return build_verdict(job.key, Diagnosis(JobState.SCALED_TO_ZERO), "scaled to 0")
+        return build_verdict(job, Diagnosis(JobState.SCALED_TO_ZERO), "scaled to 0")
     job = without_old_marks(job, checks)
     verdict = with_checks(_judge_by_kind(job, now), job, checks)
     if verdict.ok and not job.is_read:
         unread = Diagnosis(JobState.UNREAD)
-        return build_verdict(job.key, unread, "not read completely", valid_until=verdict.valid_until)
+        return build_verdict(job, unread, "not read completely", valid_until=verdict.valid_until)
     return verdict
 
 
@@ -39,7 +39,7 @@ def _judge_by_kind(job: Job, now: float) -> JobVerdict:
     if job.kind is JobKind.BATCH:
         return judge_batch(job, now)
     if job.runs is None:
-        return build_verdict(job.key, Diagnosis(JobState.UNREAD), "runs not read")
+        return build_verdict(job, Diagnosis(JobState.UNREAD), "runs not read")
     if job.kind is JobKind.PERIODIC:
         return judge_periodic(job, job.runs, now)
     return judge_parameterized(job, job.runs, now)

@@ -32,7 +32,7 @@ def judge_periodic(job: Job, runs: Runs, now: float) -> JobVerdict:
     What keeps the job from running now comes before the result of its last run, and the verdict mentions a failure.
     """
     if job.schedule and not job.schedule.is_enabled:
-        return build_verdict(job.key, Diagnosis(JobState.DISABLED, describe_last_result(runs)), "disabled")
+        return build_verdict(job, Diagnosis(JobState.DISABLED, describe_last_result(runs)), "disabled")
 
     due = _due_time(job, runs)
     missed_at = math.inf if due is None else due + LAUNCH_GRACE
@@ -49,10 +49,10 @@ def _judge_missed_launch(job: Job, runs: Runs, due: float) -> JobVerdict:
     missed = join_fragments(f"a launch was due at {format_time(due)}", mention_failure(runs))
     blocking_run = _blocking_run(job, runs)
     if blocking_run is None:
-        return build_verdict(job.key, Diagnosis(JobState.OVERDUE, missed), "overdue")
+        return build_verdict(job, Diagnosis(JobState.OVERDUE, missed), "overdue")
     explanation = f"the run of {format_time(blocking_run)} has not ended, and {missed}"
     run = JobKey(job.key.namespace, f"{job.key.id}/periodic-{blocking_run:.0f}")
-    return build_verdict(run, Diagnosis(JobState.RUN_HANGS, explanation, _BLOCKING_RUN), "blocked by a run")
+    return build_verdict(job, Diagnosis(JobState.RUN_HANGS, explanation, _BLOCKING_RUN), "blocked by a run", run=run)
 
 
 def _blocking_run(job: Job, runs: Runs) -> float | None:

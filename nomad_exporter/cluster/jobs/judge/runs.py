@@ -29,7 +29,7 @@ def judge_parameterized(job: Job, runs: Runs, now: float) -> JobVerdict:
     if verdict is None:
         # Only a few of the active runs are read, so the number of their queued allocations would say nothing.
         diagnosis = Diagnosis(JobState.PARAMETERIZED, describe_last_result(runs)).adding(_mention_active(runs))
-        verdict = build_verdict(job.key, diagnosis, "parameterized")
+        verdict = build_verdict(job, diagnosis, "parameterized")
     return replace(verdict, valid_until=next_change(job, now))
 
 
@@ -49,7 +49,7 @@ def judge_active_runs(job: Job, runs: Runs, now: float) -> JobVerdict | None:
     if diagnosis is None:
         return None
     diagnosis = diagnosis.adding(mention_new_version(job, diagnosis.trouble), mention_failure(runs))
-    return build_verdict(job.key, diagnosis, finding)
+    return build_verdict(job, diagnosis, finding)
 
 
 def judge_last_result(job: Job, runs: Runs, about_schedule: str = "") -> JobVerdict:
@@ -63,7 +63,7 @@ def judge_last_result(job: Job, runs: Runs, about_schedule: str = "") -> JobVerd
         mention_queue(job),
         about_schedule,
     )
-    return build_verdict(job.key, diagnosis, describe_last_result(runs))
+    return build_verdict(job, diagnosis, describe_last_result(runs))
 
 
 def describe_last_result(runs: Runs) -> str:

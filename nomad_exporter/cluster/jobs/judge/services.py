@@ -64,12 +64,12 @@ _SYSTEM_JOB_ADVICE = (
 
 _STOPPED_ADVICE = (
     "Nomad does not replace a stopped allocation of a system job by itself. Run the job again, or have it evaluated "
-    "(nomad job eval)."
+    "(nomad job eval JOB)."
 )
 
 _STUCK_UPDATE_ADVICE = (
-    "No deployment watches this update. If the new version works, repeat nomad job eval until all clients have that "
-    "version. Otherwise, revert the job first."
+    "No deployment watches this update. If the new version is broken, revert the job. Then have the job evaluated "
+    "(nomad job eval JOB), and repeat that until no client has an older version."
 )
 
 _PROMOTION_ADVICE = "The canaries run, and can take the place of the missing allocations. Check and promote them."
@@ -89,12 +89,12 @@ class _RuleInputs:
 def judge_service(job: Job, now: float) -> JobVerdict:
     """Judge a service or a system job that is not stopped."""
     if not has_counts(job):
-        return build_verdict(job.key, Diagnosis(JobState.UNREAD), "allocations not read")
+        return build_verdict(job, Diagnosis(JobState.UNREAD), "allocations not read")
     if not wanted_groups(job):
         if any(group.is_drained for group in job.groups):
-            return build_verdict(job.key, Diagnosis(JobState.DRAINED, "its clients were drained"), "0 running")
+            return build_verdict(job, Diagnosis(JobState.DRAINED, "its clients were drained"), "0 running")
         # Nomad calls such a job dead, just like a job that it has given up.
-        return build_verdict(job.key, Diagnosis(JobState.SCALED_TO_ZERO), "scaled to 0")
+        return build_verdict(job, Diagnosis(JobState.SCALED_TO_ZERO), "scaled to 0")
 
     loops = crash_loops(job, now)
     starts = failed_starts(job, now)
@@ -103,7 +103,7 @@ def judge_service(job: Job, now: float) -> JobVerdict:
     # A fault such as a failed deployment cannot be ok, so it has its mildest condition if no allocation is missing.
     condition = inputs.shortage.condition
     verdict = build_verdict(
-        job.key,
+        job,
         diagnosis.adding(_mention_version(inputs, diagnosis)),
         inputs.shortage.finding,
         condition=condition if condition in JOB_STATES[diagnosis.state].conditions else None,

@@ -592,7 +592,7 @@ def test_due_time(situation, due):
         ),
         ("trouble has made Nomad give up", f"the runbook. {BEFORE_COMMAND}nomad alloc status -namespace=shop 0a1b2c3d"),
         ("trouble has left only a canary", "promote them. To do that: nomad job promote -namespace=shop pay"),
-        ("batch job was killed by a drain", f"the runbook. {BEFORE_COMMAND}nomad node status 9f8e7d6c"),
+        ("batch job was killed by a drain", f"successful work. {BEFORE_COMMAND}nomad node status 9f8e7d6c"),
         ("periodic job hangs", "nomad job status -namespace=shop pay/periodic-1798279200"),
     ],
 )

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from nomad_exporter.cluster.jobs.judge.one_job import judge_job
 from nomad_exporter.cluster.jobs.judge.remedy import advice_for, retry_for
 from nomad_exporter.cluster.jobs.judge.states import JobState, Retry
-from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.cluster.jobs.read.model import Ending, JobKey, Outcome
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, Phase, TaskError, Trouble
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from tests.support.job_facts import HOUR, NOON, batch, deployment, group, parameterized, periodic, runs, service, system
@@ -91,6 +91,12 @@ def test_advice_about_a_failed_task_is_to_read_its_logs_and_to_retry_as_the_job_
     trouble = Trouble(cause=Cause.EXITED, group="web", last_failure=NOON)
 
     assert advice_for(state, trouble, retry_for(job, state)) == f"Read the task's stderr and stdout. {step}"
+
+
+def test_sysbatch_job_that_matched_no_client_needs_only_an_evaluation():
+    verdict = judge_job(replace(SYSBATCH, ending=Ending(Outcome.UNPLACED)), NOON)
+
+    assert verdict.next_step.advice.endswith(f"Nomad does not repeat the run. After the repair, {EVALUATE}")
 
 
 def test_allocation_that_nomad_still_restarts_needs_no_retry():
