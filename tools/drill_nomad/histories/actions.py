@@ -80,7 +80,8 @@ def _constrain(selection: slice, subject: Subject) -> None:
 def _tag_client(subject: Subject, *, is_fit: bool) -> None:
     stage = subject.stage
     node = stage.cluster.get(stage.node_path("", TAGGED_CLIENT))
-    stage.cluster.put(f"/v1/client/metadata?node_id={node['ID']}", {"Meta": {stage.name: "fit" if is_fit else UNFIT}})
+    value = "fit" if is_fit else UNFIT
+    stage.cluster.shell(f"nomad node meta apply -node-id {node['ID']} {stage.name}={value}")
     subject.world.unfit_clients = frozenset() if is_fit else frozenset({TAGGED_CLIENT})
 
 

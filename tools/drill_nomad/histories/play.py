@@ -34,6 +34,8 @@ class Play:
         self.stage = stage
         self.world = World(history.shape)
         self.tally = Tally(DEMANDS)
+        self.done: set[str] = set()
+        """The actions that Nomad has accepted."""
         self._looks: list[Look] = []
         self._notes: list[tuple[float, str]] = []
         self._last_step = inf
@@ -52,6 +54,7 @@ class Play:
             action, *arguments = command.split()
             try:
                 ACTIONS[action](subject, *arguments)
+                self.done.add(action)
             except (DrillError, requests.Timeout) as error:  # Nomad answers a restart only after the shutdown delay.
                 if action == "submit":
                     raise

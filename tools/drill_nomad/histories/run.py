@@ -17,6 +17,7 @@ from typing import NamedTuple
 from tools.drill_nomad.agents import Layout
 from tools.drill_nomad.cluster import Cluster, DrillError, running_cluster, version_of
 from tools.drill_nomad.drill import threads
+from tools.drill_nomad.histories.actions import ACTIONS
 from tools.drill_nomad.histories.assertions import DEMANDS, Garbage, Look
 from tools.drill_nomad.histories.exporters import Exporter
 from tools.drill_nomad.histories.generate import History, generate
@@ -86,6 +87,9 @@ def play_histories(search: Search) -> bool:
 def _summary(plays: Sequence[Play]) -> str:
     lines = [f"{len(plays)} histories were played to their end."]
     lines.extend(summarize(DEMANDS, [play.tally for play in plays]))
+    never_done = set(ACTIONS).difference(*(play.done for play in plays))
+    if never_done:
+        lines.append(f"Actions that were never drawn, or always refused: {', '.join(sorted(never_done))}")
     failed = " ".join(str(play.history.number) for play in plays if play.tally.violated)
     if failed:
         lines.append(f'To play the failed histories again: make drill-nomad ARGS="--replay {failed}"')
