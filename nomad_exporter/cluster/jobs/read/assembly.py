@@ -118,7 +118,8 @@ def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
     version = specification.version if specification else 0
     deployment = answers.details.deployments.of(listed, version) if job.has_details else None
     if deployment:
-        deployment = with_outcome(deployment, allocations)
+        obsolete = len(answers.facts.allocations.last_known(listed) or ()) - len(allocations)
+        deployment = with_outcome(deployment, allocations, obsolete)
     job = replace(job, groups=counted_groups(listed, scale, answers), deployment=deployment)
     if job.kind is not JobKind.SYSTEM or not job.has_details or job.is_stopped:
         return job

@@ -95,8 +95,11 @@ def with_evidence(group: Group, allocations: Sequence[Allocation], specification
     return replace(group, running=running, starting=starting, canaries=canaries, troubles=tuple(troubles))
 
 
-def with_outcome(deployment: Deployment, allocations: Allocations) -> Deployment:
-    """Return a deployment with what the ``allocations`` of its job show about its failure."""
+def with_outcome(deployment: Deployment, allocations: Allocations, obsolete: int = 0) -> Deployment:
+    """Return a deployment with what the ``allocations`` of its job show about its failure.
+
+    ``obsolete`` is the number of further allocations, on clients that the job does not want any more.
+    """
     if deployment.status is DeploymentStatus.ROLLED_BACK:
         return replace(deployment, trouble=why_version_failed(deployment.version, allocations))
     if deployment.status is not DeploymentStatus.FAILED:
@@ -105,7 +108,12 @@ def with_outcome(deployment: Deployment, allocations: Allocations) -> Deployment
     is_all_new = all(each.version == deployment.version and not each.is_canary for each in live)
     # The deployment's own count can miss an allocation that Nomad has placed after the failure.
     judged = sum(allocation.is_healthy or allocation.is_unhealthy for allocation in live)
-    if not is_all_new or not 0 < deployment.wanted <= judged:
+    wanted = deployment.wanted
+    if obsolete:
+        # These clients may have left before the deployment counted them, so each other client still counts.
+        remaining = sum(not allocation.is_outdated for allocation in allocations)
+        wanted = min(wanted, max(wanted - obsolete, remaining))
+    if not is_all_new or not 0 < wanted <= judged:
         return deployment
     return replace(deployment, is_rolled_out=True, has_caught_up=not any(each.is_unhealthy for each in live))
 

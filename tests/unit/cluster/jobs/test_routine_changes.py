@@ -60,6 +60,21 @@ def test_job_is_judged_by_what_it_wants_now(server, job_id, state, cause):
 
 
 @pytest.mark.parametrize(
+    ("job_id", "state"),
+    [
+        ("failed-on-client-that-left", "running"),
+        ("drained-while-deploying", "running"),
+        ("failed-also-on-client-that-stayed", "deployment_failed"),
+        ("failed-on-drained-client", "deployment_failed"),
+    ],
+)
+def test_failed_deployment_does_not_wait_for_a_client_that_has_left(job_id, state):
+    server = RecordedServer("1.11.3-moves-after-failed-deployments.json")
+
+    assert verdict_of(server, job_id).state == state
+
+
+@pytest.mark.parametrize(
     ("attribute", "operator", "state"),
     [
         ("${node.class}", "=", "running"),
