@@ -223,7 +223,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.MISSING_ON_NODE: StateRow(
         _DEGRADED,
-        "The allocation of a system job has failed or was stopped on an eligible node, and was not replaced.",
+        "The allocation of a system job has failed or was stopped on an eligible node that the job still wants, and "
+        "was not replaced.",
         f"Find out why the allocation failed. {SYSTEM_JOB_SEQUEL}",
         SYSTEM_JOB_SEQUEL,
     ),
@@ -243,7 +244,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     JobState.DEPLOYMENT_STUCK: StateRow(
         _BY_COUNTS,
         "A deployment has not changed for its progress_deadline plus two minutes, or for twelve minutes if it has no "
-        "deadline.",
+        "deadline. Or the update of a system job has no deployment, and has reached no further eligible client for its "
+        "stagger plus two minutes.",
         "Find out what the deployment waits for. If it cannot succeed, end it ({fail}).",
         "If the deployment cannot succeed, end it ({fail}).",
     ),
