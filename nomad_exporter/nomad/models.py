@@ -5,6 +5,7 @@ A value that the agent did not send is None, an empty text or missing from its m
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field
 from enum import StrEnum
@@ -56,6 +57,11 @@ class Member:
     """The server's ``bootstrap_expect``, as the text of its gossip tag."""
     nonvoter: bool = False
     """Whether the server is configured to have no vote, or a vote only when its redundancy zone needs one."""
+
+    @property
+    def bootstrap_expect(self) -> int | None:
+        """The number in ``expect``; None if the tag is missing or invalid."""
+        return int(self.expect) if re.fullmatch(r"[0-9]{1,4}", self.expect) else None
 
 
 @dataclass(frozen=True, slots=True)

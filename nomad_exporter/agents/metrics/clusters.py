@@ -89,7 +89,7 @@ CLUSTERS: tuple[Family[ClusterState], ...] = (
     ),
     _of_cluster(
         "voters_expected",
-        "Servers that the cluster waits for at bootstrap.",
+        "Highest bootstrap_expect of the living servers.",
         _of_quorum(lambda quorum: quorum.expected),
     ),
     _of_cluster(

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from nomad_exporter.agents.gossip import expected_servers
 from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent, Roster, roster_key
 from nomad_exporter.cluster.discovery.inventory import (
     Clients,
@@ -80,8 +81,7 @@ def _is_replaced(server: DiscoveredAgent, before: Roster, servers: Servers, now:
 
 def _lacks_servers(servers: Servers) -> bool:
     """Return whether fewer servers are alive than one of them has as its ``bootstrap_expect``."""
-    alive_members = _alive_members(servers)
-    return any(member.expect.isdecimal() and int(member.expect) > len(alive_members) for member in alive_members)
+    return len(_alive_members(servers)) < expected_servers(servers.members)
 
 
 def _alive_members(servers: Servers) -> list[Member]:

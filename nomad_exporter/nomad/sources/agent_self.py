@@ -244,9 +244,7 @@ def _decode_bootstrap_expect(config: _Config, member: Member | None, decoder: Le
     expect = decoder.read(server.bootstrap_expect, INTEGER, "config.Server.BootstrapExpect")
     if expect:
         return expect
-    if member and re.fullmatch(r"[0-9]{1,4}", member.expect):
-        return int(member.expect)
-    return None
+    return member.bootstrap_expect if member else None
 
 
 SELF = AgentSource(

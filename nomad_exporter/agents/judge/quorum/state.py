@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
 
+from nomad_exporter.agents.gossip import expected_servers
 from nomad_exporter.agents.judge.quorum.conflicts import has_conflict, has_lasting_conflict
 from nomad_exporter.agents.judge.quorum.count import (
     Evidence,
@@ -26,7 +27,13 @@ from nomad_exporter.agents.judge.quorum.evidence import (
     find_doubt,
     find_lost,
 )
-from nomad_exporter.agents.judge.quorum.group import MAX_CONFIGURATIONS, RaftGroup, authoritative_view, other_views
+from nomad_exporter.agents.judge.quorum.group import (
+    MAX_CONFIGURATIONS,
+    RaftGroup,
+    authoritative_view,
+    credible_views,
+    other_views,
+)
 from nomad_exporter.agents.judge.quorum.leader import Leader, find_elected_leader, find_leader
 from nomad_exporter.agents.judge.quorum.lookup import ServerLookup, build_lookup
 from nomad_exporter.agents.judge.quorum.reach import find_unreachable, has_witness_since, is_leader_blocked
@@ -91,7 +98,7 @@ class QuorumState:
     has_lasting_conflict: bool = False
     """Whether healthy servers contradict each other in a way that an election does not explain."""
     expected: int | None = None
-    """The number of servers in ``bootstrap_expect``."""
+    """The highest ``bootstrap_expect`` of the living servers. It never decides whether a server may stop."""
     agents: frozenset[str] = frozenset()
     """The names of the group's monitored servers."""
     absent: tuple[str, ...] = ()
@@ -307,7 +314,7 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         may_be_stalled=may_be_stalled,
         has_conflict=has_conflict(group),
         has_lasting_conflict=has_lasting_conflict(group),
-        expected=authoritative.agent_self.bootstrap_expect,
+        expected=_expected_voters(authoritative, group),
         agents=frozenset(view.agent for view in group),
         absent=tuple(sorted(out_of_order - set(names.values()))),
         elected=find_elected_leader(group, lookup, unreachable),
@@ -315,6 +322,19 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         confirmed_at=confirmed_at,
         changed_at=latest(view.changed_at for view in healthy_views),
     )
+
+
+def _expected_voters(authoritative: View, group: RaftGroup) -> int | None:
+    """Return the highest ``bootstrap_expect`` of the living servers, or None if none of them has that setting.
+
+    The ``authoritative`` view counts however old it is, as its Raft configuration does.
+    """
+    fresh_views = [view for view in credible_views(group) if view.is_fresh]
+    numbers = []
+    for view in (authoritative, *fresh_views):
+        numbers.append(view.agent_self.bootstrap_expect or 0)
+        numbers.append(expected_servers(view.members_of_region))
+    return max(numbers) or None
 
 
 def _gossip_statuses(view: View) -> Mapping[str, str]:

@@ -118,6 +118,12 @@ class View:
             return members
         return (self.agent_self.member, *members)
 
+    @cached_property
+    def members_of_region(self) -> tuple[Member, ...]:
+        """The members in ``gossip`` that belong to the server's own region."""
+        members = self.gossip.members if self.gossip else ()
+        return tuple(member for member in members if member.region == self.agent_self.region)
+
     def is_view_of(self, server: RaftServer) -> bool:
         """Return whether ``server`` is the server that reported this view."""
         return self.agent_self.member is not None and is_same_server(server, self.agent_self.member)

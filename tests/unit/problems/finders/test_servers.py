@@ -9,7 +9,7 @@ from nomad_exporter.agents.history import History
 from nomad_exporter.nomad.models import Members
 from nomad_exporter.nomad.sources import MEMBERS, SELF
 from nomad_exporter.problems.kinds import Kind
-from tests.support.fleets import AT, after_poll, cluster, member
+from tests.support.fleets import AT, REFUSED, after_poll, cluster, member
 from tests.support.situations import problems_of, with_dead
 
 
@@ -55,6 +55,36 @@ def test_fewer_voters_than_planned_are_a_notice_at_first():
     [problem] = problems_of(fleet)
 
     assert (problem.severity, problem.message) == ("notice", "The cluster has 3 voters, but its bootstrap_expect is 5.")
+
+
+def test_grown_cluster_misses_its_third_server_although_the_leader_expects_one():
+    fleet = cluster(2)
+    fleet["s1"] = with_self(fleet["s1"], bootstrap_expect=1)
+    fleet["s2"] = with_self(fleet["s2"], bootstrap_expect=3)
+
+    assert kinds(fleet) == [Kind.NO_TOLERANCE]
+
+
+@pytest.mark.parametrize(
+    ("status", "region", "is_missed"),
+    [("alive", "global", True), ("left", "global", False), ("failed", "global", False), ("alive", "west", False)],
+)
+def test_only_living_servers_of_the_region_say_how_many_voters_are_expected(status, region, is_missed):
+    other = member(9, status, region=region, expect="5")
+    fleet = {
+        name: with_members(with_self(server, region="global", bootstrap_expect=3), other)
+        for name, server in cluster(3).items()
+    }
+
+    assert (Kind.VOTERS_MISSING in kinds(fleet)) is is_missed
+
+
+def test_last_answer_of_a_removed_server_does_not_keep_a_shrunk_cluster_large():
+    fleet = {name: with_self(server, bootstrap_expect=3) for name, server in cluster(3).items()}
+    removed = with_self(cluster(5)["s5"], bootstrap_expect=5)
+    fleet["s5"] = after_poll(removed, SELF, REFUSED)
+
+    assert Kind.VOTERS_MISSING not in kinds(fleet)
 
 
 @pytest.mark.parametrize(
