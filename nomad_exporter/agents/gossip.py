@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Sequence
 
 from nomad_exporter.nomad.models import Member
 
@@ -13,3 +14,20 @@ def expected_servers(members: Iterable[Member]) -> int:
     Nomad needs the setting only at the first start, so the old servers of a grown cluster often keep a lower number.
     """
     return max((member.bootstrap_expect or 0 for member in members if member.status == "alive"), default=0)
+
+
+def without_old_names(members: Sequence[Member]) -> list[Member]:
+    """Return the members, except those that are not alive while their Raft ID is alive under another name."""
+    alive_ids = _alive_ids(members)
+    return [member for member in members if member.status == "alive" or member.id not in alive_ids]
+
+
+def with_shared_id(members: Sequence[Member]) -> list[Member]:
+    """Return all members of each alive server whose Raft ID has several names, as after a rename."""
+    alive_ids = _alive_ids(members)
+    counts = Counter(member.id for member in members)
+    return [member for member in members if member.id in alive_ids and counts[member.id] > 1]
+
+
+def _alive_ids(members: Iterable[Member]) -> set[str]:
+    return {member.id for member in members if member.id and member.status == "alive"}

@@ -11,7 +11,7 @@ from dataclasses import replace
 from nomad_exporter.agents.judge.cluster import cluster_states
 from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
 from nomad_exporter.agents.judge.live import may_listen_elsewhere
-from nomad_exporter.agents.judge.quorum.remedies import blocked_leader_remedy, unreachable_remedy
+from nomad_exporter.agents.judge.quorum.remedies import blocked_leader_remedy, duplicates_remedy, unreachable_remedy
 from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.ready import JOIN_THE_SERVER
 from nomad_exporter.agents.judge.reasons import REASONS_OF_OUTSIDERS, Question, VerdictReason
@@ -110,6 +110,9 @@ def _as_outsider(verdict: Verdict, server: Snapshot, gossip_status: str, quorum:
     is_peer = answer is not None and find_own_server(answer) is not None
     if answer and not is_peer and quorum.gossip and not gossip_status:
         return _with_finding(verdict, "The server is new or was rebuilt, and has not joined.", JOIN_THE_SERVER)
+    if answer and any(member.name == answer.name for member in quorum.duplicates):
+        finding = "The server runs, but gossip has its Raft ID under several names."
+        return _with_finding(verdict, finding, duplicates_remedy(quorum))
 
     fact = f"The server runs, but does not reach the leader {quorum.leader}"
     advice = _CHECK_RPC if is_alive else _CHECK_GOSSIP

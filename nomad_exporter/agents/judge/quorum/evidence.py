@@ -28,6 +28,9 @@ NO_RESPONSE_YET = "no response, although gossip reports no failure"
 OUT_OF_REACH = "out of the exporter's reach, while another server reaches the leader"
 """Why a voter is unknown if it does not respond, and the other servers contradict its loss."""
 
+SEVERAL_NAMES = "gossip has its Raft ID under several names, so Nomad can remove its vote at any time"
+"""Why a voter is unknown if it was renamed, or if another server has a copy of its data directory."""
+
 
 class Loss(StrEnum):
     """Why a voter is lost, which means that it acknowledges no entry. The value completes a message: "s2 is …"."""
@@ -67,11 +70,17 @@ def collect_evidence(voter: RaftServer, leader: View | None, lookup: ServerLooku
 def _gossip_evidence(voter: RaftServer, lookup: ServerLookup) -> bool | None:
     """Return whether the voter is alive in the gossip of every witness, or None if no witness reports its members.
 
-    A witness is a healthy server with a credible view.
+    A witness is a healthy server with a credible view. Also return None if the voter has several names in gossip.
     """
     if lookup.alive_for_all is None:
         return None
-    return server_key(voter) in lookup.alive_for_all
+    if server_key(voter) not in lookup.alive_for_all:
+        return False
+    # When one name has left, the leader removes the ID from Raft, although the server runs under its other name. If
+    # another of three servers is stopped at that moment, the quorum is lost.
+    if server_key(voter) in lookup.duplicate_keys:
+        return None
+    return True
 
 
 def _direct_evidence(
@@ -229,6 +238,8 @@ def find_doubt(voter: RaftServer, evidence: Evidence, lookup: ServerLookup) -> s
     unseen = lookup.unseen_server(voter)
     if unseen and unseen.is_unresponsive:
         return NO_RESPONSE_YET
+    if server_key(voter) in lookup.duplicate_keys:
+        return SEVERAL_NAMES
     replications = [view.replication for view in lookup.views_of(voter) if view.replication]
     if any(replication.may_hang for replication in replications):
         return "its state machine may hang"

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
+from nomad_exporter.agents.gossip import with_shared_id
 from nomad_exporter.agents.judge.quorum.group import RaftGroup, credible_views
 from nomad_exporter.agents.judge.quorum.view import UnseenServer, View
 from nomad_exporter.nomad.models import Autopilot, Member, RaftServer, ServerKey, member_keys, server_key
@@ -39,6 +40,10 @@ class ServerLookup:
     """The members that are alive in the gossip of at least one witness."""
     present_for_some: frozenset[ServerKey]
     """The members that at least one witness reports with any status except ``left``."""
+    duplicates: frozenset[Member]
+    """The members of each alive server whose Raft ID has several names in the gossip of at least one witness."""
+    duplicate_keys: frozenset[ServerKey]
+    """The keys that can identify the ``duplicates``."""
 
     autopilot_healthy: frozenset[str] | None
     """The IDs of the voters that are healthy in every autopilot answer; None if no witness has such an answer."""
@@ -90,6 +95,7 @@ def build_lookup(group: RaftGroup, has_unidentified: bool, unseen: Iterable[Unse
             autopilot_healthy.append(healthy_ids)
             autopilot_unhealthy.append(unhealthy_ids)
             autopilot_outdated.append(witness.repeated_contacts)
+    duplicates = frozenset(member for witness in witnesses for member in with_shared_id(witness.members_of_region))
     return ServerLookup(
         names=_names_by_key(group),
         views=_views_by_key(group),
@@ -99,6 +105,8 @@ def build_lookup(group: RaftGroup, has_unidentified: bool, unseen: Iterable[Unse
         alive_for_all=_intersection(alive),
         alive_for_some=_union(alive),
         present_for_some=_union(present),
+        duplicates=duplicates,
+        duplicate_keys=keys_of(duplicates),
         autopilot_healthy=_intersection(autopilot_healthy),
         autopilot_unhealthy=_union(autopilot_unhealthy),
         autopilot_outdated=_union(autopilot_outdated),

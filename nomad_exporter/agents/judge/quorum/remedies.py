@@ -45,6 +45,8 @@ def evidence_remedy(state: QuorumState) -> Remedy | None:
     """Return a specific remedy for a verdict that lacks evidence, or None."""
     if state.unreachable:
         return unreachable_remedy(format_names(state, state.unreachable))
+    if state.duplicates and not state.lost:
+        return duplicates_remedy(state)
     all_evidence = state.evidence.values()
     monitored_voters = [evidence for evidence in all_evidence if EvidenceSource.DIRECT in evidence]
     has_autopilot = any(EvidenceSource.AUTOPILOT in evidence for evidence in all_evidence)
@@ -65,6 +67,8 @@ def running_voters_remedy(state: QuorumState) -> Remedy | None:
     """Return the remedy for voters that run, but do not count because of a firewall or of gossip. Otherwise None."""
     if state.unreachable:
         return unreachable_remedy(format_names(state, state.unreachable))
+    if state.duplicates and not state.lost:
+        return duplicates_remedy(state)
     if not state.disputed_in_gossip:
         return None
     names = format_names(state, state.disputed_in_gossip)
@@ -72,6 +76,23 @@ def running_voters_remedy(state: QuorumState) -> Remedy | None:
         f"Compare nomad server members on each server, and check the gossip port (4648, TCP and UDP) of {names}. If "
         "gossip keeps a returned server as leaving, restart that server when /health/quorum allows it."
     )
+
+
+def duplicates_remedy(state: QuorumState) -> Remedy:
+    """Return the remedy for a state with ``duplicates``: a server was renamed, or its data directory was copied."""
+    old_names = [member.name for member in state.duplicates if member.status in ("failed", "left")]
+    if not old_names:
+        names = format_list(sorted({member.name for member in state.duplicates}))
+        return Remedy(
+            f"Gossip lists {names} with a shared Raft ID. After a rename, wait a minute. If a server has a copy of "
+            "another server's data_dir, stop the copy, and no other server."
+        )
+    old_name = min(old_names)
+    advice = (
+        f"Stop no server. {old_name} has the Raft ID of a running server, as after a rename. When all other servers "
+        "are healthy, remove that name from gossip."
+    )
+    return Remedy(advice, nomad_command("server force-leave -prune", old_name, region=state.region), is_action=True)
 
 
 def blocked_leader_remedy(state: QuorumState, leader: RaftServer) -> Remedy:
@@ -139,6 +160,8 @@ def shortage_remedy(state: QuorumState) -> Remedy | None:
             f"Do not stop the server. Check the disk (df -h) and the log of {names}, then restart {names} first. "
             "If the disk works, check whether the network loses large packets (MTU)."
         )
+    if state.duplicates and not state.lost:
+        return duplicates_remedy(state)
     # Autopilot soon removes a dead server from the voters. That must not change the advice.
     silent = [state.names[voter] for voter in _lost_voters(state, Loss.UNRESPONSIVE)] or state.absent
     if silent:

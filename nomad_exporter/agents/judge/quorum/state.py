@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
 
-from nomad_exporter.agents.gossip import expected_servers
+from nomad_exporter.agents.gossip import expected_servers, without_old_names
 from nomad_exporter.agents.judge.quorum.conflicts import has_conflict, has_lasting_conflict
 from nomad_exporter.agents.judge.quorum.count import (
     Evidence,
@@ -81,6 +81,8 @@ class QuorumState:
     """Whether some voters are ``unreachable``, and a server has reached its leader since they fell silent."""
     gossip: Mapping[str, str] = field(default_factory=dict)
     """The status of each server by its ID, as the authoritative view reports it. Empty unless that view is healthy."""
+    duplicates: frozenset[Member] = frozenset()
+    """The members of each alive server whose Raft ID has several names in gossip. Such a server has no stable vote."""
     basis: EvidenceSource | None = None
     """The weakest evidence source that a healthy voter depends on."""
     leader: str = ""
@@ -306,6 +308,7 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         unreachable=unreachable,
         is_quorum_proven=bool(unreachable) and has_witness_since([*unreachable, *lost], lookup),
         gossip=_gossip_statuses(authoritative),
+        duplicates=lookup.duplicates,
         basis=basis(evidence.values(), thresholds.trust_gossip),
         leader=healthy_leader,
         hanging_leader=leader if is_leader_hanging else None,
@@ -340,7 +343,7 @@ def _expected_voters(authoritative: View, group: RaftGroup) -> int | None:
 def _gossip_statuses(view: View) -> Mapping[str, str]:
     if view.gossip is None or not view.is_healthy:
         return {}
-    return {member.id: member.status for member in view.gossip.members}
+    return {member.id: member.status for member in without_old_names(view.gossip.members)}
 
 
 def _fresh_view_of(server: RaftServer | None, lookup: ServerLookup) -> View | None:

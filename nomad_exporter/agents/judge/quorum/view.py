@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from nomad_exporter.agents.contacts import repeated_contacts
+from nomad_exporter.agents.gossip import without_old_names
 from nomad_exporter.agents.judge.server_health import (
     is_healthy,
     is_lost,
@@ -110,10 +111,10 @@ class View:
         """The Raft term; 0 if the server did not report it."""
         return self.agent_self.numbers.get("raft.term", 0)
 
-    @property
+    @cached_property
     def members(self) -> tuple[Member, ...]:
-        """The members of gossip that the server reports, beginning with the server itself."""
-        members = self.gossip.members if self.gossip else ()
+        """The members of gossip that the server reports, beginning with itself, and without old names."""
+        members = tuple(without_old_names(self.gossip.members)) if self.gossip else ()
         if self.agent_self.member is None:
             return members
         return (self.agent_self.member, *members)

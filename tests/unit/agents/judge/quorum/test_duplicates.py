@@ -1,0 +1,57 @@
+"""A voter whose Raft ID has several names in gossip does not count, because Nomad keeps removing its vote."""
+
+import pytest
+
+from nomad_exporter.nomad.models import Members
+from nomad_exporter.nomad.sources import MEMBERS
+from tests.support.fleets import after_poll, cluster, member, quorum
+from tests.support.situations import problems_of, with_dead
+
+PRUNE = "nomad server force-leave -prune old.global"
+
+
+def with_gossip(fleet, *more):
+    """Return the fleet after s1 has reported more members."""
+    members = Members((*more, *fleet["s1"][MEMBERS].answer.members))
+    return {**fleet, "s1": after_poll(fleet["s1"], MEMBERS, members)}
+
+
+def old_name(status):
+    return member(3, status, name="old.global")
+
+
+def verdict_about_s2(fleet):
+    return quorum(fleet, "s2")
+
+
+@pytest.mark.parametrize("twin", [*map(old_name, ["alive", "failed", "left"]), member(9, id="id-3")])
+def test_stop_must_not_depend_on_a_renamed_or_cloned_voter(twin):
+    verdict = verdict_about_s2(with_gossip(cluster(3), twin))
+
+    assert not verdict.ok
+    assert "s3 unknown: gossip has its Raft ID under several names" in verdict.message
+    assert verdict_about_s2(with_gossip(cluster(5), twin)).ok
+
+
+def test_same_id_in_another_region_is_no_duplicate():
+    assert verdict_about_s2(with_gossip(cluster(3), member(9, id="id-3", region="west"))).ok
+
+
+@pytest.mark.parametrize("voters", [3, 5])
+def test_remedy_removes_the_old_name(voters):
+    [problem] = problems_of(with_gossip(cluster(voters), old_name("left")))
+
+    assert PRUNE in str(problem.remedy)
+
+
+def test_dead_voter_comes_first_because_the_removal_costs_a_vote():
+    problems = problems_of(with_gossip(with_dead("s2"), old_name("left")))
+
+    assert problems
+    assert not any(PRUNE in str(problem.remedy) for problem in problems)
+
+
+def test_unmonitored_voter_has_its_new_name():
+    fleet = with_gossip(cluster(3, monitor=[1, 2]), old_name("left"))
+
+    assert "s3.global unknown" in verdict_about_s2(fleet).message
