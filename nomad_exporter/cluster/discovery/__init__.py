@@ -19,6 +19,7 @@ requests, all under one deadline. ``refresh.py`` is the round itself, which take
 2. ``identity.py`` checks that each seed still leads to the known cluster.
 3. ``client_search.py`` reads the clients of each region.
 4. ``server_search.py`` finds the servers. Together with the clients, they form the ``Inventory`` of ``inventory.py``.
+   ``renames.py`` leaves out the old names of renamed servers.
    ``seed_addresses.py`` adds which of these agents answer only at the address of a seed.
 5. ``roster.py`` builds the roster, whose entries are defined in ``discovered_agent.py``. ``retention.py`` decides which
    agents stay, and ``agent_names.py`` names them. ``presence.py`` says which agents still answer their polls.

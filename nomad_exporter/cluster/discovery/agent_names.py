@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator
 
-from nomad_exporter.cluster.discovery.discovered_agent import LONG_AGO, DiscoveredAgent, Roster
+from nomad_exporter.cluster.discovery.discovered_agent import LONG_AGO, DiscoveredAgent, Roster, find_previous
 from nomad_exporter.cluster.discovery.presence import Presence
 from nomad_exporter.cluster.nodes.read.model import possible_names
 from nomad_exporter.nomad.models import Role
@@ -53,7 +53,7 @@ def with_names(agents: Iterable[DiscoveredAgent], before: Roster, now: float) ->
     found_now = now if before else LONG_AGO
     taken: set[str] = set()
     for agent in sorted(agents, key=order_of_choice):
-        previous = before.get(agent.key)
+        previous = find_previous(before, agent.registration)
         choices = possible_names(agent.own_name, agent.registration.id)
         if previous and previous.own_name == agent.own_name and agent.key in settled_names:
             choices = (settled_names[agent.key], *choices)

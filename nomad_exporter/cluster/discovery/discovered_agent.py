@@ -72,3 +72,12 @@ def roster_key(registration: Registration) -> RosterKey:
         # Gossip has one member for each name. So a new server with the name of an old server takes its place.
         return Role.SERVER, registration.name
     return Role.CLIENT, registration.id
+
+
+def find_previous(before: Roster, registration: Registration) -> DiscoveredAgent | None:
+    """Return the entry that an agent has on an earlier roster. A renamed server is there under its old name."""
+    previous = before.get(roster_key(registration))
+    if previous or registration.role is Role.CLIENT or not registration.id:
+        return previous
+    servers = (agent for agent in before.values() if agent.role is Role.SERVER)
+    return next((server for server in servers if server.registration.id == registration.id), None)

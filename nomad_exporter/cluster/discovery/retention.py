@@ -10,7 +10,7 @@ from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from nomad_exporter.agents.gossip import expected_servers
-from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent, Roster, roster_key
+from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent, Roster, find_previous, roster_key
 from nomad_exporter.cluster.discovery.inventory import (
     Clients,
     Inventory,
@@ -72,7 +72,7 @@ def _is_replaced(server: DiscoveredAgent, before: Roster, servers: Servers, now:
     if _lacks_servers(servers):
         return False
     for member in _alive_members(servers):
-        previous = before.get((Role.SERVER, member.name))
+        previous = find_previous(before, server_registration(member))
         joined_at = previous.found_at if previous else now
         if joined_at > server.found_at and joined_at > now - LOST_SECONDS:
             return True
@@ -143,14 +143,16 @@ def _is_recently_lost_node(node: Node, clients: Clients, now: float) -> bool:
 def kept_without_report(before: Roster, inventory: Inventory, presence: Presence) -> Iterator[DiscoveredAgent]:
     """Yield the agents that stay on the roster although the inventory does not report them.
 
-    An inventory that is not current cannot show that any agent is gone. In that case, yield all agents.
+    An inventory that is not current cannot show that any agent is gone. In that case, yield all agents, except the old
+    names of renamed servers.
     """
+    agents = [agent for agent in before.values() if not _is_renamed(agent, inventory.servers, presence)]
     if not inventory.is_current:
-        yield from before.values()
+        yield from agents
         return
     reported = {(Role.SERVER, name) for name in inventory.servers.by_name}
     reported |= {(Role.CLIENT, node.id) for node in inventory.clients.nodes}
-    for agent in before.values():
+    for agent in agents:
         if agent.key in reported:
             continue
         is_answering = presence.is_answering(agent.registration.id, agent.address)
@@ -160,3 +162,17 @@ def kept_without_report(before: Roster, inventory: Inventory, presence: Presence
         if is_answering or is_voter or is_missing_for_first_time:
             registration = replace(agent.registration, status="")
             yield agent._replace(registration=registration, is_missing=True, is_alive=is_answering)
+
+
+def _is_renamed(agent: DiscoveredAgent, servers: Servers, presence: Presence) -> bool:
+    """Return whether ``servers`` have a server of the roster only under another name."""
+    registration = agent.registration
+    if registration.role is Role.CLIENT or not registration.id or registration.name in servers.by_name:
+        return False
+    new_addresses = [member.address for member in servers.members if member.id == registration.id]
+    if registration.rpc_address in new_addresses:
+        return True
+    # If the old name still answers at its own address, a second machine runs with a copy of the data directory.
+    is_address_taken = agent.address in presence.unexpected_servers
+    is_still_answering = presence.is_answering(registration.id, agent.address) and not is_address_taken
+    return bool(new_addresses) and not is_still_answering

@@ -14,6 +14,7 @@ from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cluster.discovery.inventory import Server, Servers, server_registration
 from nomad_exporter.cluster.discovery.presence import Presence
+from nomad_exporter.cluster.discovery.renames import find_old_names
 from nomad_exporter.cluster.discovery.round import MAX_SERVERS, RoundContext
 from nomad_exporter.cluster.discovery.seeds import DEFAULT_PORT_OFFSET, SeedInfo
 from nomad_exporter.cluster.discovery.trust import Refusal
@@ -58,7 +59,18 @@ class ServerSearch:
             server = self._identify_voter(voter)
             if server:
                 servers[server.member.name] = server
+        for name in find_old_names(servers.values(), self.previous.by_name, self._is_answering):
+            del servers[name]
         return Servers(servers, frozenset(server_key(voter) for voter in voters))
+
+    def _is_answering(self, server: Server) -> bool:
+        """Return whether a server answers with its own name and ID, in its polls or else when it is asked now."""
+        registration = server_registration(server.member)
+        answers = [snapshot.server_answer for snapshot in self._monitored_servers()]
+        if any(answer and is_answer_of(registration, answer) for answer in answers):
+            return True
+        # Gossip lists a member as left for a day. Asking its dead address would delay every round.
+        return server.member.status != "left" and self._ask_server(server) is not None
 
     def _monitored_servers(self) -> list[Snapshot]:
         """Return the monitored servers of the region that still answer.
@@ -95,12 +107,20 @@ class ServerSearch:
         This is needed if only clients have answered so far, because a client does not know the voters.
         """
         alive_servers = [server for server in servers if server.member.status == "alive"]
-        for member, address in alive_servers[:MAX_SERVERS]:
-            agent = self._listed_agent(member, address) or self.first_seed.admit(Role.SERVER, address)
-            answer = self._ask_self(agent)
-            if answer and is_answer_of(server_registration(member), answer):
+        for server in alive_servers[:MAX_SERVERS]:
+            answer = self._ask_server(server)
+            if answer:
                 return answer.voters
         return ()
+
+    def _ask_server(self, server: Server) -> AgentSelf | None:
+        """Request ``self`` from a server. Return None if that fails, or if another agent answers."""
+        member, address = server
+        agent = self._listed_agent(member, address) or self.first_seed.admit(Role.SERVER, address)
+        answer = self._ask_self(agent)
+        if answer and is_answer_of(server_registration(member), answer):
+            return answer
+        return None
 
     def _identify_voter(self, voter: RaftServer) -> Server | None:
         """Ask a voter that gossip lacks to describe itself. Return None if the voter does not answer."""
