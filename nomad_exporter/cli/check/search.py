@@ -14,6 +14,7 @@ from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.nomad_names import find_by_nomad_name, nomad_name
 from nomad_exporter.base.clock import Instant, now
 from nomad_exporter.base.text import format_list, list_known
+from nomad_exporter.cli.check.left_servers import with_left_servers
 from nomad_exporter.cli.check.names import ask_for_names
 from nomad_exporter.cli.check.nodes import ListedNodes, explain_unpolled, list_nodes
 from nomad_exporter.cluster.discovery.cluster import Discovery, by_cluster, with_seeds
@@ -72,8 +73,19 @@ class Search:
             self._discover_all(seconds, deadline, warn)
         if self._unknown_names():
             self._look_up_names(deadline, warn)
+        # This comes last, because a name that a present agent has, or may have, means that agent.
+        if self._unknown_names() and not self._has_failed():
+            self._add_left_servers(deadline, warn)
         seconds_used = min(now().since(began), seconds * DISCOVERY_SHARE)
         return round(seconds - seconds_used, 2)
+
+    def _add_left_servers(self, deadline: Instant, warn: Warn) -> None:
+        """Add the servers with the unknown names that gossip lists as left, for this attempt only."""
+        unknown = set(self._unknown_names())
+        count_before = len(self.agents)
+        self._use([with_left_servers(discovery, unknown) for discovery in self._discoveries])
+        if len(self.agents) > count_before and self._unknown_names():
+            self._look_up_names(deadline, warn)
 
     def _look_up_names(self, deadline: Instant, warn: Warn) -> None:
         """Replace each name that only Nomad has for an agent with the label of that agent."""
@@ -129,7 +141,11 @@ class Search:
 
         with ThreadPoolExecutor(len(self._discoveries)) as threads:
             self._discoveries = list(threads.map(refresh_cluster, self._discoveries))
-        self._distinct = [without_duplicates(discovery, self._listed, ()) for discovery in self._discoveries]
+        self._use(self._discoveries)
+
+    def _use(self, discoveries: Iterable[Discovery]) -> None:
+        """Set ``agents`` to the listed agents and the agents of these discoveries."""
+        self._distinct = [without_duplicates(discovery, self._listed, ()) for discovery in discoveries]
         self.agents = whole_fleet(self._listed, self._distinct)
 
     def _without_region(self, name: str) -> str:

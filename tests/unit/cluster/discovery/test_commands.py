@@ -268,3 +268,22 @@ def test_ignored_discovery_is_a_problem_at_once(load, watcher, flag, key, status
     site = replace(watcher.site, ignored_discovery=config.ignored_discovery)
 
     assert handle(site, get("/health/problems"), watcher.now()).status_code == status
+
+
+@pytest.mark.ci
+def test_check_finds_a_server_that_has_left_only_by_its_name(watcher, capsys):
+    check = partial(main, "check", *FLAGS, "--timeout=20s")
+    watcher.cluster.partition("s3.global", watcher.cluster.world.agents)
+    watcher.run(2).cluster.force_leave("s1.global", "s3.global")
+    watcher.run()
+    assert (check("live", "--agent=s3"), check("ready", "--agent=s3")) == (0, 2)
+
+    watcher.cluster.kill("s3.global")
+    assert (check("live", "--agent=s3"), check("live", "--agent=s3.global")) == (2, 2)
+    assert "The servers report the agent as left." in capsys.readouterr().out
+    assert check("quorum", "--agent=s3") != 0
+    assert check("live") == 0
+
+    watcher.join("c3", "127.0.1.3")
+    watcher.run()
+    assert check("live", "--agent=s3") == 3, "another agent's answer must not pass for the server"
