@@ -22,8 +22,23 @@ def without_old_names(members: Sequence[Member]) -> list[Member]:
     return [member for member in members if member.status == "alive" or member.id not in alive_ids]
 
 
-def with_shared_id(members: Sequence[Member]) -> list[Member]:
-    """Return all members of each alive server whose Raft ID has several names, as after a rename."""
+def find_duplicates(members: Sequence[Member]) -> set[Member]:
+    """Return each alive member that Nomad confuses with another member, together with that other member.
+
+    Every minute, the leader removes from Raft whichever server has the ID or the address of a member that has left.
+    """
+    return {*_with_shared_id(members), *_with_reused_address(members)}
+
+
+def _with_reused_address(members: Sequence[Member]) -> list[Member]:
+    alive = [member for member in members if member.status == "alive"]
+    left = [member for member in members if member.status == "left"]
+    reused = {member.address for member in alive} & {member.address for member in left}
+    return [member for member in (*alive, *left) if member.address and member.address in reused]
+
+
+def _with_shared_id(members: Sequence[Member]) -> list[Member]:
+    # The status of the second name does not matter, because autopilot soon makes that name leave.
     alive_ids = _alive_ids(members)
     counts = Counter(member.id for member in members)
     return [member for member in members if member.id in alive_ids and counts[member.id] > 1]

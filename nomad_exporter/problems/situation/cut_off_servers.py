@@ -111,7 +111,7 @@ def _as_outsider(verdict: Verdict, server: Snapshot, gossip_status: str, quorum:
     if answer and not is_peer and quorum.gossip and not gossip_status:
         return _with_finding(verdict, "The server is new or was rebuilt, and has not joined.", JOIN_THE_SERVER)
     if answer and any(member.name == answer.name for member in quorum.duplicates):
-        finding = "The server runs, but gossip has its Raft ID under several names."
+        finding = "The server runs, but gossip has its Raft ID or address under several names."
         return _with_finding(verdict, finding, duplicates_remedy(quorum))
 
     fact = f"The server runs, but does not reach the leader {quorum.leader}"

@@ -28,8 +28,8 @@ NO_RESPONSE_YET = "no response, although gossip reports no failure"
 OUT_OF_REACH = "out of the exporter's reach, while another server reaches the leader"
 """Why a voter is unknown if it does not respond, and the other servers contradict its loss."""
 
-SEVERAL_NAMES = "gossip has its Raft ID under several names, so Nomad can remove its vote at any time"
-"""Why a voter is unknown if it was renamed, or if another server has a copy of its data directory."""
+SEVERAL_NAMES = "gossip has its Raft ID or address under several names, so Nomad can remove its vote at any time"
+"""Why a voter is unknown if it was renamed or cloned, or has the address of a server that has left."""
 
 
 class Loss(StrEnum):
@@ -76,7 +76,7 @@ def _gossip_evidence(voter: RaftServer, lookup: ServerLookup) -> bool | None:
         return None
     if server_key(voter) not in lookup.alive_for_all:
         return False
-    # When one name has left, the leader removes the ID from Raft, although the server runs under its other name. If
+    # When one name has left, the leader removes the voter from Raft, although it runs under its other name. If
     # another of three servers is stopped at that moment, the quorum is lost.
     if server_key(voter) in lookup.duplicate_keys:
         return None

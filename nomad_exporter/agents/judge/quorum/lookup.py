@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
-from nomad_exporter.agents.gossip import with_shared_id
+from nomad_exporter.agents.gossip import find_duplicates
 from nomad_exporter.agents.judge.quorum.group import RaftGroup, credible_views
 from nomad_exporter.agents.judge.quorum.view import UnseenServer, View
 from nomad_exporter.nomad.models import Autopilot, Member, RaftServer, ServerKey, member_keys, server_key
@@ -41,7 +41,7 @@ class ServerLookup:
     present_for_some: frozenset[ServerKey]
     """The members that at least one witness reports with any status except ``left``."""
     duplicates: frozenset[Member]
-    """The members of each alive server whose Raft ID has several names in the gossip of at least one witness."""
+    """The members that Nomad confuses with each other, according to the gossip of at least one witness."""
     duplicate_keys: frozenset[ServerKey]
     """The keys that can identify the ``duplicates``."""
 
@@ -95,7 +95,7 @@ def build_lookup(group: RaftGroup, has_unidentified: bool, unseen: Iterable[Unse
             autopilot_healthy.append(healthy_ids)
             autopilot_unhealthy.append(unhealthy_ids)
             autopilot_outdated.append(witness.repeated_contacts)
-    duplicates = frozenset(member for witness in witnesses for member in with_shared_id(witness.members_of_region))
+    duplicates = _union([frozenset(find_duplicates(witness.members_of_region)) for witness in witnesses])
     return ServerLookup(
         names=_names_by_key(group),
         views=_views_by_key(group),

@@ -79,7 +79,7 @@ def running_voters_remedy(state: QuorumState) -> Remedy | None:
 
 
 def duplicates_remedy(state: QuorumState) -> Remedy:
-    """Return the remedy for a state with ``duplicates``: a server was renamed, or its data directory was copied."""
+    """Return the remedy for a state with ``duplicates``: a server was renamed, rebuilt or cloned."""
     old_names = [member.name for member in state.duplicates if member.status in ("failed", "left")]
     if not old_names:
         names = format_list(sorted({member.name for member in state.duplicates}))
@@ -89,8 +89,8 @@ def duplicates_remedy(state: QuorumState) -> Remedy:
         )
     old_name = min(old_names)
     advice = (
-        f"Stop no server. {old_name} has the Raft ID of a running server, as after a rename. When all other servers "
-        "are healthy, remove that name from gossip."
+        f"Stop no server. {old_name} has the Raft ID or the address of a running server. When all other servers are "
+        "healthy, remove that name from gossip, on each server that still lists it."
     )
     return Remedy(advice, nomad_command("server force-leave -prune", old_name, region=state.region), is_action=True)
 

@@ -82,7 +82,7 @@ class QuorumState:
     gossip: Mapping[str, str] = field(default_factory=dict)
     """The status of each server by its ID, as the authoritative view reports it. Empty unless that view is healthy."""
     duplicates: frozenset[Member] = frozenset()
-    """The members of each alive server whose Raft ID has several names in gossip. Such a server has no stable vote."""
+    """The members that Nomad confuses, because they share a Raft ID or an address. They have no stable vote."""
     basis: EvidenceSource | None = None
     """The weakest evidence source that a healthy voter depends on."""
     leader: str = ""

@@ -1,4 +1,4 @@
-"""A voter whose Raft ID has several names in gossip does not count, because Nomad keeps removing its vote."""
+"""A voter with several names in gossip does not count, because Nomad keeps removing its vote."""
 
 import pytest
 
@@ -29,8 +29,15 @@ def test_stop_must_not_depend_on_a_renamed_or_cloned_voter(twin):
     verdict = verdict_about_s2(with_gossip(cluster(3), twin))
 
     assert not verdict.ok
-    assert "s3 unknown: gossip has its Raft ID under several names" in verdict.message
+    assert "s3 unknown: gossip has its Raft ID or address under several names" in verdict.message
     assert verdict_about_s2(with_gossip(cluster(5), twin)).ok
+
+
+@pytest.mark.parametrize(("status", "is_safe"), [("left", False), ("failed", True)])
+def test_voter_does_not_count_at_the_address_of_a_server_that_has_left(status, is_safe):
+    predecessor = member(3, status, name="old.global", id="another")
+
+    assert verdict_about_s2(with_gossip(cluster(3), predecessor)).ok is is_safe
 
 
 def test_same_id_in_another_region_is_no_duplicate():
