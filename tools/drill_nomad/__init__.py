@@ -3,8 +3,8 @@
 Each *scenario* starts a cluster on loopback or in a closed network, and an exporter with the policies of
 ``deploy/nomad/``. The agents do not look for a cloud or for updates, and talk to no Consul but the drill's own.
 
-``alerts/``, ``histories/`` and ``network/`` describe their scenarios. The scenario ``reports`` plays the table in
-``incidents.py``, and fails unless all of this holds:
+``alerts/``, ``histories/``, ``network/`` and ``servers/`` describe their scenarios. The scenario ``reports`` plays the
+table in ``incidents.py``, and fails unless all of this holds:
 
 - ``/health/jobs`` and ``/metrics`` report the expected state and cause in time, and then without a break.
 - ``check jobs`` says the same, and so does a second exporter that starts in the middle.

@@ -10,6 +10,8 @@ scenarios:
   histories   Searches for wrong answers about random jobs. Needs bash, and about 50 MB for each running history.
   network     Searches for wrong answers about servers that are cut off, in about an hour.
               Needs nftables, iproute2, and root with CAP_SYS_ADMIN. To repeat a round, add --seed NUMBER --rounds 1.
+  servers     Checks the answers after routine changes of servers, in about half an hour.
+              Each scenario whose name begins with servers- plays one of these changes.
   all others  Check who is notified. Need prometheus, and alertmanager or prometheus-alertmanager, on the PATH.
 
 While checks-without-acls runs, every user of this machine can run commands as you through its Nomad agents.
@@ -47,6 +49,8 @@ from tools.drill_nomad.leftovers import STOP_SIGNALS
 from tools.drill_nomad.network.namespaces import require_namespaces
 from tools.drill_nomad.network.run import NETWORK, play_rounds
 from tools.drill_nomad.play import Play
+from tools.drill_nomad.servers.changes import CHANGES
+from tools.drill_nomad.servers.run import SERVERS, play_changes
 
 REPORTS = "reports"
 """The scenario that checks the exporter's own outputs in fixed incidents."""
@@ -130,7 +134,8 @@ def drill(arguments: argparse.Namespace) -> bool:
     # The scenarios about checks run many tasks, so they have the machine for themselves.
     groups = ((*FAULT_SCENARIOS, normal_work(arguments.work_minutes)), (*CHECK_SCENARIOS, WITHOUT_ACLS))
     batches = [run.playable([each for each in group if each.name in selected], nomad) for group in groups]
-    if {REPORTS, HISTORIES, NETWORK}.isdisjoint(selected) and not any(batches):
+    changes = [name for name in CHANGES if name in selected or SERVERS in selected]
+    if {REPORTS, HISTORIES, NETWORK}.isdisjoint(selected) and not any(batches) and not changes:
         raise DrillError("no scenario is left to play")
     # A missing program is named before the first scenario has taken its time.
     programs = find_programs(arguments.exporter) if any(batches) else None
@@ -146,6 +151,8 @@ def drill(arguments: argparse.Namespace) -> bool:
     if NETWORK in selected:
         numbers = range(arguments.seed, arguments.seed + arguments.rounds)
         is_passed &= play_rounds(nomad, find_exporter(arguments.exporter), numbers, arguments.save)
+    if changes:
+        is_passed &= play_changes(nomad, find_exporter(arguments.exporter), changes, arguments.save)
     if programs:
         options = run.Options(nomad, programs, 60 * arguments.watch_minutes, arguments.save)
         if arguments.save:
@@ -165,7 +172,7 @@ def positive(text: str) -> int:
 def parse_arguments() -> argparse.Namespace:
     """Return the arguments of the command line."""
     usual = [REPORTS, *(scenario.name for scenario in (*FAULT_SCENARIOS, *CHECK_SCENARIOS))]
-    on_request = [HISTORIES, NETWORK, NORMAL_WORK, WITHOUT_ACLS.name]
+    on_request = [HISTORIES, NETWORK, SERVERS, *CHANGES, NORMAL_WORK, WITHOUT_ACLS.name]
     parser = argparse.ArgumentParser(
         prog="python -m tools.drill_nomad", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )

@@ -94,7 +94,7 @@ class Cluster:
         (self.folder / "bin/nomad").symlink_to(self._program)
         version = version_of(self._program)
         for name in self.layout.servers:
-            self._start_agent(server_config(name, self.layout, self.ports))
+            self.start_agent(name, server_config(name, self.layout, self.ports))
         self.wait_for("Nomad must have a leader", lambda: self.get("/v1/status/leader"))
         self.exporter_flags.append(f"--nomad.address={self.url}")
         if self.layout.has_acls:
@@ -107,9 +107,13 @@ class Cluster:
         if self.layout.consul:
             self._start_consul(self.layout.consul)
         for name in self.layout.clients:
-            self._start_agent(client_config(name, self.layout, self.ports, version, self._consul_token))
+            self.start_agent(name, client_config(name, self.layout, self.ports, version, self._consul_token))
         ready = ["ready"] * len(self.layout.clients)
         self.wait_for("the clients must be ready", lambda: [node["Status"] for node in self.get("/v1/nodes")] == ready)
+
+    def start_agent(self, machine: str, config: Config) -> None:
+        """Start Nomad with the data that a machine has. The agent's name in ``config`` may differ from ``machine``."""
+        self.run(machine, [str(self._program), "agent", "-config", self._write_config(machine, config)])
 
     def run(self, name: str, command: Sequence[str]) -> None:
         """Start a program that ends with the cluster, and whose log is in the cluster's folder."""
@@ -232,10 +236,6 @@ class Cluster:
     def _environment(self) -> dict[str, str]:
         # The user's own variables could point at a real cluster, Consul or Vault.
         return {"PATH": f"{self.folder}/bin:{os.environ['PATH']}", "HOME": str(self.folder)}
-
-    def _start_agent(self, config: Config) -> None:
-        name = config["name"]
-        self.run(name, [str(self._program), "agent", "-config", self._write_config(name, config)])
 
     def _write_config(self, name: str, config: Config) -> str:
         file = self.folder / f"{name}.json"

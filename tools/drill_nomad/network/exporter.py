@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from ipaddress import ip_network
 from typing import Any
 
 from tests.support.exporter import send
@@ -17,15 +18,22 @@ EXPORTER_HOST = str(SUBNET[200])
 class Exporter:
     """An exporter with the default intervals that discovers the cluster from ``seed``, and ends with the cluster."""
 
-    def __init__(self, command: Sequence[str], cluster: Cluster, seed: str) -> None:
-        self._address = f"{EXPORTER_HOST}:{cluster.ports.exporter}"
+    def __init__(
+        self, command: Sequence[str], cluster: Cluster, seed: str, name: str = EXPORTER, host: str = EXPORTER_HOST
+    ) -> None:
+        self._address = f"{host}:{cluster.ports.exporter}"
+        subnet = ip_network((host, SUBNET.prefixlen), strict=False)
         tokens = [flag for flag in cluster.exporter_flags if not flag.startswith("--nomad.address=")]
-        discovery = [f"--nomad.address={cluster.url_of(seed)}", "--nomad.discover", f"--nomad.discover-allow={SUBNET}"]
-        cluster.serve(EXPORTER, [*command, *tokens, *discovery, "--log.level=debug"], self._address, "/metrics")
+        discovery = [f"--nomad.address={cluster.url_of(seed)}", "--nomad.discover", f"--nomad.discover-allow={subnet}"]
+        cluster.serve(name, [*command, *tokens, *discovery, "--log.level=debug"], self._address, "/metrics")
 
     def status(self) -> str:
         """Return the word after ``Status:`` on the status page."""
         return send("GET", f"http://{self._address}/").text.split(": ")[1]
+
+    def metrics(self) -> str:
+        """Return the response of ``/metrics``."""
+        return send("GET", f"http://{self._address}/metrics").text
 
     def problems(self) -> list[Problem]:
         """Return all present problems, also those that are effects."""
