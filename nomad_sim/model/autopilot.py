@@ -101,6 +101,16 @@ def reconcile(raft: Raft, gossip: Gossip) -> Change | None:
     return None
 
 
+def remove_at_left_address(raft: Raft, gossip: Gossip) -> Change | None:
+    """Return the removal of a peer that has the address of a member that has left, even if the peer has another ID."""
+    configuration = raft.log.configuration
+    addresses = {member.setup.rpc_address for member in gossip.members.values() if member.status == LEFT}
+    for peer in configuration.peers:
+        if peer.address in addresses and configuration.without(peer.id):
+            return Change(configuration.without(peer.id), f"removing server by ID: {peer.id}")
+    return None
+
+
 def _has_lost_its_address(member: Member, gossip: Gossip) -> bool:
     """Return whether a member is unreachable, and another member has its address."""
     # Gossip calls a dead server alive for half a minute. It must not take its address back from its successor.

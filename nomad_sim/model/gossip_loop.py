@@ -6,7 +6,16 @@ from collections.abc import Mapping
 
 from nomad_sim.model import gossip, node_loop, raft, raft_loop
 from nomad_sim.model.agents import Server
-from nomad_sim.model.autopilot import Autopilot, Change, ServerStats, check, observe, reconcile, run
+from nomad_sim.model.autopilot import (
+    Autopilot,
+    Change,
+    ServerStats,
+    check,
+    observe,
+    reconcile,
+    remove_at_left_address,
+    run,
+)
 from nomad_sim.model.messages import LogMessage
 from nomad_sim.model.network import Reach
 from nomad_sim.model.raft_log import Peer
@@ -17,6 +26,7 @@ def start(world: World) -> None:
     """Start the recurring gossip rounds and autopilot runs."""
     world.schedule(world.now, lambda: _round(world))
     world.schedule(world.now + world.timing.autopilot_interval, lambda: _run_autopilot(world))
+    world.schedule(world.now + world.timing.reconcile_interval, lambda: _reconcile_left_members(world))
 
 
 def finish_leave(world: World, name: str) -> None:
@@ -110,6 +120,15 @@ def _reconcile(world: World, name: str) -> None:
     if raft.can_change_peers(server.raft):
         _apply_change(world, name, reconcile(server.raft, server.gossip))
     node_loop.expire(world, name)
+
+
+def _reconcile_left_members(world: World) -> None:
+    """Let every leader act again on the members that have left, and schedule the next time."""
+    for name in world.running():
+        server = world.server(name)
+        if raft.can_change_peers(server.raft):
+            _apply_change(world, name, remove_at_left_address(server.raft, server.gossip))
+    world.schedule(world.now + world.timing.reconcile_interval, lambda: _reconcile_left_members(world))
 
 
 def _run_autopilot(world: World) -> None:

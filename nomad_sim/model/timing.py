@@ -33,6 +33,8 @@ class Timing:
     """Time until gossip forgets a member that left."""
     autopilot_interval: float = 10.0
     """Interval between two autopilot runs."""
+    reconcile_interval: float = 60.0
+    """Interval at which the leader acts again on the members that have left."""
     health_interval: float = 2.0
     """Interval at which autopilot requests the Raft stats of all servers."""
     server_stabilization_time: float = 10.0

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from nomad_sim.model import raft, raft_loop
+from nomad_sim.model import gossip, raft, raft_loop
 from nomad_sim.model.agents import Agent, State
 from nomad_sim.setup import Setup
 from tests.simulation.configuration import NARROW_ALLOW, OWN_NAME, WIDE_ALLOW
@@ -385,6 +385,17 @@ def restart_exporter(scene: Scene) -> None:
     scene.restart_exporter()
 
 
+def _prune_predecessors(scene: Scene) -> None:
+    """Prune each member that has left and whose address another server has. Until then, that server loses its vote."""
+    cluster = scene.datacenter.cluster
+    names = {server.setup.rpc_address: server.name for server in scene.datacenter.servers()}
+    for server in names.values():
+        for name, member in cluster.world.server(server).gossip.members.items():
+            successor = names.get(member.setup.rpc_address)
+            if member.status == gossip.LEFT and successor not in (None, name):
+                cluster.force_leave(server, name, prune=True)
+
+
 def end_all_faults(scene: Scene) -> None:
     """Repair every machine that still exists, bring the servers back to three, and let the exporter reach them all."""
     datacenter = scene.datacenter
@@ -398,6 +409,7 @@ def end_all_faults(scene: Scene) -> None:
             restart(scene, agent)
     while len(datacenter.servers()) < 3:
         add_server(scene)
+    _prune_predecessors(scene)
     addresses = tuple(server.setup.rpc_address for server in datacenter.servers())
     for agent in datacenter.agents():
         datacenter.cluster.set_servers(agent.name, addresses)

@@ -166,6 +166,9 @@ REGRESSIONS = {
         layout="server seed",
         steps=(Step("replace_under_address", "s2"), Step("decommission", "s3"), Step("wipe", "s1")),
     ),
+    "new server at the address of a server that has left": History(
+        steps=(Step("leave", "s2", wait=20), Step("replace_under_address", "s2", wait=60)),
+    ),
 }
 """Histories that once broke an invariant."""
 

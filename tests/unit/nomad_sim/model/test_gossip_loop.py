@@ -95,6 +95,18 @@ def test_server_without_bootstrap_expect_is_added_as_nonvoter() -> None:
     assert suffrage(cluster, S1, S2) == NONVOTER
 
 
+def test_server_at_the_address_of_a_member_that_has_left_loses_its_vote_within_a_minute() -> None:
+    cluster = calm_cluster()
+    first = leader(cluster)
+    gone = followers(cluster)[0]
+    cluster.leave(gone)
+    pass_time(cluster, 10)
+    cluster.add(replace(cluster.world.agents[gone].setup, name="new", id="new"))
+    time_until(cluster, lambda: suffrage(cluster, first, "new.global") == VOTER)
+
+    assert time_until(cluster, lambda: suffrage(cluster, first, "new.global") != VOTER) <= 60
+
+
 def test_configured_nonvoter_is_never_promoted() -> None:
     setups = server_setups(3)
     cluster = Cluster(
