@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import itertools
-import json
 import signal
 from collections.abc import Callable, Sequence
 
-from tools.drill_nomad.agents import Config, Version
+from tools.drill_nomad.agents import Config, Version, client_config
 from tools.drill_nomad.cluster import Cluster
 from tools.drill_nomad.histories.play import Play
 from tools.drill_nomad.histories.shapes import DRAINED_CLIENT, MOVED_CLIENT, UNFIT, datacenter_of
@@ -17,17 +16,13 @@ from tools.drill_nomad.steps import Stage
 _NODE_POOLS_SINCE = (1, 6)
 
 
-def move(cluster: Cluster, client: str, changes: Config) -> None:
+def move(cluster: Cluster, version: Version, client: str, changes: Config) -> None:
     """Restart a client with its usual datacenter, node pool and class, except for these ``changes``."""
-    file = cluster.folder / f"{client}.json"
-    config = json.loads(file.read_text())
+    config = client_config(client, cluster.layout, cluster.ports, version)
     config["datacenter"] = changes.get("datacenter", datacenter_of(client))
-    config["client"].pop("node_pool", None)
-    config["client"].pop("node_class", None)
     config["client"] |= changes.get("client", {})
-    file.write_text(json.dumps(config))
     cluster.programs[client].stop(signal.SIGKILL)  # An agent would wait for the shutdown_delay of its tasks.
-    cluster.programs[client].start()
+    cluster.start_agent(client, config)
 
 
 class Routine:
@@ -37,6 +32,7 @@ class Routine:
         self.absent: set[str] = set()
         """The clients on which no job should run now."""
         self._stage = stage
+        self._version = version
         self._plays = plays
         self._moves: list[Config] = [{"client": {"node_class": UNFIT}}, {"datacenter": UNFIT}]
         if version >= _NODE_POOLS_SINCE:
@@ -59,13 +55,13 @@ class Routine:
             self._begin_drain(MOVED_CLIENT)
             self._stage.pause(40)
             self._note(MOVED_CLIENT, f"moves to {changes}")
-            move(self._stage.cluster, MOVED_CLIENT, changes)
+            move(self._stage.cluster, self._version, MOVED_CLIENT, changes)
             self._stage.pause(20)
             self._end_drain(MOVED_CLIENT)
             self._stage.pause(150)
             self._note(MOVED_CLIENT, "moves back")
             self.absent.remove(MOVED_CLIENT)
-            move(self._stage.cluster, MOVED_CLIENT, {})
+            move(self._stage.cluster, self._version, MOVED_CLIENT, {})
 
     def collect_garbage(self) -> None:
         """Force the garbage collection, but so seldom that most old records get their chance to mislead."""

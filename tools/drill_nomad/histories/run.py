@@ -68,7 +68,7 @@ def play_histories(search: Search) -> bool:
         search.evidence.mkdir(exist_ok=True)
     with open_desk() as desk, running_cluster(search.nomad, LAYOUT) as cluster:
         for client in (MOVED_CLIENT, TAGGED_CLIENT):
-            move(cluster, client, {})
+            move(cluster, version, client, {})
         run = _Run(search, cluster, desk)
         try:
             with threads(search.at_once + len(_CHORES)) as (pool, stop):
