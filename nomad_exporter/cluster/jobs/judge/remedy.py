@@ -34,7 +34,7 @@ _GENTLER_RETRIES: Mapping[tuple[str, JobState], Retry] = {
 }
 """The types and states in which a job that runs once needs no new version, so that no successful work is repeated."""
 
-_REPEATING_WORK = (Retry.RESUBMIT, Retry.LAUNCH, Retry.DISPATCH)
+_REPEATING_WORK = (Retry.RESUBMIT, Retry.LAUNCH, Retry.LAUNCH_DISPATCHED, Retry.DISPATCH)
 
 _SHORT_OF_ALLOCATIONS = (JobState.NOT_RUNNING, JobState.PARTLY_RUNNING)
 
@@ -102,6 +102,8 @@ def retry_for(job: Job, state: JobState) -> Retry:
         return Retry.REDEPLOY  # Nomad reschedules no allocation of a failed deployment, even if it is forced to.
     if job.kind is JobKind.BATCH and (job.type, state) in _GENTLER_RETRIES:
         return _GENTLER_RETRIES[job.type, state]
+    if job.kind is JobKind.PARAMETERIZED and job.has_schedule:
+        return Retry.LAUNCH_DISPATCHED
     return _RETRIES[job.kind]
 
 

@@ -92,6 +92,8 @@ class Retry(StrEnum):
     REDEPLOY = "resubmit with a changed meta value, which replaces all allocations."
     RESUBMIT = "resubmit with a changed meta value, which also repeats successful work."
     LAUNCH = "launch a whole new run (nomad job periodic force JOB)."
+    LAUNCH_DISPATCHED = "launch a whole new run (nomad job periodic force DISPATCHED_ID)."
+    """Another dispatch of a job that is also periodic would register its schedule twice."""
     DISPATCH = "repeat the whole run with the same inputs (nomad job dispatch)."
     """The command is incomplete on purpose. A run without the meta and the payload could do other work."""
 

@@ -29,19 +29,27 @@ class Access(NamedTuple):
 
     is_granted: bool
     checked: Instant
-    is_deleted: bool = False
+    deleted_after: int | None = None
+    """If the namespace was deleted, the Raft index of the newest version of its jobs."""
 
 
 def check_access(session: JobSession, jobs: Sequence[ListedJob], previous: Mapping[str, Access]) -> dict[str, Access]:
     """Return the access to the namespace of each job. Leave out a namespace that could never be checked."""
-    namespaces = sorted({job.key.namespace for job in jobs})
-    # A deleted namespace hides its jobs and can be created again, so each read checks it anew.
-    access = {name: previous[name] for name in namespaces if name in previous and not previous[name].is_deleted}
+    newest: dict[str, int] = {}
+    for job in jobs:
+        newest[job.key.namespace] = max(job.spec_index, newest.get(job.key.namespace, 0))
+    namespaces = sorted(newest)
+    # A new version of a job shows that a deleted namespace was created again.
+    access = {
+        namespace: previous[namespace]
+        for namespace in namespaces
+        if namespace in previous and previous[namespace].deleted_after in (None, newest[namespace])
+    }
     unchecked = [namespace for namespace in namespaces if namespace not in access]
     expired = [
         namespace for namespace, known in access.items() if session.began.since(known.checked) >= RECHECK_SECONDS
     ]
-    in_use = {"default"} | {job.key.namespace for job in jobs if not job.has_ended}
+    doubtful = _doubtful_namespaces(jobs) if unchecked or expired else set()
     for namespace in unchecked + expired:
         if not session.can_get_single:
             break
@@ -49,9 +57,16 @@ def check_access(session: JobSession, jobs: Sequence[ListedJob], previous: Mappi
         if is_denied(outcome):
             access[namespace] = Access(is_granted=False, checked=session.began)
         elif not isinstance(outcome, Failure):
-            is_deleted = namespace not in in_use and _is_deleted(session, namespace)
-            access[namespace] = Access(is_granted=True, checked=session.began, is_deleted=is_deleted)
+            is_deleted = namespace in doubtful and _is_deleted(session, namespace)
+            deleted_after = newest[namespace] if is_deleted else None
+            access[namespace] = Access(is_granted=True, checked=session.began, deleted_after=deleted_after)
     return access
+
+
+def _doubtful_namespaces(jobs: Sequence[ListedJob]) -> set[str]:
+    """Return the namespaces that may have been deleted, except those with only stopped jobs, which have no fault."""
+    in_use = {"default"} | {job.key.namespace for job in jobs if not job.has_ended}
+    return {job.key.namespace for job in jobs if not job.is_stopped} - in_use
 
 
 def _is_deleted(session: JobSession, namespace: str) -> bool:

@@ -73,6 +73,7 @@ def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: floa
         is_scaled_to_zero=_is_scaled_to_zero(listed, answers),
         submitted=0.0 if listed.spec_index == listed.create_index else listed.submitted,
         has_failures=listed.has_failures,
+        has_schedule=listed.has_schedule,
         node_pool=listed.node_pool,
         meta=listed.meta,
         # Until the access to its namespace is checked, the job may have a failed deployment that was not read.

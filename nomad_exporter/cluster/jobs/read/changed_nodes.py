@@ -60,23 +60,29 @@ def read_changed_nodes(
 
 def _changed_ids(facts: JobFacts, eligible: EligibleNodes) -> Iterator[str]:
     for job in facts.examined:
-        if job.kind is not JobKind.SYSTEM:
+        specification = facts.specifications.of(job)
+        if job.kind is not JobKind.SYSTEM or specification is None:
             continue
         for allocation in facts.allocations.last_known(job) or ():
             node_id = allocation.origin.node_id
-            if not allocation.is_live and eligible.get(node_id, 0) > allocation.create_index:
+            if _has_ended_in(specification, allocation) and eligible.get(node_id, 0) > allocation.create_index:
                 yield node_id
+
+
+def _has_ended_in(specification: Specification, allocation: Allocation) -> bool:
+    """Return whether an allocation of this very version has ended.
+
+    Only such an allocation proves that its client once suited the version. Otherwise, a mistake in a new constraint
+    would look like a change of the client.
+    """
+    return not allocation.is_live and allocation.version == specification.version
 
 
 def is_obsolete(allocation: Allocation, specification: Specification, nodes: ChangedNodes) -> bool:
     """Return whether the allocation of a system job has ended, and its client has left those that the job wants."""
     node = nodes.get(allocation.origin.node_id)
     wanted = specification.wanted_clients
-    if allocation.is_live or node is None or node.client is None or wanted is None:
-        return False
-    # If a new version has stopped the allocation, the job has changed, and a mistake may leave its group no client.
-    is_stopped_by_scheduler = allocation.desired_status == "stop" and not allocation.is_migrated
-    if is_stopped_by_scheduler and allocation.version != specification.version:
+    if node is None or node.client is None or wanted is None or not _has_ended_in(specification, allocation):
         return False
     if not is_in_datacenters(wanted.datacenters, node.client) or not is_in_pool(wanted.node_pool, node.client):
         return True

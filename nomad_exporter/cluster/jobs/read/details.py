@@ -78,7 +78,7 @@ def read_details(
     request = _placement_request(jobs, run_lists)
     details = RegionDetails(
         access=access,
-        deleted_namespaces=frozenset(namespace for namespace, known in access.items() if known.is_deleted),
+        deleted_namespaces=frozenset(namespace for namespace, known in access.items() if known.deleted_after),
         deployments=deployments,
         unstable=_read_unstable(session, granted, previous.unstable),
         queue=read_queue(

@@ -259,6 +259,8 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     """How a batch job has ended. None while it has not ended."""
     runs: Runs | None = None
     """The runs of a periodic or parameterized job."""
+    has_schedule: bool = False
+    """Whether the job has the block ``periodic``. Each dispatch of such a parameterized job registers a schedule."""
     schedule: Schedule | None = None
     client_symptoms: tuple[ClientSymptom, ...] = ()
     """What the allocations of the job or of its runs have met on their clients, even if they were replaced since."""

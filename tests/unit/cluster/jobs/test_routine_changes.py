@@ -91,6 +91,14 @@ def test_only_a_choice_of_the_operator_excludes_a_client(server, attribute, oper
     assert verdict_of(server, "failed-and-allowed-by-meta").state == state
 
 
+def test_wrong_constraint_in_the_repair_of_a_failed_group_is_no_change_of_its_client(server):
+    for allocation in response_of(server, "/v1/job/group-with-wrong-constraint/allocations")["body"]:
+        if allocation["TaskGroup"] == "b":
+            allocation.update(DesiredStatus="run", ClientStatus="failed")
+
+    assert verdict_of(server, "group-with-wrong-constraint").state == "not_running"
+
+
 def test_node_is_read_again_only_after_its_next_change(server):
     server.read()
     assert verdict_of(server, "client-left-pool").state == "running"
@@ -163,11 +171,15 @@ def test_stuck_update_ends_with_an_update_in_place_but_not_with_a_crash(server, 
     assert verdict_of(server, "stalled-after-rollback", after=HOUR).state == state
 
 
-def test_jobs_of_a_deleted_namespace_are_gone_until_it_is_created_again(server):
+def test_jobs_of_a_deleted_namespace_are_gone_until_one_is_submitted_again(server):
     jobs = server.read()
     assert {key.namespace for key in jobs.by_key} == set(jobs.namespaces) == {"default", "kept"}
+    assert server.read().by_key == jobs.by_key
+    assert not [path for path in server.paths if "namespace=deleted" in path]
 
     response_of(server, "/v1/namespace/deleted").update(status=200, body={"Name": "deleted"})
+    [job] = [job for job in response_of(server, "/v1/jobs?")["body"] if job["Namespace"] == "deleted"]
+    job["JobModifyIndex"] += 1000
 
     assert server.read().by_key["deleted", "failed-in-namespace-deleted"].ending.outcome == "failure"
 

@@ -15,6 +15,7 @@ from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, Phase, Task
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from tests.support.job_facts import HOUR, NOON, batch, deployment, group, parameterized, periodic, runs, service, system
 from tests.support.job_reports import PAYMENTS, ask_jobs, region_of
+from tests.support.job_server import JobServer
 from tests.support.sentences import BEFORE_COMMAND
 
 SYSBATCH = replace(batch(), type="sysbatch")
@@ -152,3 +153,10 @@ def test_advice_of_every_state_with_every_cause_fits_on_a_phone():
     texts = {advice_for(state, trouble, retry) for state, retry in cases for trouble in (None, *causes, *errors)}
 
     assert [text for text in texts if len(text.split()) > 40] == []
+
+
+def test_job_with_a_dispatched_schedule_is_not_dispatched_again():
+    server = JobServer()
+    server.put("report", Type="batch", summary={}, Periodic=True, ParameterizedJob=True)
+
+    assert retry_for(server.read_job("report"), JobState.FAILED) is Retry.LAUNCH_DISPATCHED
