@@ -88,9 +88,13 @@ def duplicates_remedy(state: QuorumState) -> Remedy:
             "another server's data_dir, stop the copy, and no other server."
         )
     old_name = min(old_names)
+    # A server without a vote may be the renamed one, or a dead one that autopilot has removed.
+    first_step = "Stop no server."
+    if state.absent:
+        first_step = f"Stop no server, and make sure that Nomad runs on {format_list(state.absent)}."
     advice = (
-        f"Stop no server. {old_name} has the Raft ID or the address of a running server. When all other servers are "
-        "healthy, remove that name from gossip, on each server that still lists it."
+        f"{first_step} {old_name} has a running server's Raft ID or address. "
+        "When all other servers are healthy, remove that name from gossip, on each server that still lists it."
     )
     return Remedy(advice, nomad_command("server force-leave -prune", old_name, region=state.region), is_action=True)
 

@@ -4,7 +4,7 @@ import pytest
 
 from nomad_exporter.nomad.models import Members
 from nomad_exporter.nomad.sources import MEMBERS
-from tests.support.fleets import after_poll, cluster, member, quorum
+from tests.support.fleets import after_poll, cluster, dead, member, quorum
 from tests.support.situations import problems_of, with_dead
 
 PRUNE = "nomad server force-leave -prune old.global"
@@ -56,6 +56,14 @@ def test_dead_voter_comes_first_because_the_removal_costs_a_vote():
 
     assert problems
     assert not any(PRUNE in str(problem.remedy) for problem in problems)
+
+
+def test_remedy_still_names_a_dead_server_that_autopilot_has_removed():
+    fleet = {**cluster(3), "s4": dead(cluster(4)["s4"])}
+
+    remedy = verdict_about_s2(with_gossip(fleet, old_name("left"))).remedy
+
+    assert "make sure that Nomad runs on s4" in remedy.advice
 
 
 def test_unmonitored_voter_has_its_new_name():
