@@ -411,6 +411,7 @@ class DataSourceVariable(Strict, tag_field="type", tag="datasource"):
     name: str
     label: str
     query: Literal["prometheus"]
+    current: Option
     multi: bool
     include_all: bool
     allow_custom_value: bool

@@ -155,7 +155,9 @@ def _add_row(builder: builders.Dashboard, row: Row) -> None:
 
 
 def _variables(board: Board) -> Iterator[Builder[Any]]:
-    yield builders.DatasourceVariable("datasource").label("Data source").type("prometheus")
+    # Without a current value, Grafana takes the first data source by name.
+    default = VariableOption(text="default", value="default")
+    yield builders.DatasourceVariable("datasource").label("Data source").type("prometheus").current(default)
     yield _with_all(_variable("job", "Scrape job", "nomad_exporter_build_info"), ".+")
     yield _with_all(_variable("instance", "Exporter", 'nomad_exporter_build_info{job=~"$job"}'), ".+")
     clusters = _variable("nomad_cluster", "Cluster", f"nomad_exporter_agent_info{{{', '.join(TARGET)}}}")

@@ -1,4 +1,4 @@
-"""The provisioning files of Grafana, and the links of its dashboards to the runbooks."""
+"""The provisioning files of Grafana, and the links of its dashboards to the data source and the runbooks."""
 
 from __future__ import annotations
 
@@ -10,6 +10,9 @@ from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.prometheus import SCRAPE_INTERVAL
 from nomad_exporter.cli.init.yaml_text import format_yaml
 
+_DATA_SOURCE = "Prometheus (Nomad)"
+"""The name of the provisioned data source. With the name "Prometheus", it could replace one of the user's."""
+
 _RUNBOOKS_VARIABLE = "runbooks"
 
 _EXPORTER_IN_LINKS = "http://$1/"
@@ -17,10 +20,16 @@ _EXPORTER_IN_LINKS = "http://$1/"
 
 
 def link_dashboard(text: str, endpoint: Endpoint, runbooks: str) -> str:
-    """Return a dashboard whose links lead to the address ``runbooks``, or to the exporter if that address is empty."""
+    """Return a dashboard that opens on the provisioned data source.
+
+    Its links lead to the address ``runbooks``, or to the exporter if that address is empty.
+    """
     dashboard = json.loads(text)
     variables = dashboard["templating"]["list"]
     for index, variable in enumerate(variables):
+        if variable["type"] == "datasource":
+            # Grafana has chosen the uid of an existing data source, and its provisioning fails if a file sets another.
+            variable["current"] = {"text": _DATA_SOURCE, "value": _DATA_SOURCE}
         if variable["name"] == _RUNBOOKS_VARIABLE:
             variables[index] = _link_variable(variable, endpoint, runbooks)
     return json.dumps(dashboard, indent=1, ensure_ascii=False) + "\n"
@@ -52,10 +61,9 @@ def format_dashboard_provider(dashboards: Path) -> str:
 
 def format_data_source() -> str:
     """Return the file that adds the local Prometheus as a data source."""
-    # With the name "Prometheus", this data source could replace one of the user's. It is not the default either,
-    # because Grafana does not start if two provisioned data sources are.
+    # It is not the default, because Grafana does not start if two provisioned data sources are.
     source = {
-        "name": "Prometheus (Nomad)",
+        "name": _DATA_SOURCE,
         "type": "prometheus",
         "access": "proxy",
         "url": "http://localhost:9090",

@@ -147,6 +147,7 @@ def test_data_source_is_a_variable(board: Json) -> None:
     source = variables(board)["datasource"]
 
     assert (source["type"], source["query"], source["label"]) == ("datasource", "prometheus", "Data source")
+    assert source["current"] == {"text": "default", "value": "default"}
     assert {panel["datasource"]["uid"] for panel in panels(board)} == {"${datasource}"}
 
 

@@ -466,11 +466,18 @@ def test_update_keeps_an_edited_job(init):
 # Rules and dashboards.
 
 
-def test_rules_and_dashboards_are_those_of_the_project(init):
+def test_rules_and_dashboards_are_those_of_the_project_with_the_provisioned_data_source(init):
     init()
 
     texts = {path.name: text for path, text in written().items()}
-    assert [path.name for path in (*FILES, *dashboard_files()) if texts[path.name] != path.read_text()] == []
+    [source] = yaml.safe_load(Path("setup/grafana/provisioning/datasources/nomad-exporter.yml").read_text())[
+        "datasources"
+    ]
+    assert [path.name for path in FILES if texts[path.name] != path.read_text()] == []
+    for path in dashboard_files():
+        expected = json.loads(path.read_text())
+        expected["templating"]["list"][0]["current"] = {"text": source["name"], "value": source["name"]}
+        assert json.loads(texts[path.name]) == expected
 
 
 @pytest.mark.ci
