@@ -233,10 +233,12 @@ def assert_results(
     folder: Path,
     minute: int = 0,
     times: Variables = TIMES,
+    last_minute: int = 0,
 ) -> None:
     """Assert that each expression in ``results`` has these values, by their labels, at ``minute``.
 
     ``series`` have a value for each minute, in promtool's notation. Every variable selects everything.
+    A query that looks ahead sees their samples up to ``last_minute``.
     """
     cases = [
         {
@@ -246,6 +248,8 @@ def assert_results(
         }
         for expr, samples in results.items()
     ]
+    # promtool stores samples only up to the time of its last case.
+    cases.append({"expr": "nothing", "eval_time": f"{last_minute}m"})
     inputs = [{"series": name, "values": str(values)} for name, values in series.items()]
     file = folder / "test.yml"
     file.write_text(json.dumps({"tests": [{"interval": "1m", "input_series": inputs, "promql_expr_test": cases}]}))

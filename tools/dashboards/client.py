@@ -16,7 +16,7 @@ from tools.dashboards.shared import agents, clusters, needs
 from tools.dashboards.shared.agents import of_clients
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
 from tools.dashboards.shared.raft import DEFAULTS
-from tools.dashboards.states import AGENT_STATES, NODE_CONDITIONS, STEP, Color
+from tools.dashboards.states import AGENT_STATES, ALL_BARS, BAR, NODE_CONDITIONS, STEP, Color
 
 MINIMAL_CLIENTS = of_clients(minimal.MINIMAL_CLIENTS)
 
@@ -35,16 +35,16 @@ def highest_clients(metric: str) -> dict[str, str]:
 
 READY = each_client("nomad_agent_ready")
 
-SHARE_NOT_READY = of_clients(f"1 - max by ({AGENT}) (avg_over_time(nomad_agent_ready{WHOLE_RANGE}))")
+SHARE_NOT_READY = of_clients(f"1 - max by ({AGENT}) (avg_over_time(nomad_agent_ready{ALL_BARS}))")
 """The share of the selected time in which each client was not ready."""
 
-LEAST_READY = highest(f"min_over_time(nomad_agent_ready[{STEP}])", f"({SHARE_NOT_READY}) > 0", AGENT)
+LEAST_READY = highest(f"min_over_time(nomad_agent_ready{BAR})", f"({SHARE_NOT_READY}) > 0", AGENT)
 
-WORST_STATE = f"3 - max by ({AGENT}) (min_over_time(nomad_agent_live[{STEP}]) + ({LEAST_READY}))"
+WORST_STATE = f"3 - max by ({AGENT}) (min_over_time(nomad_agent_live{{{JOINED}}}{BAR}) + ({LEAST_READY}))"
 """The worst of ``AGENT_STATES`` in each step, for the clients that were not ready for longest."""
 
-ALWAYS_READY = f'group(nomad_cluster_clients{{state="ready"}} > 0) and on () max({SHARE_NOT_READY}) == 0'
-"""One green line for all selected clients, if every one of them was ready for the whole selected time."""
+ALL_CLIENTS = f"2 - min({each_client(f'min_over_time(nomad_agent_ready{BAR})')})"
+"""One line for all selected clients, which is "Ready" or "Not ready" in ``AGENT_STATES``."""
 
 WITHOUT_ROLE = f"(nomad_exporter_agent_info or nomad_agent_ready) unless on ({AGENT}) nomad_agent_info"
 """The agents that have never answered. Any of them may be a dead client."""
@@ -117,8 +117,8 @@ NOW = Row(
         ),
         timeline(
             "Clients that were not ready",
-            f"The {MAX_LINES} clients that were not ready for longest. If all were always ready, they share one line.",
-            {"{{agent}}": WORST_STATE, "All clients": ALWAYS_READY},
+            f"The {MAX_LINES} clients that were not ready for longest, and a line for all selected clients.",
+            {"{{agent}}": WORST_STATE, "All clients": ALL_CLIENTS},
             AGENT_STATES,
             is_coarse=True,
             needs=needs.CLIENT,

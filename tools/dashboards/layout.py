@@ -11,10 +11,11 @@ _WIDTH = 100
 
 _INDENT = "  "
 
-_WORD = re.compile(r'"[^"]*"|\{(?:"[^"]*"|[^}])*\}|[\w:$]+|[<>]=|> bool|\s+|.')
+_WORD = re.compile(r'"[^"]*"|\{(?:"[^"]*"|[^}])*\}|offset -|[\w:$]+|[<>]=|> bool|\s+|.')
 _OF_SETS = ("and", "or", "unless")
 _OF_VALUES = ("+", "-", "*", "/", ">", "<")
 _BEFORE_LABELS = re.compile(r"\b(by|without|on|ignoring|group_left|group_right) $")
+_WORTH_SEEING = re.compile(r",|\b(and|or|unless|on)\b")
 _NUMBER_ARGUMENT = re.compile(r"\d+,")
 
 
@@ -70,14 +71,21 @@ def _lines(parts: Sequence[_Part], selector: re.Pattern[str]) -> list[str]:
         elif isinstance(part, str) or _stays_on_line(lines[-1], part, selector):
             lines[-1] = (lines[-1] + str(part)).lstrip()
         else:
-            lines[-1] += "("
-            inner = _lines(part.content, selector)
-            if number := _NUMBER_ARGUMENT.match(inner[0]):
-                lines[-1] += number[0]
-                inner[0] = inner[0][number.end() :].lstrip()
-            lines += [_INDENT + line for line in inner]
-            lines.append(")")
+            lines[-1:] = _enclose(lines[-1], _lines(part.content, selector))
     return [line.rstrip() for line in lines]
+
+
+def _enclose(before: str, inner: Sequence[str]) -> list[str]:
+    """Return the ``inner`` lines in parentheses. Calls that only wrap each other share one level of indentation."""
+    first, *others = inner
+    is_one_call = first.endswith("(") and all(line.startswith(_INDENT) for line in others[:-1])
+    if is_one_call and len(before + first) < _WIDTH:
+        return [f"{before}({first}", *others[:-1], f"{others[-1]})"]
+    opening = f"{before}("
+    if number := _NUMBER_ARGUMENT.match(first):
+        opening += number[0]
+        first = first[number.end() :].lstrip()
+    return [opening, *(_INDENT + line for line in (first, *others)), ")"]
 
 
 def _is_number(parts: Sequence[_Part]) -> bool:
@@ -91,5 +99,5 @@ def _stays_on_line(line: str, parentheses: _Parentheses, selector: re.Pattern[st
     selectors = len(selector.findall(whole))
     if not selectors:
         return len(whole) <= _WIDTH
-    is_simple = not any(isinstance(part, _Parentheses) or part == "," for part in parentheses.content)
-    return selectors == 1 and is_simple and len(line) <= _WIDTH // 2
+    before, *_, after = selector.split(whole)
+    return selectors == 1 and len(before) <= _WIDTH // 2 and not _WORTH_SEEING.search(after)

@@ -28,6 +28,9 @@ WHOLE_RANGE = "[$__range] @ end()"
 EACH_STEP = "[$__range:$__interval] @ end()"
 """Follows a query to make it a subquery over all steps of the graph, which Prometheus evaluates only once."""
 
+AHEAD = "offset -$__interval"
+"""Follows each range in a timeline. Grafana draws a point until the next point, but a range looks back."""
+
 OF_REGION = 'unless on (job, instance, nomad_cluster, agent) nomad_agent_info{nomad_region!~"$nomad_region"}'
 """Excludes the agents of other regions. An agent that has never reported its region stays: it may be down."""
 
@@ -63,7 +66,7 @@ _SELECTOR = re.compile(
     r"(?:\{([^}]*)\})?"
 )
 
-_ON_OWN_LINE = re.compile(rf"{_SELECTOR.pattern}|\bALERTS\w*")
+_ON_OWN_LINE = re.compile(rf"{_SELECTOR.pattern}|\bALERTS\w*(?:\{{[^}}]*\}})?|\{{__name__[^}}]*\}}")
 
 _ONLY_JOINED = re.compile(rf"{ALIASES}|nomad_client_allocs_memory_(max_)?allocated|nomad_raft_\w+_count")
 """The metrics that need no matchers, because they are only joined to series that have them."""

@@ -13,7 +13,7 @@ from enum import StrEnum
 from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES
-from tools.dashboards.queries import with_label
+from tools.dashboards.queries import AHEAD, WHOLE_RANGE, with_label
 
 
 class Color(StrEnum):
@@ -95,6 +95,12 @@ YES_NO: States = {"yes": State("Yes", Color.GOOD), "no": State("No", Color.WARNI
 STEP = "$__rate_interval"
 """At least four scrapes, so that no short state is missed and one failed scrape leaves no gap."""
 
+BAR = f"[{STEP}] {AHEAD}"
+"""Follows a selector to read the time over which a timeline draws the step."""
+
+ALL_BARS = f"{WHOLE_RANGE} {AHEAD}"
+"""Follows a selector to read the selected time up to the end of a timeline's last step."""
+
 
 def numbered(series: str, label: str, states: States, only: Iterable[str] = ()) -> str:
     """Return ``series``, whose value is 1, with the number of the state in ``label``.
@@ -111,8 +117,8 @@ def current_state(series: str, states: States, by: str, label: str = "state", on
 
 
 def worst_state(metric: str, states: States, by: str) -> str:
-    """Return the worst state of ``metric`` in each step of a graph."""
-    seen = numbered(f"(max_over_time({metric}[{STEP}]) == 1)", "state", states)
+    """Return the worst state of ``metric`` in each step of a timeline."""
+    seen = numbered(f"(max_over_time({metric}{BAR}) == 1)", "state", states)
     return f"min by ({by}) (max by (job, instance, {by}) ({seen}))"
 
 
@@ -122,8 +128,8 @@ def current_agent_state(by: str) -> str:
 
 
 def worst_agent_state(by: str) -> str:
-    """Return the worst of ``AGENT_STATES`` in each step of a graph."""
-    return _agent_state(by, f"min_over_time(nomad_agent_live[{STEP}])", f"min_over_time(nomad_agent_ready[{STEP}])")
+    """Return the worst of ``AGENT_STATES`` in each step of a timeline."""
+    return _agent_state(by, f"min_over_time(nomad_agent_live{BAR})", f"min_over_time(nomad_agent_ready{BAR})")
 
 
 def _agent_state(by: str, live: str, ready: str) -> str:

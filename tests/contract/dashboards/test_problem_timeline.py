@@ -13,15 +13,16 @@ from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.traits import NEVER
 from tests.contract.dashboards.test_problems_dashboard import EAST, of_job, of_kind, problem, selector
-from tests.support.dashboards import assert_results, queries
+from tests.support.dashboards import FILES, assert_results, load, panels, queries
 from tools.dashboards.shared.problem_timeline import JOB_LINES, MACHINE_LINES, STATES
 
 Series = Mapping[str, float | str]
 
 OK, UNKNOWN, PROBLEM, DOWN = range(len(STATES))
 
-# Three steps of ten minutes. The last step reads the minutes 30 to 40.
+# Three steps of ten minutes. Grafana draws the last step over the minutes 30 to 40.
 TIMES = {"__range": "30m", "__interval": "10m", "__rate_interval": "11m", "__from": "600000"}
+LAST_STEP = 30
 END = 40
 
 NEW = 1200
@@ -52,7 +53,7 @@ FLEET = lines("Fleet")
 def expect(series: Series, shown: Mapping[str, int], folder: Path, board: str = "Fleet") -> None:
     """Assert that the last step has exactly these lines, with these states."""
     results = {f'{{line="{name}"}}': state for name, state in shown.items()}
-    assert_results(series, {f"sum by (line) ({lines(board)})": results}, folder, END, TIMES)
+    assert_results(series, {f"sum by (line) ({lines(board)})": results}, folder, LAST_STEP, TIMES, END)
 
 
 def during(series: Series, first: int = 0, last: int = END) -> dict[str, str]:
@@ -65,7 +66,7 @@ def measured(region: Mapping[str, str] = EAST, instance: str = "a") -> Series:
     """Return what an exporter says about a healthy region."""
     labels = {**region, "instance": instance}
     return {
-        selector("nomad_cluster_quorum_size", **labels): 2,
+        selector("nomad_cluster_voters", **labels): 3,
         selector("nomad_cluster_state", **labels, state="ok"): 1,
         selector("nomad_cluster_state", **labels, state="no_leader"): 0,
         selector("nomad_cluster_nodes", **labels): 1,
@@ -84,6 +85,25 @@ def test_short_problem_of_a_removed_job_is_named(board: str, tmp_path: Path) -> 
     series = during(of_job("web", "job_down", "job", start=NEW, confirmed="false"), 33, 33)
 
     expect(series, {"shop/web in prod/east": DOWN}, tmp_path, board)
+
+
+def test_problem_is_not_drawn_after_its_end(tmp_path: Path) -> None:
+    expect(during(of_job("web", "job_down", "job", start=NEW), 22, 26), {}, tmp_path)
+
+
+def test_future_part_of_the_last_step_is_no_gap(tmp_path: Path) -> None:
+    until_minute_32 = {**TIMES, "__from": "120000"}
+    results = {f"count(({FLEET}) == {OK})": {"{}": 3}}
+
+    assert_results(during(measured()), results, tmp_path, LAST_STEP, until_minute_32, last_minute=32)
+
+
+def test_every_timeline_reads_the_time_over_which_it_draws_a_step() -> None:
+    timelines = [panel for file in FILES for panel in panels(load(file)) if panel["type"] == "state-timeline"]
+    exprs = [target["expr"] for panel in timelines for target in panel["targets"]]
+    offsets = {offset for expr in exprs for offset in re.findall(r"\[\$__rate_interval.*?\]([^)\n]*)", expr)}
+
+    assert offsets == {" offset -$__interval"}
 
 
 def test_fault_is_one_line_whatever_its_labels_and_exporters(tmp_path: Path) -> None:

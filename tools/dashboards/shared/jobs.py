@@ -74,7 +74,7 @@ def in_condition(*conditions: Condition) -> str:
 DOWN_JOBS = in_condition(Condition.DOWN, Condition.STARTING)
 """The jobs with a task group that runs nowhere. A job can alternate between down and starting."""
 
-WITH_PROBLEM = f"nomad_job_state{{{one_of('condition', PROBLEMS)}}}"
+WITH_PROBLEM = 'nomad_job_state{condition!~"ok|unknown"}'
 
 WORKING_JOBS = f"group by ({JOB}) (nomad_job_state{{{WORKING}}} unless on ({JOB}) {WITH_PROBLEM})"
 

@@ -1,7 +1,7 @@
 """The timeline of the exporter's problems: what was broken, and when.
 
 Each query keeps only the labels that name a subject, so that a fault stays one line while its cause, its kind or the
-reporting exporter changes. Each step reads all samples since the step before, so that no short problem is lost.
+reporting exporter changes. Each step reads all samples until the next step, so that no short problem is lost.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from nomad_exporter.problems.traits import NEVER, Fault
 from tools.dashboards.panels.graphs import all_but_highest, highest, timeline
 from tools.dashboards.queries import (
     AGENT,
+    AHEAD,
     CLUSTER,
     CLUSTER_AND_REGION,
     EACH_STEP,
@@ -28,7 +29,7 @@ from tools.dashboards.queries import (
 )
 from tools.dashboards.shared import clusters, jobs
 from tools.dashboards.shared.problems import OF_AGENTS, WEAK, of_kinds, pattern, present
-from tools.dashboards.states import STEP, Color, State, States
+from tools.dashboards.states import ALL_BARS, BAR, STEP, Color, State, States
 
 STATES: States = {
     "ok": State("OK", Color.GOOD),
@@ -48,20 +49,26 @@ JOB_LINES_ON_JOBS = 12
 _Lines = Mapping[str, str]
 """Queries by the name of their lines."""
 
+_FROM = "$__from / 1e3"
+"""The beginning of the selected time, in seconds."""
+
 _REGION = "{{nomad_cluster}}/{{nomad_region}}"
 _MACHINE = "{{agent}} in {{nomad_cluster}}"
 _JOB = "{{nomad_namespace}}/{{nomad_job}} in " + _REGION
 
 
 def _in_step(series: str) -> str:
-    return f"present_over_time({series}[{STEP}])"
+    return f"max_over_time({series}{BAR})"
 
 
 # Summaries. They do not read the problems, so they are not green if Prometheus lacks that metric.
 
-# Either metric is enough, in case Prometheus lacks the other.
-_OF_SERVERS = ", ".join(['__name__=~"nomad_cluster_(quorum_size|voters)"', *CLUSTER_AND_REGION])
-_ALL_REGIONS = f"last_over_time({{{_OF_SERVERS}}}{WHOLE_RANGE})"
+# This matches two metrics. Either is enough, in case Prometheus lacks the other.
+_OF_SERVERS = ", ".join(['__name__=~"nomad_cluster_(voters.*)"', *CLUSTER_AND_REGION])
+_ALL_REGIONS = f"max_over_time({{{_OF_SERVERS}}}{WHOLE_RANGE})"
+
+_UNTIL_END = f"and on () max_over_time(vector(time())[1m:1m] offset $__range) < {_FROM}"
+"""Limits a subquery to the selected time. The last step reaches into the future, whose lack of samples is no gap."""
 
 
 def _summary(faults: str, known: str, working: str) -> str:
@@ -70,16 +77,19 @@ def _summary(faults: str, known: str, working: str) -> str:
     It shows a problem if ``faults`` has a series, and is unknown while a region lacks the series ``known``.
     It is green only while ``working``, which must read the same metric as ``faults``, has a series.
     """
-    gaps = f"present_over_time(group({_ALL_REGIONS} unless on ({CLUSTER}) {known})[{STEP}:1m])"
-    return f"{_PROBLEM} * group({faults}) or {_UNKNOWN} * {gaps} or {_OK} * group({working})"
+    # Its value is 1, which is _UNKNOWN.
+    gaps = f"max_over_time(group({_ALL_REGIONS} unless on ({CLUSTER}) {known} {_UNTIL_END})[{STEP}:1m] {AHEAD})"
+    return f"{_PROBLEM} * max({faults}) or {gaps} or {_OK} * max({working})"
 
 
 def _control_planes() -> str:
     """Return one line for the region that is worst off. A region has the best state that an exporter knows."""
-    patterns = {_OK: "ok", _PROBLEM: "degraded|no_tolerance|conflicting", _DOWN: "no_leader|quorum_lost"}
-    views = " or ".join(f"{number} * ({clusters.in_state(states)})" for number, states in patterns.items())
-    regions = f"min by ({CLUSTER}) ({views}) or {_UNKNOWN} * group by ({CLUSTER}) ({_ALL_REGIONS})"
-    return f"max_over_time(max({regions})[{STEP}:15s])"
+    # The best view counts, so the last matcher decides only about the states without a leader.
+    matchers = {_OK: 'state="ok"', _PROBLEM: 'state=~"degraded|no_tolerance|conflicting"', _DOWN: 'state!="unknown"'}
+    views = " or ".join(f"{number} * (nomad_cluster_state{{{each}}} == 1)" for number, each in matchers.items())
+    # Every region has voters, so the sign is 1, which is _UNKNOWN.
+    regions = f"min by ({CLUSTER}) ({views}) or on ({CLUSTER}) sgn({_ALL_REGIONS}) {_UNTIL_END}"
+    return f"max_over_time(max({regions})[{STEP}:15s] {AHEAD})"
 
 
 _CLIENTS = _summary(
@@ -105,9 +115,9 @@ def _regions_by_kind(problems: str) -> _Lines:
     return {_REGION + ": {{kind}}": f"{_PROBLEM} * group by ({CLUSTER}, kind) ({_in_step(problems)})"}
 
 
-_ALWAYS_OK = f'min_over_time(nomad_cluster_state{{state="ok", {JOINED}}}[{STEP}]) == 1'
+_ALWAYS_OK = f'min_over_time(nomad_cluster_state{{state="ok", {JOINED}}}{BAR}) == 1'
 
-_LEADERLESS = f'max_over_time(nomad_cluster_state{{state!~"{clusters.STATES_WITH_LEADER}"}}[{STEP}])'
+_LEADERLESS = f'max_over_time(nomad_cluster_state{{state!~"{clusters.STATES_WITH_LEADER}"}}{BAR})'
 
 _OUTAGES: _Lines = {
     f"{_REGION}: no working leader": _regions(_DOWN, of_kinds(*OUTAGES), f"max without (state) ({_LEADERLESS}) == 0")
@@ -126,13 +136,9 @@ _REGIONS: _Lines = {
 # Machines and jobs, of which hundreds can break at once.
 
 
-_FROM = "$__from / 1000"
-"""The beginning of the selected time, in seconds."""
-
-
 def _starts(problems: str, by: str) -> str:
     """Return the start of the newest problem that each subject has in a step."""
-    return f"max by ({by}) (max_over_time({problems}[{STEP}]))"
+    return f"max by ({by}) (max_over_time({problems}{BAR}))"
 
 
 def _steps_with_new_problem(starts: str) -> str:
@@ -169,12 +175,17 @@ def _broken_machines() -> _Lines:
 
     def machines(*matchers: str) -> str:
         reported = f"group by ({AGENT}) ({_in_step(present(kinds, *matchers))})"
-        return f"{reported} {_unless_ready(f'[{STEP}]')}"
+        return f"{reported} {_unless_ready(BAR)}"
 
-    samples = f"count_over_time({PROBLEMS.name}{{{kinds}}}{WHOLE_RANGE})"
-    ranking = f"sum by ({AGENT}) ({samples}) {_unless_ready(WHOLE_RANGE)}"
-    lines = f"{_DOWN} * {machines(JOINED)}"
-    return _ranked(_MACHINE, lines, ranking, MACHINE_LINES, {"More machines": machines()})
+    samples = f"count_over_time({PROBLEMS.name}{{{kinds}}}{ALL_BARS})"
+    ranking = f"sum by ({AGENT}) ({samples})"
+    unrefuted = f"{ranking} {_unless_ready(ALL_BARS)}"
+    # A broken machine that is among the highest of all machines is also among the highest of the unrefuted ones.
+    others = all_but_highest(machines(), ranking, MACHINE_LINES)
+    return {
+        _MACHINE: highest(f"{_DOWN} * {machines(JOINED)}", unrefuted, count=MACHINE_LINES),
+        "More machines": f"{_PROBLEM} * group({others})",
+    }
 
 
 def _details_of_machines() -> _Lines:
@@ -189,7 +200,7 @@ def _details_of_machines() -> _Lines:
 
 def _jobs(count: int) -> _Lines:
     """Return the jobs. If exporters disagree, the worse view counts."""
-    marked = with_copy(_in_step(present(JOINED)), "state", "kind", "job_(down)")
+    marked = with_copy(f"present_over_time({present(JOINED)}{BAR})", "state", "kind", "job_(down)")
     numbers = f"vector({_PROBLEM}) or {with_label(f'vector({_DOWN})', 'state', 'down')}"
     lines = f"max by ({JOB}) ({marked} * on (state) group_left () ({numbers}))"
     starts = _starts(present('nomad_job!=""'), JOB)
