@@ -12,6 +12,7 @@ from typing import Any
 
 from tests.support.prometheus import Prometheus
 from tests.support.real_tools import require_tool
+from tools.dashboards.panels.tiles import TEXT_COLORS
 from tools.dashboards.states import Color
 
 FILES = sorted((Path(__file__).parents[2] / "grafana").glob("*.json"))
@@ -24,6 +25,9 @@ SERVER_TELEMETRY = ("Nomad / Server / Resident memory", "Nomad / Server / Time t
 
 GAP = 0.5
 """The value that a tile shows as "Unknown"."""
+
+SWITCHED_OFF = 0.75
+"""The value that a tile shows as "Not monitored"."""
 
 TIMES = {"__range": "1h", "__interval": "1m", "__rate_interval": "2m", "__from": "0"}
 """Grafana's own variables, for series that have a sample in each minute from the Unix time 0 on."""
@@ -78,6 +82,7 @@ def readings() -> Iterator[Query]:
     """Yield a query for each thing that a user sees, which combines the panel's queries as Grafana does.
 
     A tile with one value has the title of its panel. A column has its own title, and other queries have their letter.
+    A tile with a text has that text in the label ``text``, and its value selects the color.
     """
     for board in map(load, FILES):
         for panel in panels(board):
@@ -95,6 +100,10 @@ def good_news() -> dict[str, str]:
         for panel in panels(board):
             if panel["type"] == "timeseries":
                 continue  # A graph has no color for good values, only a line at its limit.
+            if is_text_tile(panel):
+                color = f"max({with_letters(_queries(board, panel))})"
+                found[f"{board['title']} / {panel['title']}"] = f"{color} == {TEXT_COLORS.index(Color.GOOD)}"
+                continue
             for reading in _readings(board, panel):
                 options = _options(panel, reading.title.rpartition(" / ")[2])
                 good = _green_series(reading, options)
@@ -136,6 +145,12 @@ def _green_series(reading: Query, options: Json) -> list[str]:
     return found
 
 
+def tile_text(shown: str, color: Color) -> dict[str, float]:
+    """Return the reading of a tile that has this text and this color."""
+    rank = 0 if shown == "No data" else TEXT_COLORS.index(color, 1)
+    return {f'{{text="{shown}"}}': rank}
+
+
 def with_letters(queries: Mapping[str, Query]) -> str:
     """Return the series of all queries, each with the letter of its query in the label ``query``."""
     return " or ".join(f'label_replace({each.expr}, "query", "{letter}", "", "")' for letter, each in queries.items())
@@ -165,8 +180,11 @@ def _annotations(board: Json) -> Iterator[Query]:
 def _readings(board: Json, panel: Json) -> Iterator[Query]:
     title = f"{board['title']} / {panel['title']}"
     own = _queries(board, panel)
-    if panel["type"] == "stat" and len(own) == 1:
-        yield replace(own["A"], title=title)
+    if is_text_tile(panel):
+        yield replace(own["A"], title=title, expr=_text_and_color(panel, own))
+        return
+    if panel["type"] == "stat" and not steps(panel, "merge") and panel["options"]["textMode"] == "auto":
+        yield replace(own["A"], title=title, expr=" or ".join(f"({each.expr})" for each in own.values()))
         return
     unused = dict(own)
     calculations = steps(panel, "calculateField")
@@ -184,13 +202,40 @@ def _readings(board: Json, panel: Json) -> Iterator[Query]:
     yield from unused.values()
 
 
+def is_text_tile(panel: Json) -> bool:
+    return bool(panel["options"].get("textMode") == "name")
+
+
+_WORD_LABEL = re.compile(r'count_values\(\s*"(\w+)"|"(\w+)", "[^"]+", "", ""|group by \((version)\)')
+
+
+def _text_and_color(panel: Json, own: Mapping[str, Query]) -> str:
+    color = f"max({with_letters(own)})"
+    row = color
+    labels = []
+    for query in own.values():
+        if found := _WORD_LABEL.search(query.expr):
+            label = "".join(found.groups(""))
+            row += f" * on () group_left ({label}) (group by ({label}) ({query.expr}) or on () vector(1))"
+            labels.append(f'"{label}"')
+    joined = f'label_join({row}, "text", " ", {", ".join(labels)})'
+    texts = [f'max by (text) (label_replace({joined}, "text", "$1", "text", " *(.*?) *"))']
+    for override in panel["fieldConfig"]["overrides"]:
+        if override["matcher"]["id"] == "byValue":
+            value = override["matcher"]["options"]["value"]
+            texts.insert(
+                0, f'label_replace({color} == {value}, "text", "{override["properties"][0]["value"]}", "", "")'
+            )
+    return " or on () ".join(texts)
+
+
 def _summary(panel: Json, highest: str) -> str:
     """Return a series with the text of a table's summary in the label ``summary``, if that column is visible."""
     *_, hidden, visible = panel["fieldConfig"]["overrides"]
     [mappings] = [option["value"] for option in hidden["properties"] if option["id"] == "mappings"]
     expr = f'count_values("summary", max({highest}) < {visible["matcher"]["options"]["value"]})'
     for value, shown in mappings[0]["options"].items():
-        expr = f'label_replace({expr}, "summary", "{shown["text"]}", "summary", "{value}")'
+        expr = f'label_replace({expr}, "summary", {json.dumps(shown["text"])}, "summary", "{value}")'
     return expr
 
 

@@ -89,7 +89,7 @@ class Defaults(Strict):
 
 class ValueTest(Strict):
     reducer: Literal["max"]
-    op: Literal["lt"]
+    op: Literal["lt", "eq"]
     value: int
 
 
@@ -109,6 +109,18 @@ class UnitProperty(Strict, tag_field="id", tag="unit"):
 
 class NoValueProperty(Strict, tag_field="id", tag="noValue"):
     value: str
+
+
+class NameProperty(Strict, tag_field="id", tag="displayName"):
+    value: str
+
+
+class StackingProperty(Strict, tag_field="id", tag="custom.stacking"):
+    value: dict[Literal["mode"], Literal["none"]]
+
+
+class FillProperty(Strict, tag_field="id", tag="custom.fillOpacity"):
+    value: int
 
 
 class MappingsProperty(Strict, tag_field="id", tag="mappings"):
@@ -186,6 +198,9 @@ class Override(Strict):
     properties: list[
         UnitProperty
         | NoValueProperty
+        | NameProperty
+        | StackingProperty
+        | FillProperty
         | MappingsProperty
         | ThresholdsProperty
         | CellProperty
@@ -326,6 +341,7 @@ class Tooltip(Strict):
 
 class Reduce(Strict):
     calcs: list[Literal["lastNotNull"]]
+    values: bool = False
 
 
 class StatOptions(Strict):
@@ -343,7 +359,7 @@ class StatOptions(Strict):
 
 class Stat(Panel, tag_field="type", tag="stat"):
     options: StatOptions
-    transformations: list[Merge | CalculateField | RenameByRegex] = []
+    transformations: list[Merge | CalculateField | FilterFields | RenameByRegex] = []
 
 
 class TimeSeriesOptions(Strict):

@@ -5,11 +5,9 @@ from __future__ import annotations
 from grafana_foundation_sdk.models import units
 
 from nomad_exporter.problems.kinds import Kind
-from tools.dashboards.board import RUNBOOKS
-from tools.dashboards.links import Link, cell
-from tools.dashboards.panels.frame import ANY_IS_BAD
+from tools.dashboards.links import runbook_link
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
-from tools.dashboards.panels.tiles import problem_tile
+from tools.dashboards.panels.tiles import number_word, text_tile
 from tools.dashboards.queries import CLUSTER, Parts, missing, one_of, with_copy, with_job_path
 from tools.dashboards.shared import needs, problems
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN, REGION_COLUMN
@@ -63,14 +61,15 @@ MISSING = missing(
 )
 
 # The alerts about jobs and nodes take their texts from the problems.
-GAPS: Parts = {**MISSING, **problems.UNREPORTED_JOBS, **problems.UNREPORTED_NODES}
+GAPS: Parts = {**MISSING, **problems.UNREPORTED_WORK}
 
 
 def by_subject(alerts: str, aggregation: str) -> str:
     """Return one series for each alert, with its job, its agent or else its exporter in the label ``subject``."""
     named = with_job_path(alerts, "job_path")
-    for source in ("instance", "agent", "member"):
-        named = with_copy(named, "subject", source)
+    # In gossip, the name of a server ends with its region.
+    for source, pattern in {"instance": "(.+)", "member": "(.+?)([.][^.]+)?", "agent": "(.+)"}.items():
+        named = with_copy(named, "subject", source, pattern)
     named = with_copy(named, "subject", "job_path", "(.+/.+)")
     return f"{aggregation} by (alertname, {CLUSTER}, subject) ({named})"
 
@@ -80,25 +79,24 @@ def count_alerts(severity: str) -> str:
     return f"count({by_subject(firing(severity), 'group')})"
 
 
-ALERT_TILES = [
-    problem_tile(
-        "Critical alerts",
-        "Critical alerts that fire in Prometheus, even if Alertmanager silences or inhibits them.",
-        count_alerts(CRITICAL),
-        evidence=EVIDENCE,
-        gaps=GAPS,
-        steps=ANY_IS_BAD,
-        needs=needs.ALERTING_RULES,
-    ),
-    problem_tile(
-        "Warnings",
-        "Alerts that fire in Prometheus, and whose severity is neither critical nor info.",
-        count_alerts(WARNING),
-        evidence=EVIDENCE,
-        gaps=GAPS,
-        needs=needs.ALERTING_RULES,
-    ),
-]
+_NOTIFYING = 'severity!="info"'
+
+ALERTS_TILE = text_tile(
+    "Alerts",
+    "Alerts that fire in Prometheus, even if Alertmanager silences or inhibits them, except for the severity info. "
+    "The table Firing alerts has their names.",
+    {
+        "all alerts": number_word("all", f"{count_alerts(_NOTIFYING)} or 0 * group({EVIDENCE})"),
+        "the critical alerts": number_word("critical", count_alerts(CRITICAL), "($1 critical)"),
+    },
+    {
+        Color.GOOD: {"Prometheus has the rules": EVIDENCE},
+        Color.UNKNOWN: GAPS,
+        Color.WARNING: {"a warning fires": firing(WARNING)},
+        Color.BAD: {"a critical alert fires": firing(CRITICAL)},
+    },
+    needs=needs.ALERTING_RULES,
+)
 
 SEVERITY: Parts = {
     f"Alerts of the severity {state.text}.": f"{rank} * {by_subject(firing(severity), 'group')}"
@@ -112,7 +110,7 @@ ALERTS_TABLE = table(
     "The name of an alert links to its runbook, at the address in the variable Runbooks.",
     [
         Value("Severity", SEVERITY, states=SEVERITIES),
-        Label("Alert", "alertname", link=Link("Open the runbook", f"${{{RUNBOOKS}:raw}}#{cell('Alert')}")),
+        Label("Alert", "alertname", link=runbook_link("Alert")),
         Label("Subject", "subject"),
         CLUSTER_COLUMN,
         REGION_COLUMN,

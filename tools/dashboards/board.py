@@ -21,17 +21,14 @@ from grafana_foundation_sdk.models.dashboard import (
     VariableSort,
 )
 
-from tools.dashboards.links import uid
+from tools.dashboards.links import RUNBOOKS, uid
 from tools.dashboards.panels.frame import DATA_SOURCE
 from tools.dashboards.queries import AGENT, CLUSTER_NAME, OF_REGION, TARGET, finish, select
-from tools.dashboards.shared.agents import with_role
+from tools.dashboards.shared.agents import having_role, with_role
 from tools.dashboards.states import Color
 
 TAG = "nomad-exporter"
 """The tag of all dashboards, which the links between them use."""
-
-RUNBOOKS = "runbooks"
-"""The variable with the address of the runbooks, by default that of an exporter, which serves them."""
 
 Json = dict[str, Any]
 
@@ -93,7 +90,8 @@ def render(board: Board) -> str:
         for target in panel.get("targets", ()):
             target["expr"] = finish(target["expr"], role=board.role, has_jobs=board.has_jobs)
     _remove_surplus(content)
-    return json.dumps(content, indent=1, ensure_ascii=False) + "\n"
+    # With indentation, Jobs would be too large for a ConfigMap.
+    return json.dumps(content, indent=0, ensure_ascii=False) + "\n"
 
 
 def _panels(content: Json) -> Iterator[Json]:
@@ -167,7 +165,7 @@ def _variables(board: Board) -> Iterator[Builder[Any]]:
     for variable in [clusters, regions] if board.has_regions else [clusters]:
         yield variable if board.is_single else _with_all(variable, ".*")
     if board.role:
-        agents = f'nomad_agent_info{{nomad_region=~"$nomad_region", role=~".*{board.role}.*"}}'
+        agents = having_role(board.role)
         yield _with_all(_variable(board.role, board.role.capitalize(), select(agents), label="agent"), ".*")
     if board.has_jobs:
         # Jobs are known from the exporter, from Nomad's own telemetry, or from both.

@@ -2,23 +2,27 @@
 
 from __future__ import annotations
 
+from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models import units
+from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.agents.judge.reasons import Question
 from tools.dashboards import minimal
 from tools.dashboards.board import LEADER_CHANGES, RESTARTS, Board, Row
 from tools.dashboards.links import row_link
-from tools.dashboards.panels.graphs import MAX_LINES, highest, ranking_graph, timeline
+from tools.dashboards.panels.frame import EXACT
+from tools.dashboards.panels.graphs import MAX_LINES, graph, highest, ranking_graph, timeline
 from tools.dashboards.panels.tables import Label, Value, table
-from tools.dashboards.panels.tiles import detail_tile, problem_tile, tile
+from tools.dashboards.panels.tiles import detail_tile, share_words, text_tile
 from tools.dashboards.queries import AGENT, EACH_STEP, JOINED, OF_MONITORED, WHOLE_RANGE, single
 from tools.dashboards.shared import agents, clusters, needs
-from tools.dashboards.shared.agents import of_clients
+from tools.dashboards.shared.agents import DEFAULTS, of_clients
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
-from tools.dashboards.shared.raft import DEFAULTS
 from tools.dashboards.states import AGENT_STATES, ALL_BARS, BAR, NODE_CONDITIONS, STEP, Color
 
 MINIMAL_CLIENTS = of_clients(minimal.MINIMAL_CLIENTS)
+
+ONLY_HIGHEST = f"# topk keeps the {MAX_LINES} highest clients of the selected time.\n"
 
 
 def each_client(series: str, merge: str = "max") -> str:
@@ -30,7 +34,7 @@ def highest_clients(metric: str) -> dict[str, str]:
     """Return the peak of ``metric`` in each step, for the clients whose ``metric`` was highest."""
     ranking = each_client(f"max_over_time({metric}{WHOLE_RANGE})")
     lines = highest(f"max_over_time({metric}[{STEP}])", ranking, AGENT)
-    return {"{{agent}}": f"max by ({AGENT}) ({lines})"}
+    return {"{{agent}}": f"{ONLY_HIGHEST}max by ({AGENT}) ({lines})"}
 
 
 READY = each_client("nomad_agent_ready")
@@ -45,9 +49,6 @@ WORST_STATE = f"3 - max by ({AGENT}) (min_over_time(nomad_agent_live{{{JOINED}}}
 
 ALL_CLIENTS = f"2 - min({each_client(f'min_over_time(nomad_agent_ready{BAR})')})"
 """One line for all selected clients, which is "Ready" or "Not ready" in ``AGENT_STATES``."""
-
-WITHOUT_ROLE = f"(nomad_exporter_agent_info or nomad_agent_ready) unless on ({AGENT}) nomad_agent_info"
-"""The agents that have never answered. Any of them may be a dead client."""
 
 
 def lateness(matchers: str = "") -> str:
@@ -64,34 +65,91 @@ NODE_COLORS = {name: state.color for name, state in NODE_CONDITIONS.items() if s
 
 NODE_LINK = row_link("Show the workload", "node", nomad_cluster="Cluster", client="Client")
 
+KNOWN_SERVERS = each_client("nomad_agent_client_known_servers")
+HEARTBEAT_AGE = each_client("nomad_agent_client_last_heartbeat_seconds", "min")
+
+
+def client_tile(title: str, description: str, expr: str, unit: str = EXACT) -> Builder[Panel]:
+    """Return a tile with one number about all selected clients."""
+    return detail_tile(
+        title, description, expr, unit=unit, left_out=MINIMAL_CLIENTS, needs=needs.CLIENT_DETAILS, width=5
+    )
+
+
+TILES = [
+    text_tile(
+        "Ready",
+        "The selected clients that can do their work. The others are down, not registered, or without contact to the "
+        "servers.",
+        share_words(READY),
+        {
+            Color.GOOD: {"a client is monitored": READY},
+            Color.UNKNOWN: {**clusters.VANISHED, **agents.WITHOUT_ROLE},
+            Color.WARNING: {"a client is not ready": f"min({READY}) == 0"},
+        },
+        needs=needs.CLIENT,
+    ),
+    client_tile(
+        "Oldest heartbeat",
+        "Time since the servers answered a heartbeat, on the clients that respond. A healthy client waits until its "
+        "TTL ends, which is longer in a large cluster.",
+        f"round(max({HEARTBEAT_AGE}))",
+        units.Seconds,
+    ),
+    client_tile(
+        "Fewest known servers",
+        "A client that knows one server is cut off if that server fails. A known server may be down.",
+        f"min({KNOWN_SERVERS})",
+    ),
+    client_tile(
+        "All allocations",
+        "Allocations on the clients that respond, including ended ones that are not yet removed.",
+        f"sum({each_client('nomad_agent_client_num_allocations')})",
+    ),
+    client_tile(
+        "Restarts seen",
+        f"Restarts of clients in the selected time. {agents.RESTART_LIMIT}",
+        f"sum({of_clients(agents.RESTART_COUNT)})",
+    ),
+]
+
+GRAPHS = [
+    ranking_graph(
+        "Lateness of heartbeats",
+        f"How long a heartbeat is overdue, for the {MAX_LINES} latest clients. A heartbeat is due when its TTL "
+        f"ends. Above {DEFAULTS.heartbeat_grace:g} s, a client is not ready.",
+        {"{{agent}}": f"{ONLY_HIGHEST}{LATEST_HEARTBEATS}"},
+        unit=units.Seconds,
+        limit=DEFAULTS.heartbeat_grace,
+        left_out=MINIMAL_CLIENTS,
+        needs=needs.CLIENT_DETAILS,
+        width=8,
+    ),
+    graph(
+        "Known servers",
+        "The most and the fewest servers that a selected client knows. The table below has the number of each client.",
+        {"most": f"max({KNOWN_SERVERS})", "fewest": f"min({KNOWN_SERVERS})"},
+        is_coarse=True,
+        left_out=MINIMAL_CLIENTS,
+        needs=needs.CLIENT_DETAILS,
+        width=8,
+        height=8,
+    ),
+    ranking_graph(
+        "Allocations",
+        f"The {MAX_LINES} clients with the most allocations, including ended ones that are not yet removed.",
+        highest_clients("nomad_agent_client_num_allocations"),
+        left_out=MINIMAL_CLIENTS,
+        needs=needs.CLIENT_DETAILS,
+        width=8,
+    ),
+]
+
 NOW = Row(
     "",
     [
-        problem_tile(
-            "Not ready",
-            "Clients that are down, not registered, or without contact to the servers.",
-            f"sum(1 - {READY})",
-            gaps={**clusters.VANISHED, "an agent has never answered": WITHOUT_ROLE},
-            needs=needs.CLIENT,
-            width=6,
-        ),
-        tile("Ready", "Clients that can do their work.", f"sum({READY})", needs=needs.CLIENT, width=6),
-        detail_tile(
-            "Fewest known servers",
-            "A client that knows one server is cut off if that server fails. A known server may be down.",
-            f"min({each_client('nomad_agent_client_known_servers')})",
-            left_out=MINIMAL_CLIENTS,
-            needs=needs.CLIENT_DETAILS,
-            width=6,
-        ),
-        detail_tile(
-            "Restarts seen",
-            f"Restarts of clients in the selected time. {agents.RESTART_LIMIT}",
-            f"sum({of_clients(agents.RESTART_COUNT)})",
-            left_out=MINIMAL_CLIENTS,
-            needs=needs.CLIENT_DETAILS,
-            width=6,
-        ),
+        *TILES,
+        *GRAPHS,
         table(
             "Clients, the worst first",
             "State is what the exporter sees, and Node is what the servers see. Heartbeat is the age of the last "
@@ -106,8 +164,8 @@ NOW = Row(
                 agents.not_ready_since(of_clients(agents.NOT_READY)),
                 Label("Node", "condition", width=120, colors=NODE_COLORS),
                 Value("", of_clients(f"{NODE_CONDITION} {OF_MONITORED}")),
-                Value("Heartbeat", each_client("nomad_agent_client_last_heartbeat_seconds", "min"), units.Seconds),
-                Value("Servers", each_client("nomad_agent_client_known_servers")),
+                Value("Heartbeat", HEARTBEAT_AGE, units.Seconds),
+                Value("Servers", KNOWN_SERVERS),
                 agents.VERSION_COLUMN,
                 Value("", of_clients(agents.VERSION)),
             ],
@@ -123,29 +181,6 @@ NOW = Row(
             is_coarse=True,
             needs=needs.CLIENT,
             height=9,
-        ),
-    ],
-)
-
-OVER_TIME = Row(
-    "Over time",
-    [
-        ranking_graph(
-            "Lateness of heartbeats",
-            f"How long a heartbeat is overdue, for the {MAX_LINES} latest clients. A heartbeat is due when its TTL "
-            f"ends. Above {DEFAULTS.heartbeat_grace:g} s, a client is not ready.",
-            {"{{agent}}": LATEST_HEARTBEATS},
-            unit=units.Seconds,
-            limit=DEFAULTS.heartbeat_grace,
-            left_out=MINIMAL_CLIENTS,
-            needs=f"a registered client that responds, and an exporter without {minimal.FLAG}",
-        ),
-        ranking_graph(
-            "Allocations",
-            f"The {MAX_LINES} clients with the most allocations, including ended ones that are not yet removed.",
-            highest_clients("nomad_agent_client_num_allocations"),
-            left_out=MINIMAL_CLIENTS,
-            needs=needs.CLIENT_DETAILS,
         ),
     ],
 )
@@ -169,7 +204,6 @@ RUNTIME = Row(
             needs=needs.CLIENT_DETAILS,
         ),
     ],
-    is_closed=True,
 )
 
 CLIENT = Board(
@@ -177,6 +211,6 @@ CLIENT = Board(
     "Client",
     "Heartbeats, known servers and allocations of the selected Nomad clients.",
     role="client",
-    rows=[NOW, OVER_TIME, RUNTIME],
+    rows=[NOW, RUNTIME],
     annotations=[LEADER_CHANGES, RESTARTS],
 )

@@ -1,30 +1,28 @@
-"""The dashboard Cluster: whether there is a leader, the failure tolerance, who is not ready, and what changed."""
+"""The dashboard Cluster: whether there is a leader, the failure tolerance, and who is not ready."""
 
 from __future__ import annotations
 
-from grafana_foundation_sdk.models import units
-
 from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
-from tools.dashboards.board import LEADER_CHANGES, VERSION_CHANGES, Board, Row
+from tools.dashboards.board import LEADER_CHANGES, RESTARTS, VERSION_CHANGES, Board, Row
 from tools.dashboards.links import row_link, tile_link
-from tools.dashboards.minimal import MINIMAL_CLIENTS
-from tools.dashboards.panels.frame import NONE_IS_GOOD
+from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
 from tools.dashboards.panels.graphs import graph, timeline
 from tools.dashboards.panels.tables import AllClear, Label, Value, matrix, since, table
-from tools.dashboards.panels.tiles import name_tile, tile, worst_tile
-from tools.dashboards.queries import AGENT, CLUSTER, OF_REGION, single, with_label
+from tools.dashboards.panels.tiles import problem_tile, tile
+from tools.dashboards.queries import AGENT, CLUSTER, OF_REGION, single
 from tools.dashboards.shared import agents, clusters, jobs, needs
 from tools.dashboards.shared.agents import of_servers
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN, CLUSTER_LEGEND
-from tools.dashboards.shared.raft import replication_graphs
 from tools.dashboards.states import (
     AGENT_STATES,
+    CLUSTER_STATES,
     MEMBER_STATES,
     NODE_CONDITIONS,
-    STEP,
+    NOT_MEASURED,
     Color,
     current_state,
     worst_agent_state,
+    worst_state,
 )
 
 IN_ORDER = (NodeCondition.READY, NodeCondition.REPLACED, NodeCondition.DRAINED)
@@ -36,38 +34,25 @@ UNLESS_IN_ORDER = f'unless on ({AGENT}) nomad_node_condition{{condition=~"{"|".j
 
 NODE_CONDITION = current_state("nomad_node_condition", NODE_CONDITIONS, AGENT, "condition", only=NOT_IN_ORDER)
 
-WITHOUT_LEADER = with_label(f"max by ({CLUSTER}) (nomad_cluster_has_leader) == 0", "agent", "No leader")
+EXPORTER = f"job, instance, {CLUSTER}"
 
-SEVERAL_CLUSTERS = with_label(f"count(group by ({CLUSTER}) (nomad_cluster_state)) > 1", "agent", "Several clusters")
-"""A link from another dashboard can select several clusters. The leader of one must not seem to lead them all."""
-
-LEADER = f"{SEVERAL_CLUSTERS} or on () {clusters.LEADER} or on () {WITHOUT_LEADER}"
-
-ELECTIONS = " + ".join(f"increase(nomad_agent_leader_{kind}_total[{STEP}])" for kind in ("changes", "losses"))
-
-NEWEST_CHANGES = f"topk(50, max by ({AGENT}, change) (nomad_agent_last_change_timestamp_seconds {OF_REGION}))"
+HEALTHY_VOTERS = f'nomad_cluster_voters{{health="healthy"}} unless on ({EXPORTER}) ({needs.omitting_servers(EXPORTER)})'
 
 TILES = [
-    worst_tile(
-        "Control plane",
-        "The state of the servers. If several clusters are selected, it is that of the cluster that is worst off.",
-        clusters.STATE,
-        clusters.BY_URGENCY,
-        link=tile_link("Show the servers", "server"),
-    ),
-    name_tile("Leader", "The leader of the newest term.", LEADER, "agent", needs=needs.SERVER),
+    clusters.control_plane_tile(tile_link("Show the servers", "server")),
+    clusters.leader_tile(),
     tile(
         "Failure tolerance",
         "Healthy voters that can be lost, by the most cautious exporter. Stop no server unless it is above 0.",
         {CLUSTER_LEGEND: clusters.TOLERANCE},
         steps=clusters.TOLERANCE_STEPS,
-        needs=needs.VOTERS,
+        needs=needs.ALL_SERVERS,
     ),
     tile(
         "Healthy voters",
         "Voters that are proven healthy. The quorum needs a majority of all voters.",
-        {CLUSTER_LEGEND: f'min by ({CLUSTER}) (nomad_cluster_voters{{health="healthy"}})'},
-        needs=needs.VOTERS,
+        {CLUSTER_LEGEND: f"min by ({CLUSTER}) ({HEALTHY_VOTERS})"},
+        needs=needs.ALL_SERVERS,
     ),
     tile(
         "Clients not ready",
@@ -77,7 +62,17 @@ TILES = [
         link=tile_link("Show the clients", "client"),
         needs=needs.CLIENT,
     ),
-    jobs.jobs_down_tile(),
+    problem_tile(
+        "Jobs down",
+        "Jobs with a task group that should run and runs nowhere, even if an allocation is starting, "
+        "or whose running allocations all fail a service check.",
+        f"count({jobs.DOWN_JOBS})",
+        evidence=jobs.EVIDENCE,
+        gaps=jobs.GAPS,
+        steps=ANY_IS_BAD,
+        link=jobs.JOBS_LINK,
+        needs=needs.JOBS,
+    ),
 ]
 
 NODES = table(
@@ -87,7 +82,7 @@ NODES = table(
         Value("Condition", f"{NODE_CONDITION} {UNLESS_IN_ORDER}", states=NODE_CONDITIONS),
         Label("Node", "agent", link=row_link("Show the client", "client", nomad_cluster="Cluster", client="Node")),
         CLUSTER_COLUMN,
-        since('nomad_node_condition{condition="ready"}', AGENT, f"nomad_node_condition {UNLESS_IN_ORDER}"),
+        since('nomad_node_condition{condition="ready"}', AGENT, f"nomad_node_condition {UNLESS_IN_ORDER}", "node_.+"),
     ],
     sort=["Condition", "Since"],
     all_clear=AllClear(
@@ -99,10 +94,19 @@ NODES = table(
     height=6,
 )
 
+VOTER_COLORS = {"healthy": Color.GOOD, "unknown": Color.UNKNOWN, "unhealthy": Color.BAD}
+
 HISTORY = Row(
     "Over time",
     [
-        clusters.cluster_timeline(height=5),
+        timeline(
+            "State of each cluster",
+            "The worst state in each step, so that a short one is visible on a long range too.",
+            {CLUSTER_LEGEND: worst_state("nomad_cluster_state", CLUSTER_STATES, CLUSTER)},
+            {**CLUSTER_STATES, "unknown": NOT_MEASURED},
+            needs=needs.ALL_SERVERS,
+            height=5,
+        ),
         timeline(
             "Servers",
             "Which server led, and which was not ready. The worst state in each step.",
@@ -112,46 +116,21 @@ HISTORY = Row(
             needs=needs.SERVER,
             height=7,
         ),
-        table(
-            "Newest changes",
-            "The 50 newest changes of agents, also those before the selected time.",
-            [
-                agents.AGENT_COLUMN,
-                CLUSTER_COLUMN,
-                Label("Change", "change", width=170),
-                Value("When", f"1000 * {NEWEST_CHANGES}", units.DateTimeFromNow),
-                agents.DASHBOARD_COLUMN,
-                agents.dashboards_of(NEWEST_CHANGES),
-            ],
-            sort=["When"],
-            all_clear=AllClear(
-                "No change is recorded since the exporter started",
-                f"nomad_agent_up == 1 {OF_REGION}",
-                {"the exporter leaves out series of clients": f"{MINIMAL_CLIENTS} {OF_REGION}"},
-                color=Color.NONE,  # Nothing proves that Prometheus keeps this metric.
-            ),
-            needs=needs.ALL_AGENTS,
-        ),
-    ],
-)
-
-RAFT = Row(
-    "Raft",
-    [
         graph(
             "Voters",
-            "A voter is unknown if it answers, but is not proven healthy.",
-            {"{{health}}": f"sum by (health) (max by ({CLUSTER}, health) (nomad_cluster_voters))"},
-            colors={"healthy": Color.GOOD, "unhealthy": Color.BAD, "unknown": Color.UNKNOWN},
-            needs=needs.VOTERS,
+            "The healthy voters must reach the line of the quorum. A voter is unknown if it is not monitored, or if it "
+            "answers but is not proven healthy. The dashboard Server has the other graphs of Raft.",
+            {
+                **{
+                    health: f'sum(max by ({CLUSTER}) (nomad_cluster_voters{{health="{health}"}}))'
+                    for health in VOTER_COLORS
+                },
+                "quorum": f"sum(max by ({CLUSTER}) (nomad_cluster_quorum_size))",
+            },
+            colors=VOTER_COLORS,
+            needs=needs.ALL_SERVERS,
+            width=24,
         ),
-        graph(
-            "Leader changes",
-            "Changes of the leader, also those between two polls. A loss counts once there is a leader again.",
-            {"{{nomad_cluster}}": f"max by (nomad_cluster) (round({ELECTIONS}) {OF_REGION})"},
-            needs=needs.SERVER,
-        ),
-        *replication_graphs(),
     ],
 )
 
@@ -178,9 +157,8 @@ def clients_by_state(matcher: str) -> str:
     Exporters with different filters divide the clients, so their numbers are added.
     """
     clients = f"nomad_cluster_clients{{{matcher}}}"
-    exporter = f"job, instance, {CLUSTER}"
-    filters = single(f'group by ({exporter}, filter) (nomad_exporter_discovery_clients{{filter!=""}})', by=exporter)
-    by_filter = f"max by ({CLUSTER}, state, filter) ({clients} * on ({exporter}) group_left (filter) {filters})"
+    filters = single(f'group by ({EXPORTER}, filter) (nomad_exporter_discovery_clients{{filter!=""}})', by=EXPORTER)
+    by_filter = f"max by ({CLUSTER}, state, filter) ({clients} * on ({EXPORTER}) group_left (filter) {filters})"
     return f"sum by (state) (max by ({CLUSTER}, state) (sum without (filter) ({by_filter}) or {clients}))"
 
 
@@ -207,6 +185,6 @@ CLUSTER_BOARD = Board(
     "Cluster",
     "Leader, quorum, servers and clients of a Nomad cluster.",
     is_single=True,
-    rows=[Row("", [*TILES, agents.not_ready_table(), NODES]), HISTORY, RAFT, MEMBERS, CLIENTS],
-    annotations=[LEADER_CHANGES, VERSION_CHANGES],
+    rows=[Row("", [*TILES, agents.not_ready_table(), NODES]), HISTORY, MEMBERS, CLIENTS],
+    annotations=[LEADER_CHANGES, RESTARTS, VERSION_CHANGES],
 )

@@ -10,11 +10,11 @@ from tools.dashboards.minimal import FLAG, MINIMAL_CLIENTS
 from tools.dashboards.panels.frame import ANY_IS_BAD
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
-from tools.dashboards.panels.tiles import SMALL_TEXT, name_tile, problem_tile, tile
+from tools.dashboards.panels.tiles import SMALL_TEXT, problem_tile, text_tile, tile
 from tools.dashboards.queries import AGENT, CLUSTER_NAME, OF_EXPORTERS, missing
 from tools.dashboards.shared import agents, needs, problems
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
-from tools.dashboards.states import YES_NO
+from tools.dashboards.states import YES_NO, Color
 
 FAILING = f"max by ({AGENT}, source, reason) (nomad_exporter_poll_failing)"
 
@@ -65,7 +65,7 @@ NOW = Row(
                 "exporter": "min(nomad_exporter_client_certificate_expiry_timestamp_seconds) - time()",
             },
             unit=units.Seconds,
-            needs="an agent that is polled over TLS",
+            needs=needs.Need("an agent that is polled over TLS"),
             text_size=SMALL_TEXT,
             has_names=True,  # If one of the metrics is missing, the other value must not seem to stand for both.
         ),
@@ -75,7 +75,13 @@ NOW = Row(
             "1 - min(nomad_exporter_config_last_reload_successful)",
             states=YES_NO,
         ),
-        name_tile("Version", "Versions of the exporters.", "group by (version) (nomad_exporter_build_info)", "version"),
+        text_tile(
+            "Version",
+            "Versions of the exporters.",
+            {"each version": "group by (version) (nomad_exporter_build_info)"},
+            {Color.NONE: {"an exporter is scraped": "nomad_exporter_build_info"}},
+            text_size=SMALL_TEXT,
+        ),
     ],
 )
 
@@ -111,7 +117,6 @@ POLLS = Row(
                 "{{reason}}": f"count by (reason) ({FAILING})",
             },
             is_coarse=True,
-            width=24,
         ),
         graph(
             "Polls",
@@ -126,18 +131,14 @@ POLLS = Row(
             needs=needs.ALL_AGENTS,
         ),
         graph(
-            "Slowest poll",
-            "The longest duration of the newest polls of all agents.",
-            {"{{source}}": "max by (source) (max_over_time(nomad_exporter_poll_duration_seconds[$__rate_interval]))"},
-            is_coarse=True,
-            unit=units.Seconds,
-            left_out=MINIMAL_CLIENTS,
-            needs=needs.ALL_AGENTS,
-        ),
-        graph(
-            "Lateness of polls",
-            "The longest delay of the newest polls. If it rises, the exporter lacks CPU time.",
-            each("max_over_time(nomad_exporter_poll_lateness_seconds[$__rate_interval])"),
+            "Duration and lateness of polls",
+            "The longest duration of the newest polls of each source, and the longest delay before a poll. "
+            "If the lateness rises, the exporter lacks CPU time.",
+            {
+                "{{source}}": "max by (source) (max_over_time(nomad_exporter_poll_duration_seconds[$__rate_interval]))",
+                "lateness of {{instance}}": "max by (job, instance) "
+                "(max_over_time(nomad_exporter_poll_lateness_seconds[$__rate_interval]))",
+            },
             is_coarse=True,
             unit=units.Seconds,
             left_out=MINIMAL_CLIENTS,

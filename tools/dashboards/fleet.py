@@ -5,13 +5,12 @@ from __future__ import annotations
 from tools.dashboards import alerts
 from tools.dashboards.board import LEADER_CHANGES, Board, Row
 from tools.dashboards.links import Link, row_link
+from tools.dashboards.overview import TILES
 from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
-from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import Label, Value, since, table
-from tools.dashboards.panels.tiles import problem_tile, worst_tile
 from tools.dashboards.queries import CLUSTER, JOB, JOINED, Parts, limited, unless_any
 from tools.dashboards.shared import clusters, jobs, needs, problems
-from tools.dashboards.shared.agents import READY, VERSION, VERSION_COLUMN
+from tools.dashboards.shared.agents import VERSION, VERSION_COLUMN
 from tools.dashboards.shared.clusters import BY_URGENCY, STATE
 from tools.dashboards.shared.problem_timeline import all_problems_timeline
 
@@ -53,32 +52,6 @@ TO_SERVERS = cluster_link("Show the servers", "server")
 TO_CLIENTS = cluster_link("Show the clients", "client")
 TO_JOBS = cluster_link("Show the jobs", "jobs")
 
-TILES = [
-    *alerts.ALERT_TILES,
-    worst_tile(
-        "Control plane",
-        "The state of the servers in the cluster that is worst off. It says nothing about clients and jobs.",
-        STATE,
-        BY_URGENCY,
-    ),
-    problem_tile(
-        "Agents not ready",
-        "Servers and clients that are down or cannot do their work. The dashboard Cluster has their names.",
-        f"sum({READY} == bool 0)",
-        gaps=clusters.VANISHED,
-    ),
-    jobs.jobs_down_tile(),
-    problem_tile(
-        "Jobs impaired",
-        "Jobs that are degraded or faulty: allocations are missing, or a deployment or a run has failed.",
-        f"count({jobs.IMPAIRED_JOBS})",
-        evidence=jobs.EVIDENCE,
-        gaps=jobs.GAPS,
-        link=jobs.JOBS_LINK,
-        needs=needs.JOBS,
-    ),
-]
-
 CLUSTERS = table(
     "Clusters, the worst first",
     "Click a name or a count to see the cause. Since is when the control plane was last OK. "
@@ -87,7 +60,7 @@ CLUSTERS = table(
         Label("Cluster", "nomad_cluster", link=TO_CLUSTER),
         clusters.REGION_COLUMN,
         Value("Control plane", STATE, states=BY_URGENCY),
-        since('nomad_cluster_state{state="ok"}', CLUSTER, NOT_OK),
+        since('nomad_cluster_state{state="ok"}', CLUSTER, NOT_OK, clusters.KINDS),
         Value("Tolerance", clusters.TOLERANCE, steps=clusters.TOLERANCE_STEPS, link=TO_SERVERS),
         Value("Clients not ready", clusters.CLIENTS_NOT_READY, steps=NONE_IS_GOOD, link=TO_CLIENTS),
         Value("Clients lost", CLIENTS_LOST, steps=NONE_IS_GOOD, link=TO_CLUSTER),
@@ -96,22 +69,8 @@ CLUSTERS = table(
         Value("Alerts", ALERTS, steps=NONE_IS_GOOD),
     ],
     sort=["Control plane", "Jobs down", "Clients lost", "Alerts"],
+    needs=needs.Need("--nomad.discover to fill every column"),
     height=6,
-)
-
-OVER_TIME = Row(
-    "Over time",
-    [
-        clusters.cluster_timeline(height=8),
-        graph(
-            "Clients not ready",
-            "If many clients fail at once, look at the network and the servers first.",
-            {clusters.CLUSTER_LEGEND: clusters.CLIENTS_NOT_READY},
-            is_coarse=True,
-            needs=needs.CLIENT,
-            width=24,
-        ),
-    ],
 )
 
 VERSIONS = table(
@@ -123,7 +82,7 @@ VERSIONS = table(
         Value("Agents", f"count by (nomad_cluster, version) ({VERSION})"),
     ],
     sort=["Agents"],
-    needs="an agent that has answered",
+    needs=needs.Need("an agent that has answered"),
 )
 
 FLEET = Board(
@@ -141,7 +100,6 @@ FLEET = Board(
                 alerts.ALERTS_TABLE,
             ],
         ),
-        OVER_TIME,
         Row("Versions", [VERSIONS], is_closed=True),
     ],
     has_runbooks=True,

@@ -10,12 +10,13 @@ from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
 from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
 from nomad_exporter.problems.kinds import Kind
 from tools.dashboards.board import Row
+from tools.dashboards.job_usage import USAGE_GRAPHS
 from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD, Steps
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile, tile, worst_tile
-from tools.dashboards.queries import CLUSTER, JOB, Parts, limited, missing, one_of, single, with_label
-from tools.dashboards.shared import jobs, needs, problems
+from tools.dashboards.queries import CLUSTER, JOB, JOINED, Parts, limited, missing, one_of, single, with_label
+from tools.dashboards.shared import clusters, jobs, needs, problems
 from tools.dashboards.shared.jobs import (
     CONDITIONS,
     JOB_COLUMNS,
@@ -27,7 +28,7 @@ from tools.dashboards.shared.jobs import (
     in_condition,
 )
 from tools.dashboards.shared.problem_timeline import job_problems_timeline
-from tools.dashboards.states import Color, State, States, numbered
+from tools.dashboards.states import NOT_MONITORED, Color, State, States, numbered
 
 # Counts of jobs
 
@@ -59,8 +60,9 @@ COVERAGE = {
     State("No: some jobs are unread", Color.NOTICE): f"nomad_cluster_jobs unless on ({CLUSTER}) {jobs.ALL_READ}",
     State("No: a region is not read", Color.WARNING): UNLISTED_REGIONS,
     State("No: a region has no leader", Color.BAD): WITHOUT_LEADER,
+    NOT_MONITORED: needs.JOBS.switched_off,
 }
-"""Whether the jobs are read, from the best answer to the worst, each with the query that finds such regions."""
+"""Whether the jobs are read, with the query that finds the regions of each answer. The last such answer counts."""
 
 COVERAGE_STATES: States = {state.text: state for state in COVERAGE}
 
@@ -87,6 +89,7 @@ TILES = [
         "Namespaces that the exporter's token may not list are never seen.",
         {f'"{state.text}"': f"{rank} * group({regions})" for rank, (state, regions) in enumerate(COVERAGE.items())},
         COVERAGE_STATES,
+        needs=needs.JOBS.described_only(),
         width=9,
     ),
 ]
@@ -103,9 +106,15 @@ NOT_WORKING = " or ".join(
     f"{RANKS[name]} * nomad_job_state{{{one_of('state', states)}}}" for name, states in jobs.NOT_WORKING.items()
 )
 
-UNKNOWN_REGIONS: Parts = {
-    "A row for each region whose jobs no exporter can list.": f"{RANKS[UNKNOWN_JOBS]} * {UNLISTED_REGIONS}"
+UNREAD_REGIONS: Parts = {
+    "Regions whose jobs no exporter can list.": (
+        f"group by ({CLUSTER}) ({clusters.EACH_VIEW}) unless on ({CLUSTER}) nomad_cluster_jobs{{{JOINED}}} "
+        f"unless on () ({needs.JOBS.switched_off})"
+    ),
+    **{f"A row if {cause}.": f"group by ({CLUSTER}) ({regions})" for cause, regions in clusters.VANISHED.items()},
 }
+
+UNKNOWN_REGIONS: Parts = {comment: f"{RANKS[UNKNOWN_JOBS]} * {regions}" for comment, regions in UNREAD_REGIONS.items()}
 
 CONDITION: Parts = {
     "The worst view of each job.": single(f"max by ({JOB}, state) ({RANKED})", by=JOB),
@@ -147,7 +156,7 @@ DEPLOYMENT_ROWS: Parts = {
     "A row for each namespace whose deployments the token may not read.": with_label(
         WITHOUT_READ_JOB, "status", NEEDS_READ_JOB
     ),
-    "A row for each region whose jobs no exporter can list.": with_label(UNLISTED_REGIONS, "status", UNKNOWN_JOBS),
+    **{comment: with_label(regions, "status", UNKNOWN_JOBS) for comment, regions in UNREAD_REGIONS.items()},
 }
 
 STATES_WITH_DEPLOYMENT = (
@@ -268,7 +277,7 @@ GRAPHS = [
             "wanted": total("nomad_job_allocations_wanted"),
         },
         is_coarse=True,
-        needs=f"a selected service, {needs.JOBS}",
+        needs=needs.JOBS.also("a selected service"),
     ),
     graph(
         "Jobs with a problem",
@@ -281,7 +290,7 @@ GRAPHS = [
 ]
 
 STATE_ROWS = [
-    Row("", [*TILES, problems.job_problems_table(), job_problems_timeline(), *GRAPHS]),
+    Row("", [*TILES, problems.job_problems_table(), *USAGE_GRAPHS, job_problems_timeline(), *GRAPHS]),
     Row("Deployments and periodic jobs", [DEPLOYMENTS, PERIODIC]),
     Row("All jobs", [ALL_JOBS], is_closed=True),
 ]

@@ -9,18 +9,14 @@ from grafana_foundation_sdk.models import units
 
 from tools.dashboards.board import LEADER_CHANGES, Board, Row
 from tools.dashboards.job_state import STATE_ROWS
-from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
+from tools.dashboards.panels.frame import NONE_IS_GOOD
 from tools.dashboards.panels.graphs import MAX_LINES, graph, highest, ranking_graph
 from tools.dashboards.panels.tables import AllClear, Value, table
 from tools.dashboards.panels.tiles import problem_tile, tile
 from tools.dashboards.queries import CLUSTER, JOB, WHOLE_RANGE, Parts, missing, single, with_job, with_job_name
 from tools.dashboards.shared import clusters, needs, tasks
-from tools.dashboards.shared.jobs import JOB_COLUMNS
+from tools.dashboards.shared.jobs import JOB_COLUMNS, RECORDED, SCRAPED
 from tools.dashboards.states import Color
-
-SCRAPED = 'namespace=~"$nomad_namespace", exported_job=~"($nomad_job)(/(dispatch|periodic)-.*)?"'
-RECORDED = 'nomad_namespace=~"$nomad_namespace", nomad_job=~"$nomad_job"'
-"""The matchers of the selected jobs, for Nomad's series and for those of the rules."""
 
 LEADERS = "nomad_nomad_heartbeat_active and nomad_nomad_job_status_running"
 
@@ -125,26 +121,22 @@ TELEMETRY = Row(
             needs=needs.LEADER_RULES,
         ),
         problem_tile(
-            "Failing jobs",
-            "Jobs whose allocations failed, and that have not recovered yet.",
+            "Failed recently",
+            "Jobs whose allocations failed, until the telemetry proves their recovery. That can be long after a "
+            "repair. The tiles at the top say whether a job is broken now.",
             f"count({by_job(f'{FAILING} or {NEVER_RAN}')})",
             evidence=EVIDENCE,
             gaps={**GAPS, **WITHOUT_FAILING, **WITHOUT_ALLOCATIONS},
-            steps=ANY_IS_BAD,
             needs=needs.LEADER_RULES,
         ),
         tasks.restarting_tasks(RECORDED),
-        tile(
-            "Running allocations",
-            "Of all kinds of jobs, including canaries and dispatched runs.",
-            total_allocations("running"),
-            needs=needs.LEADER_TELEMETRY,
-        ),
         tile(
             "Without telemetry",
             "Regions that have no leader, or whose leader Prometheus does not scrape. The panels below leave them out.",
             f"sum(0 * group by ({CLUSTER}) ({LEADERS}) or {clusters.ALL_CLUSTERS})",
             steps=NONE_IS_GOOD,
+            needs=needs.LEADER_TELEMETRY.described_only(),
+            width=8,
         ),
         table(
             "Jobs with queued, failed or restarting allocations",
@@ -234,4 +226,5 @@ JOBS = Board(
     rows=[*STATE_ROWS, TELEMETRY, ALLOCATIONS, TASKS, SCHEDULER],
     annotations=[LEADER_CHANGES],
     has_jobs=True,
+    has_runbooks=True,
 )

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+RUNBOOKS = "runbooks"
+"""The variable with the address of the runbooks, by default that of an exporter, which serves them."""
+
 _KEPT = "${__url_time_range}&${datasource:queryparam}&${job:queryparam}&${instance:queryparam}"
 
 
@@ -28,6 +31,11 @@ def row_link(title: str, dashboard: str, **columns: str) -> Link:
     """Return a link for a table. ``client="Node"`` sets the variable ``client`` from the column "Node"."""
     variables = "".join(f"&var-{variable}={cell(column)}" for variable, column in columns.items())
     return Link(title, f"/d/{uid(dashboard)}?{_KEPT}{variables}")
+
+
+def runbook_link(column: str) -> Link:
+    """Return a link to the runbook whose name is in a column."""
+    return Link("Open the runbook", f"${{{RUNBOOKS}:raw}}#{cell(column)}")
 
 
 def tile_link(title: str, dashboard: str) -> Link:

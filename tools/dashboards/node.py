@@ -122,6 +122,7 @@ NOW = Row(
             "The worst state in the table below. The other tiles leave out the machines that have no telemetry.",
             {**MACHINE_STATE, **UNNAMED_MACHINES},
             MACHINE_STATES,
+            needs=needs.NODE_TELEMETRY,
             width=8,
         ),
         problem_tile(

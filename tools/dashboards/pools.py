@@ -14,7 +14,8 @@ from tools.dashboards.shared import needs
 _POOL = f"{CLUSTER}, node_pool"
 
 # The servers decide where allocations go. A client that is cut off still calls itself ready in its telemetry.
-_READY = f'group by ({_POOL}, agent) (nomad_node_condition{{condition="ready", {JOINED}}})'
+_READY_NODES = f'nomad_node_condition{{condition="ready", {JOINED}}}'
+_READY = f"group by ({_POOL}, agent) ({_READY_NODES})"
 
 _WITHOUT_TELEMETRY = (
     f'nomad_node_condition{{condition="ready"}} @ end() unless on ({AGENT}) nomad_client_unallocated_memory @ end()'
@@ -35,6 +36,16 @@ def _allocated_share(resource: str) -> str:
     allocated = f"nomad_client_allocated_{resource}"
     capacity = f"{allocated} + nomad_client_unallocated_{resource}"
     return f"sum without (agent) ({_of_ready_nodes(allocated)}) / sum without (agent) ({_of_ready_nodes(capacity)})"
+
+
+def allocated_percent(resource: str) -> str:
+    """Return the allocated ``cpu`` or ``memory`` of all pools together, as a whole percentage."""
+
+    def total(expr: str) -> str:
+        return f"sum(max by ({AGENT}) ({expr}) and on ({AGENT}) {_READY_NODES})"
+
+    allocated = f"nomad_client_allocated_{resource}"
+    return f"round(100 * {total(allocated)} / {total(f'{allocated} + nomad_client_unallocated_{resource}')})"
 
 
 _MOST_FREE_MEMORY = f"max without (agent) ({_of_ready_nodes('nomad_client_unallocated_memory', 'min')})"

@@ -116,7 +116,7 @@ def _matchers(name: str, own: str, role: str, has_jobs: bool) -> tuple[str, ...]
         return TARGET
     if _ONLY_JOINED.fullmatch(name):
         return ()
-    if name.startswith(("nomad_nomad_", "nomad_client_", "nomad_raft_", "process_", "nomad:")):
+    if name.startswith(("nomad_nomad_", "nomad_client_", "nomad_raft_", "process_", "nomad:", "up")):
         # Nomad's own telemetry and its rules: job and instance are those of an agent, not of an exporter.
         return (*_SCRAPED_CLUSTER, *selected_agent)
     if name not in _NAMES:

@@ -1,47 +1,41 @@
-"""The dashboard Server: Raft, gossip and runtime of single servers."""
+"""The dashboard Server: Raft, Serf and the runtime of single servers."""
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models import units
+from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.agents.judge.reasons import Question
 from tools.dashboards.board import LEADER_CHANGES, RESTARTS, Board, Row
-from tools.dashboards.panels.graphs import graph, timeline
+from tools.dashboards.panels.frame import BELOW, UNKNOWN
+from tools.dashboards.panels.graphs import timeline
 from tools.dashboards.panels.tables import Label, Value, table
-from tools.dashboards.queries import AGENT, OF_MONITORED, OF_NOMAD, single
-from tools.dashboards.shared import agents, needs
+from tools.dashboards.panels.tiles import number_word, problem_tile, text_tile, tile, worst_tile
+from tools.dashboards.queries import AGENT, JOINED, OF_MONITORED, Parts, single
+from tools.dashboards.server_graphs import ELECTION_GRAPHS, FIRST_GRAPHS, RUNTIME, TELEMETRY, by_server
+from tools.dashboards.shared import agents, clusters, needs
 from tools.dashboards.shared.agents import of_servers
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
-from tools.dashboards.shared.raft import each_server, replication_graphs
-from tools.dashboards.states import AGENT_STATES, SERVER_STATES, STEP, YES_NO, worst_state
+from tools.dashboards.states import (
+    AGENT_STATES,
+    BAR,
+    NOT_MONITORED,
+    SERVER_STATES,
+    YES_NO,
+    Color,
+    State,
+    States,
+    worst_state,
+)
 
 
 def newest(series: str) -> str:
     """Return the newest value within a day for each server, also for those that no longer respond."""
     return of_servers(f"max by ({AGENT}) (last_over_time({series}[1d]) {OF_MONITORED})")
 
-
-def transitions(metric: str) -> dict[str, str]:
-    """Return a line for each kind of transition that happened, and their total, which is 0 while nothing happens."""
-    changes = of_servers(f"max by ({AGENT}, from, to) (round(increase({metric}[{STEP}]))) > 0")
-    return {
-        "total": f"sum({changes}) or 0 * group({of_servers('nomad_agent_raft_term')})",
-        "{{agent}}: {{from}} to {{to}}": changes,
-    }
-
-
-def mean_seconds(*timers: str) -> str:
-    """Return the mean duration on each server, by the first of Nomad's ``timers`` that has measured something."""
-    # The comparison drops the NaN of a timer that is idle. Nomad's timers count milliseconds.
-    means = " or ".join(f"rate({timer}_sum[{STEP}]) / rate({timer}_count[{STEP}]) > 0" for timer in timers)
-    return of_servers(f"max by ({AGENT}) ({means}) / 1000")
-
-
-STORE_TIMERS = ("nomad_raft_leader_dispatchLog", "nomad_raft_rpc_appendEntries_storeLogs")
-"""The time to store entries on a leader and on a follower. Raft itself measures both, so every log store has them."""
-
-SLOW_STORE_SECONDS = 0.25
-"""The limit of the alert NomadServerDiskSlow."""
 
 LAST_ANSWER = 'nomad_exporter_poll_last_success_timestamp_seconds{source="self"}'
 
@@ -51,155 +45,174 @@ RAFT_STATE = single(f"max by ({AGENT}, state) (last_over_time(nomad_agent_raft_s
 QUORUM_REASON = agents.verdict_reason(Question.QUORUM, 'reason!~"ok|not_a_voter"')
 """A server is safe to stop only if all exporters say so."""
 
-MEMBERS = f"max by ({AGENT}, status) (sum by (job, instance, {AGENT}, status) (nomad_agent_members)) > 0"
+# Tiles
 
-NOW = Row(
-    "",
+STATES: States = {
+    "leader": AGENT_STATES["leader"],
+    "follower": State("Follower", Color.GOOD),
+    "ready": AGENT_STATES["ready"],
+    "unknown": UNKNOWN,
+    "not_ready": AGENT_STATES["not_ready"],
+    "not_live": AGENT_STATES["not_live"],
+}
+
+READY = by_server("nomad_agent_ready")
+
+MEMBERS = by_server("nomad_agent_serf_members")
+ALIVE = by_server("nomad_agent_serf_members - nomad_agent_serf_failed - nomad_agent_serf_left")
+
+FINDINGS = (
+    ("leader", "a ready server leads", f"({by_server('nomad_agent_leader * nomad_agent_ready')}) == 1"),
+    ("follower", "a ready server does not lead", f"({by_server('nomad_agent_leader < nomad_agent_ready')})"),
+    ("ready", "there are several servers", f"count({READY}) > 1"),
+    *(("unknown", cause, gap) for cause, gap in {**clusters.VANISHED, **agents.WITHOUT_ROLE}.items()),
+    ("not_ready", "no exporter sees a server ready", f"({READY}) == 0"),
+    ("not_live", "a server responds to no exporter", f"({by_server('nomad_agent_live')}) == 0"),
+)
+"""A state of the tile, when it applies, and the query that finds out."""
+
+
+def highest_tile(title: str, description: str, metric: str) -> Builder[Panel]:
+    """Return the highest value that a selected server reports."""
+    description += " Of several servers, the highest value is shown."
+    return tile(title, description, f"max({by_server(metric)})", needs=needs.SERVER)
+
+
+TILES = [
+    worst_tile(
+        "State",
+        "The state of the selected server, or the worst state of several. The table Servers has the reasons.",
+        {
+            f'"{STATES[state].text}" if {cause}.': f"{list(STATES).index(state)} * group({expr})"
+            for state, cause, expr in FINDINGS
+        },
+        STATES,
+        needs=needs.SERVER,
+    ),
+    clusters.leader_tile(),
+    highest_tile("Raft term", "Each new leader has a new term.", "nomad_agent_raft_term"),
+    highest_tile("Raft peers", "The other voters, whether or not they are alive.", "nomad_agent_raft_num_peers"),
+    text_tile(
+        "Serf members alive",
+        "Servers of all regions, by the selected server that sees the fewest alive. The others have failed or left. "
+        "The tile is orange if a region has fewer voters than its bootstrap_expect.",
+        {
+            "the living members": number_word("alive", f"min({ALIVE})"),
+            "all members": number_word("all", f"max({MEMBERS})", "of $1"),
+        },
+        {
+            Color.NONE: {"a server responds": ALIVE},
+            Color.WARNING: {cause: f"{each} and on () ({MEMBERS})" for cause, each in clusters.MISSING_VOTERS.items()},
+        },
+        needs=needs.SERVER,
+    ),
+    problem_tile(
+        "Failed Serf members",
+        "Servers of all regions that gossip has lost, by the selected server that has lost the most. "
+        "0 does not prove that all are alive, because autopilot soon marks a dead server as left.",
+        f"max({by_server('nomad_agent_serf_failed')})",
+        gaps=clusters.VANISHED,
+        steps={BELOW: Color.NONE, 1: Color.WARNING},
+        needs=needs.SERVER,
+    ),
+]
+
+# Tables
+
+SERVERS = table(
+    "Servers",
+    "The exporter's status page explains each reason. Safe to stop holds for one server at a time, and "
+    "is as old as the last scrape. Run `nomad-exporter check quorum` before you stop a server. "
+    'The answer is "No" while too few of the other servers are monitored, as without --nomad.discover. '
+    f"{agents.RESTART_LIMIT}",
     [
-        table(
-            "Servers",
-            "The exporter's status page explains each reason. Safe to stop holds for one server at a time, and "
-            "is as old as the last scrape. Run `nomad-exporter check quorum` before you stop a server. "
-            f"{agents.RESTART_LIMIT}",
-            [
-                Value("State", of_servers(agents.AGENT_STATE), states=AGENT_STATES),
-                Label("Server", "agent"),
-                CLUSTER_COLUMN,
-                agents.reason_column("Ready", Question.READY),
-                Value("", of_servers(agents.READY_REASON)),
-                agents.not_ready_since(of_servers(agents.NOT_READY)),
-                Value("Safe to stop", of_servers(f"1 - min by ({AGENT}) (nomad_agent_safe_to_stop)"), states=YES_NO),
-                agents.reason_column("Quorum", Question.QUORUM),
-                Value("", of_servers(QUORUM_REASON)),
-                Value("Restarts seen", of_servers(agents.RESTART_COUNT)),
-                agents.VERSION_COLUMN,
-                Value("", of_servers(agents.VERSION)),
-            ],
-            sort=["State", "Safe to stop"],
-            needs=needs.SERVER,
-        ),
-        table(
-            "Newest answers",
-            "What each server reported last, within a day. Before an outage recovery, compare the servers of one "
-            "region: the newest log has the highest term, and then the highest index. A server may have stored more "
-            "entries after its last answer.",
-            [
-                Label("Server", "agent"),
-                CLUSTER_COLUMN,
-                Value("Answered", f"1000 * {newest(LAST_ANSWER)}", units.DateTimeFromNow),
-                Label("Raft state", "state", width=120),
-                Value("", of_servers(RAFT_STATE)),
-                Value("Last log term", newest("nomad_agent_raft_last_log_term")),
-                Value("Last log index", newest("nomad_agent_raft_last_log_index")),
-                Value("Applied index", newest("nomad_agent_raft_applied_index")),
-            ],
-            sort=["Last log term", "Last log index"],
-            needs="a monitored server that has responded within a day",
-        ),
-        timeline(
-            "Raft state",
-            "A server that stays a candidate cannot reach the others. The worst state in each step.",
-            {"{{agent}}": of_servers(worst_state("nomad_agent_raft_state", SERVER_STATES, AGENT))},
-            SERVER_STATES,
-            needs=needs.SERVER,
-            height=7,
-        ),
+        Value("State", of_servers(agents.AGENT_STATE), states=AGENT_STATES),
+        Label("Server", "agent"),
+        CLUSTER_COLUMN,
+        agents.reason_column("Ready", Question.READY),
+        Value("", of_servers(agents.READY_REASON)),
+        agents.not_ready_since(of_servers(agents.NOT_READY)),
+        Value("Safe to stop", of_servers(f"1 - min by ({AGENT}) (nomad_agent_safe_to_stop)"), states=YES_NO),
+        agents.reason_column("Quorum", Question.QUORUM),
+        Value("", of_servers(QUORUM_REASON)),
+        Value("Restarts seen", of_servers(agents.RESTART_COUNT)),
+        agents.VERSION_COLUMN,
+        Value("", of_servers(agents.VERSION)),
     ],
+    sort=["State", "Safe to stop"],
+    needs=needs.SERVER,
+    height=7,
 )
 
-RAFT = Row(
-    "Raft",
+ENCRYPTION: States = {"no": State("No", Color.NONE), "yes": State("Yes", Color.NONE)}
+
+AUTOPILOT_STATES: States = {
+    "healthy": State("Healthy", Color.GOOD),
+    "not_monitored": NOT_MONITORED,
+    "unhealthy": State("Unhealthy", Color.WARNING),
+}
+
+AUTOPILOT_VIEW = f"min by (nomad_cluster, member) (nomad_agent_autopilot_server_healthy{{{JOINED}}})"
+
+AUTOPILOT: Parts = {
+    "What autopilot reports about each server.": (
+        f"max by ({AGENT}) (2 * (1 - {AUTOPILOT_VIEW}) * on (nomad_cluster, member) group_right () "
+        f"{agents.having_role('server')})"
+    ),
+    f'"{NOT_MONITORED.text}" if no exporter polls autopilot.': (
+        f"group by ({AGENT}) ({agents.having_role('server')}) "
+        f'unless on (nomad_cluster) nomad_exporter_poll_duration_seconds{{source="autopilot", {JOINED}}}'
+    ),
+}
+
+NEWEST_ANSWERS = table(
+    "Newest answers",
+    "What each server reported last, within a day. Before an outage recovery, compare the servers of one "
+    "region: the newest log has the highest term, and then the highest index. A server may have stored more "
+    "entries after its last answer.\n\n"
+    "Encrypted is about Serf's gossip. Autopilot is the leader's present view, and needs --poll.autopilot.",
     [
-        *replication_graphs(),
-        graph(
-            "Time to store and to commit",
-            "The mean time of a Raft write. Each server stores it on its disk, and the leader commits it when a "
-            "majority has done so. If only the commit is slow, look at the network. "
-            "A disk that stays above the dashed line raises NomadServerDiskSlow. Without writes, a line has a gap.",
-            {
-                "{{agent}}: store": mean_seconds(*STORE_TIMERS),
-                "{{agent}}: commit": mean_seconds("nomad_raft_commitTime"),
-            },
-            unit=units.Seconds,
-            limit=SLOW_STORE_SECONDS,
-            needs=f"recent writes, and {needs.SERVER_TELEMETRY}",
-        ),
-        graph(
-            "Term",
-            "Each election starts a new term. If the term of one server rises again and again, that server is cut off.",
-            each_server("nomad_agent_raft_term"),
-            is_from_zero=False,
-            needs=needs.SERVER,
-        ),
-        graph(
-            "Changes of the Raft state",
-            "From follower to candidate and so on, also those between two polls.",
-            transitions("nomad_agent_raft_state_transitions_total"),
-            needs=needs.SERVER,
-            width=24,
-        ),
+        Label("Server", "agent"),
+        CLUSTER_COLUMN,
+        Value("Answered", f"1000 * {newest(LAST_ANSWER)}", units.DateTimeFromNow),
+        Label("Raft state", "state", width=120),
+        Value("", of_servers(RAFT_STATE)),
+        Value("Last log term", newest("nomad_agent_raft_last_log_term")),
+        Value("Last log index", newest("nomad_agent_raft_last_log_index")),
+        Value("Applied index", newest("nomad_agent_raft_applied_index")),
+        Value("Encrypted", newest("nomad_agent_serf_encrypted"), states=ENCRYPTION),
+        Value("Autopilot", AUTOPILOT, states=AUTOPILOT_STATES),
     ],
+    sort=["Last log term", "Last log index"],
+    needs=replace(needs.SERVER, text=f"{needs.SERVER.text}. An answer within the last day is enough"),
+    height=7,
 )
 
-GOSSIP = Row(
-    "Gossip",
-    [
-        graph(
-            "Members",
-            "Servers of all regions by status, as each selected server sees them.",
-            {"{{agent}}: {{status}}": of_servers(MEMBERS)},
-            needs=needs.SERVER,
-        ),
-        graph(
-            "Changes of members",
-            "Members that failed, left or came back, as each selected server saw them.",
-            transitions("nomad_agent_member_transitions_total"),
-            needs=needs.SERVER,
-        ),
-        graph(
-            "Health score",
-            "0 is healthy. It rises if the server is too slow for gossip: a busy machine or a lossy network.",
-            each_server("nomad_agent_serf_health_score"),
-            limit=1,
-            needs=needs.SERVER,
-        ),
-        graph(
-            "Messages waiting to be sent",
-            "Membership messages, events and queries. If they grow, the network is too slow.",
-            each_server("nomad_agent_serf_intent_queue + nomad_agent_serf_event_queue + nomad_agent_serf_query_queue"),
-            needs=needs.SERVER,
-        ),
-    ],
-    is_closed=True,
-)
+# The timeline
 
-RUNTIME = Row(
-    "Runtime",
-    [
-        graph(
-            "Resident memory",
-            "A server keeps the whole state of its region in memory. Compare this with the memory of its machine, "
-            "which a server does not report.",
-            each_server(f"max_over_time(process_resident_memory_bytes{{{OF_NOMAD}}}[{STEP}])"),
-            is_coarse=True,
-            unit=units.BytesIEC,
-            needs=needs.SERVER_TELEMETRY,
-        ),
-        graph(
-            "Goroutines",
-            "They rise with the number of clients and of blocking queries. A steady rise is a leak.",
-            each_server("nomad_agent_runtime_goroutines"),
-            is_coarse=True,
-            needs=needs.SERVER,
-        ),
-    ],
+SILENT = f"max by ({AGENT}) (min_over_time(nomad_agent_live{{{JOINED}}}{BAR})) == 0"
+
+REPORTED_STATE = worst_state(f"nomad_agent_raft_state{{{JOINED}}}", SERVER_STATES, AGENT)
+
+RAFT_TIMELINE = timeline(
+    "Raft state",
+    "A server that stays a candidate cannot reach the others. The worst state in each step.",
+    {"{{agent}}": of_servers(f"{len(SERVER_STATES)} + ({SILENT}) or {REPORTED_STATE}")},
+    {**SERVER_STATES, "not_live": AGENT_STATES["not_live"]},
+    needs=needs.SERVER,
+    height=6,
 )
 
 SERVER = Board(
     "server",
     "Server",
-    "Raft, gossip and runtime of the selected Nomad servers.",
+    "Raft, Serf and the runtime of the selected Nomad servers.",
     role="server",
-    rows=[NOW, RAFT, RUNTIME, GOSSIP],
+    rows=[
+        Row("", [*TILES, *FIRST_GRAPHS, SERVERS]),
+        Row("Elections and recovery", [RAFT_TIMELINE, *ELECTION_GRAPHS, NEWEST_ANSWERS]),
+        RUNTIME,
+        TELEMETRY,
+    ],
     annotations=[LEADER_CHANGES, RESTARTS],
 )

@@ -42,24 +42,29 @@ class State:
 States = Mapping[str, State]
 """States by the value of the label, or by a name; from the best to the worst."""
 
+NOT_MONITORED = State("Not monitored", Color.NONE)
+"""What a panel shows if the user has not set up its data. That is neither good news nor a fault."""
+
+NOT_MEASURED = State(f"{NOT_MONITORED.text}, or unknown", Color.UNKNOWN)
+"""What a timeline shows for both causes."""
+
 CLUSTER_STATES: States = {
     ClusterStatus.OK: State("OK", Color.GOOD),
     ClusterStatus.DEGRADED: State("Degraded", Color.NOTICE),
     ClusterStatus.NO_TOLERANCE: State("No tolerance", Color.WARNING),
-    ClusterStatus.NO_LEADER: State("No leader", Color.BAD),
+    ClusterStatus.NO_LEADER: State("No known leader", Color.BAD),
     ClusterStatus.QUORUM_LOST: State("Quorum lost", Color.WORST),
     ClusterStatus.CONFLICTING: State("Conflicting", Color.CONFLICT),
     ClusterStatus.UNKNOWN: State("Unknown", Color.UNKNOWN),
 }
 
-_FOLLOWER, _CANDIDATE, _LEADER, _SHUTDOWN, _UNKNOWN = RAFT_STATES
+_FOLLOWER, _CANDIDATE, _LEADER, _SHUTDOWN, _ = RAFT_STATES
 
 SERVER_STATES: States = {
     _LEADER: State("Leader", Color.LEADER),
     _FOLLOWER: State("Follower", Color.GOOD),
     _CANDIDATE: State("Candidate", Color.WARNING),
     _SHUTDOWN: State("Shutdown", Color.BAD),
-    _UNKNOWN: State("Unknown", Color.UNKNOWN),
 }
 
 _ALIVE, _LEAVING, _LEFT, _FAILED = MEMBER_STATUSES
@@ -107,8 +112,12 @@ def numbered(series: str, label: str, states: States, only: Iterable[str] = ()) 
 
     With ``only``, the series of other states are left out.
     """
-    numbers = [with_label(f"vector({list(states).index(state)})", label, state) for state in only or states]
-    return f"{series} * on ({label}) group_left () ({' or '.join(numbers)})"
+    return _with_numbers(series, label, {state: list(states).index(state) for state in only or states})
+
+
+def _with_numbers(series: str, label: str, numbers: Mapping[str, int]) -> str:
+    vectors = [with_label(f"vector({number})", label, state) for state, number in numbers.items()]
+    return f"{series} * on ({label}) group_left () ({' or '.join(vectors)})"
 
 
 def current_state(series: str, states: States, by: str, label: str = "state", only: Iterable[str] = ()) -> str:
@@ -118,8 +127,14 @@ def current_state(series: str, states: States, by: str, label: str = "state", on
 
 def worst_state(metric: str, states: States, by: str) -> str:
     """Return the worst state of ``metric`` in each step of a timeline."""
-    seen = numbered(f"(max_over_time({metric}{BAR}) == 1)", "state", states)
-    return f"min by ({by}) (max by (job, instance, {by}) ({seen}))"
+    # Among exporters, an unknown state counts least. Within a step, it must not hide a fault either, so each fault has
+    # 10 added to its number until the exporters are compared.
+    numbers = {
+        name: number + 10 if number and state.color is not Color.UNKNOWN else number
+        for number, (name, state) in enumerate(states.items())
+    }
+    seen = _with_numbers(f"(max_over_time({metric}{BAR}) == 1)", "state", numbers)
+    return f"min by ({by}) (max by (job, instance, {by}) ({seen}) % 10)"
 
 
 def current_agent_state(by: str) -> str:

@@ -32,7 +32,7 @@ def link_dashboard(text: str, endpoint: Endpoint, runbooks: str) -> str:
             variable["current"] = {"text": _DATA_SOURCE, "value": _DATA_SOURCE}
         if variable["name"] == _RUNBOOKS_VARIABLE:
             variables[index] = _link_variable(variable, endpoint, runbooks)
-    return json.dumps(dashboard, indent=1, ensure_ascii=False) + "\n"
+    return json.dumps(dashboard, indent=0, ensure_ascii=False) + "\n"
 
 
 def _link_variable(variable: dict[str, Any], endpoint: Endpoint, runbooks: str) -> dict[str, Any]:

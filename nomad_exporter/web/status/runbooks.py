@@ -25,7 +25,7 @@ _CHOSEN: Mapping[Kind, str] = {
 }
 """Exceptions to the rule that a kind gets the runbook of its most specific alert."""
 
-_OF_UNREADY_SERVER: Mapping[str | None, str] = {
+RUNBOOK_OF_UNREADY_SERVER: Mapping[str | None, str] = {
     **dict.fromkeys(REASONS_OF_OUTSIDERS, "NomadLeaderContactLost"),
     VerdictReason.RAFT_APPLY_LAG: "NomadApplyLag",
 }
@@ -38,11 +38,11 @@ def _most_specific_alert(kind: Kind) -> str:
     return min(rows, key=lambda row: len(row.kinds)).name
 
 
-_BY_KIND = {kind: _CHOSEN.get(kind) or _most_specific_alert(kind) for kind in Kind}
+RUNBOOK_OF_KIND = {kind: _CHOSEN.get(kind) or _most_specific_alert(kind) for kind in Kind}
 
 
 def runbook_of(problem: Problem) -> str:
     """Return the heading of the runbook for a problem, whether or not its alert fires yet."""
     if problem.kind is Kind.AGENT_NOT_READY and not problem.about.is_only_client:
-        return _OF_UNREADY_SERVER.get(problem.reason, OTHER_PROBLEM.name)
-    return _BY_KIND[problem.kind]
+        return RUNBOOK_OF_UNREADY_SERVER.get(problem.reason, OTHER_PROBLEM.name)
+    return RUNBOOK_OF_KIND[problem.kind]

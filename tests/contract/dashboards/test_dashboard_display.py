@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from nomad_exporter.problems.kinds import Kind
 from tests.support.dashboards import FILES, load, panels, steps
 from tools.dashboards.states import Color
 
@@ -14,7 +15,9 @@ PANELS = [panel for board in BOARDS.values() for panel in panels(board)]
 LAPTOP_PIXELS = 1300
 """The room in a panel of full width on a screen of 1366 pixels."""
 
-FOR_MISSING_DATA = re.compile(r'# ("Unknown" if|A table without rows)')
+FOR_MISSING_DATA = re.compile(
+    r'# ("(Unknown|Not monitored|No data)" |A table without rows|Color: (the series of a cluster|an agent has never))'
+)
 
 
 def each(kind):
@@ -49,7 +52,7 @@ def missing_is(color):
 
 
 def test_no_panel_reassures_without_data():
-    assert {defaults(panel)["noValue"] for panel in PANELS} == {"No data"}
+    assert {defaults(panel)["noValue"] for panel in PANELS} == {"No data", "Not monitored, or no data"}
 
 
 def test_no_count_or_index_is_rounded():
@@ -123,6 +126,30 @@ def test_cell_has_at_most_one_link(panel):
     assert max(len(options.get("links", ())) for options in overrides(panel).values()) <= 1
 
 
+@pytest.mark.parametrize("title", ["Problems", "Problems of jobs"])
+def test_problem_has_its_remedy_and_a_link_to_a_runbook(title):
+    [panel] = [panel for panel in PANELS if panel["title"] == title]
+    columns = {label: overrides(panel)[name] for label, name in column_titles(panel).items()}
+    runbooks = {kind: shown["text"] for kind, shown in columns["kind"]["mappings"][0]["options"].items()}
+    headings = re.findall(r"^## (\w+)$", (FILES[0].parents[1] / "docs/runbooks.md").read_text(), re.MULTILINE)
+
+    assert columns["remedy"]["custom.wrapText"]
+    assert columns["summary"]["links"][0]["url"] == "${runbooks:raw}#${__data.fields.Runbook:percentencode}"
+    assert runbooks.keys() >= {"raft_apply_lag", *(kind.label for kind in Kind)}
+    assert set(runbooks.values()) <= set(headings)
+
+
+def test_panel_that_can_say_not_monitored_names_the_flag_or_the_command():
+    can_say_so = [
+        panel for panel in PANELS if "not monitored" in f"{panel['targets']} {defaults(panel)['noValue']}".lower()
+    ]
+
+    assert can_say_so
+    assert [
+        each["title"] for each in can_say_so if not re.search(r"--nomad\.|exporter init", each["description"])
+    ] == []
+
+
 @each("timeseries")
 def test_axis_suits_zeros_counts_and_the_limit(panel):
     limits = [step["value"] or 0 for step in defaults(panel).get("thresholds", {}).get("steps", ())]
@@ -156,6 +183,8 @@ def test_every_variable_is_used_and_has_a_short_pattern_for_all(uid):
 @pytest.mark.parametrize("role", ["server", "client"])
 def test_every_query_about_agents_checks_their_role(role):
     for panel in panels(BOARDS[f"nomad-{role}"]):
+        if panel["title"] == "Leader":
+            continue  # It is about the cluster, whichever server is selected.
         # The queries for missing data return no agents, and only keep a panel from being green.
         about_agents = [target["expr"] for target in panel["targets"] if not FOR_MISSING_DATA.match(target["expr"])]
         assert all(f'role=~".*{role}.*"' in expr for expr in about_agents), panel["title"]

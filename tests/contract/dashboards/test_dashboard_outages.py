@@ -3,10 +3,11 @@
 import pytest
 
 from tests.support import telemetry
-from tests.support.dashboards import GAP, assert_results, readings
+from tests.support.dashboards import GAP, assert_results, readings, tile_text
 from tools.dashboards.minimal import NOTE
 from tools.dashboards.node import MACHINE_STATES
 from tools.dashboards.shared.clusters import BY_URGENCY
+from tools.dashboards.states import CLUSTER_STATES, SERVER_STATES, Color
 
 QUERIES = {query.title.removeprefix("Nomad / "): query for query in readings()}
 
@@ -23,7 +24,7 @@ HEALTHY = {
 }
 
 CLUSTERS = "Fleet / Clusters, the worst first"
-UNKNOWN = {"{}": GAP}
+UNKNOWN = tile_text("Unknown", Color.UNKNOWN)
 
 
 @pytest.fixture
@@ -55,8 +56,9 @@ def agent(name, ready, role="client", instance="a"):
 @pytest.mark.ci
 def test_without_any_series_every_panel_says_no_data(expect):
     results = {title: summary("No data") if title.endswith("/ Summary") else {} for title in QUERIES}
-    results["Cluster / Leader"] = {'{agent="No data"}': -1}
-    results["Exporter / Version"] = {'{version="No data"}': -1}
+    results |= {
+        title: tile_text("No data", Color.UNKNOWN) for title, query in QUERIES.items() if "# Text:" in query.expr
+    }
 
     expect({}, results)
 
@@ -64,7 +66,7 @@ def test_without_any_series_every_panel_says_no_data(expect):
 def test_healthy_cluster_is_said_to_be_healthy(expect):
     results = {
         **control_plane("ok"),
-        "Fleet / Jobs down": {"{}": 0},
+        "Cluster / Jobs down": {"{}": 0},
         "Cluster / Agents that are not ready / Summary": summary("All monitored agents are ready"),
         "Client / Clients that were not ready / A": {},
         "Client / Clients that were not ready / B": {"{}": 1},
@@ -88,7 +90,10 @@ def test_no_alert_is_good_news_only_if_the_rules_are_loaded(expect):
     scraped = {"nomad_exporter_build_info": 1}
     recorded = {f"nomad:region_agents:count{{{EAST}}}": 3}
 
-    expect(scraped, {"Fleet / Firing alerts / Summary": summary("No data"), "Fleet / Critical alerts": {}})
+    expect(
+        scraped,
+        {"Fleet / Firing alerts / Summary": summary("No data"), "Fleet / Alerts": tile_text("No data", Color.UNKNOWN)},
+    )
     expect(scraped | recorded, {"Fleet / Firing alerts / Summary": summary("No alert is firing")})
 
 
@@ -117,26 +122,33 @@ def test_row_of_a_cluster_has_no_zero_without_a_measurement(expect):
 def test_region_without_data_spoils_a_zero_but_hides_no_problem(expect):
     series = HEALTHY | {f"nomad_cluster_state{{{WEST}}}": 1, f'nomad_job_state{{{WEB}, condition="faulty"}}': 1}
 
-    expect(series, {"Fleet / Jobs down": UNKNOWN, "Fleet / Jobs impaired": {"{}": 1}})
+    expect(series, {"Cluster / Jobs down": {"{}": GAP}, "Fleet / Jobs OK": tile_text("1 of 2", Color.WARNING)})
 
 
 def test_cluster_whose_exporter_is_gone_stays_in_the_fleet(expect):
     series = {f"nomad_cluster_quorum_size{{{EAST}}}": 2, 'nomad_agent_ready{nomad_cluster="other"}': "1x30"}
 
-    expect(HEALTHY | series, {**control_plane("unknown"), "Fleet / Agents not ready": UNKNOWN}, minute=30)
+    expect(
+        HEALTHY | series,
+        {**control_plane("unknown"), "Fleet / Servers ready": UNKNOWN, "Fleet / Clients ready": UNKNOWN},
+        minute=30,
+    )
 
 
 def test_missing_leader_is_named_and_not_replaced_by_that_of_another_cluster(expect):
     east = HEALTHY | {f"nomad_cluster_has_leader{{{EAST}}}": 0}
     west = {f"nomad_cluster_state{{{WEST}}}": 1, f'nomad_cluster_leader_info{{{WEST}, agent="s1"}}': 1}
 
-    expect(east, {"Cluster / Leader": {f'{{{EAST}, agent="No leader"}}': 0}})
-    expect(east | west, {"Cluster / Leader": {'{agent="Several clusters"}': 2}})
+    expect(east, {"Cluster / Leader": tile_text("None known", Color.BAD)})
+    expect(east | west, {"Cluster / Leader": tile_text("Several clusters", Color.BAD)})
 
 
 def test_client_is_not_shown_as_a_server_that_is_safe_to_stop(expect):
     expect(agent("c1", 0), {"Server / Servers / Summary": summary("No data"), "Server / Servers / Safe to stop": {}})
-    expect(agent("c1", 1, "server"), {"Server / Servers / Safe to stop": {f"{{{C1}}}": 0}, "Client / Ready": {}})
+    expect(
+        agent("c1", 1, "server"),
+        {"Server / Servers / Safe to stop": {f"{{{C1}}}": 0}, "Client / Ready": tile_text("Not monitored", Color.NONE)},
+    )
 
 
 @pytest.mark.parametrize(("role", "dashboard"), [("server", "server"), ("client", "client"), ("", "exporter")])
@@ -150,7 +162,7 @@ def test_agent_links_to_the_dashboard_of_its_role(expect, role, dashboard):
 
 
 def test_agent_without_a_role_may_be_a_dead_client(expect):
-    expect(agent("c1", 1) | agent("c2", 0, role=""), {"Client / Not ready": UNKNOWN})
+    expect(agent("c1", 1) | agent("c2", 0, role=""), {"Client / Ready": UNKNOWN})
 
 
 def test_dead_client_is_named_with_the_time_at_which_it_was_last_ready(expect):
@@ -160,6 +172,47 @@ def test_dead_client_is_named_with_the_time_at_which_it_was_last_ready(expect):
     }
 
     expect(agent("c1", "1 0 1 0 0") | agent("c2", "1x4"), results, minute=4)
+
+
+def test_client_that_died_before_the_selected_time_has_the_start_of_its_problem(expect):
+    problem = {f'nomad_problem_start_timestamp_seconds{{{C1}, kind="client_silent"}}': 7}
+
+    expect(agent("c1", 0) | problem, {"Client / Clients, the worst first / Since": {f"{{{C1}}}": 7000}})
+
+
+def test_dead_leader_is_not_drawn_as_a_leader(expect):
+    former_state = {f'nomad_agent_raft_state{{{C1}, state="Leader"}}': 1}
+
+    expect(agent("c1", 0, "server") | former_state, {"Server / Raft state / A": {f"{{{C1}}}": len(SERVER_STATES)}})
+
+
+@pytest.mark.parametrize(
+    ("state", "exporter", "shown"),
+    [
+        ("quorum_lost", "a", "quorum_lost"),
+        ("quorum_lost", "b", "quorum_lost"),
+        ("ok", "a", "unknown"),
+        ("ok", "b", "ok"),
+    ],
+)
+def test_unknown_state_in_the_same_step_hides_no_fault(expect, state, exporter, shown):
+    series = {
+        f'nomad_cluster_state{{{EAST}, instance="a", state="unknown"}}': 1,
+        f'nomad_cluster_state{{{EAST}, instance="{exporter}", state="{state}"}}': 1,
+    }
+
+    expect(series, {"Cluster / State of each cluster / A": {f"{{{EAST}}}": list(CLUSTER_STATES).index(shown)}})
+
+
+@pytest.mark.parametrize("labels", ['member="s2.east"', 'member="ip-10.east", agent="s2"'])
+def test_alert_names_a_server_without_its_region(expect, labels):
+    alert = f'ALERTS{{alertname="NomadX", alertstate="firing", severity="critical", {labels}}}'
+    results = {
+        "Fleet / Firing alerts / Severity": {'{alertname="NomadX", subject="s2"}': 2},
+        "Fleet / Alerts": tile_text("1 (1 critical)", Color.BAD),
+    }
+
+    expect({alert: 1}, results)
 
 
 def test_exporter_on_a_healthy_node_does_not_hide_a_dead_client(expect):
@@ -192,23 +245,17 @@ def test_number_about_some_clients_does_not_stand_for_those_with_minimal_metrics
     labels = 'nomad_cluster="prod", agent="s1", instance="a"'
     with_both_roles = {
         **agent("s1", 1, role="server,client"),
-        f"nomad_agent_up{{{labels}}}": 1,
         f"nomad_agent_client_known_servers{{{labels}}}": 3,
     }
     known_servers = "Client / Fewest known servers"
-    changes = "Cluster / Newest changes / Summary"
-    no_change = summary("No change is recorded since the exporter started")
 
-    expect(with_both_roles, {known_servers: {"{}": 3}, changes: no_change, "Exporter / Polls / B": {}})
-    expect(
-        {**with_both_roles, **minimal_client("c1")},
-        {known_servers: {"{}": -1}, changes: summary("None found, but data is missing")},
-    )
+    expect(with_both_roles, {known_servers: {"{}": 3}, "Exporter / Polls / B": {}})
+    expect({**with_both_roles, **minimal_client("c1")}, {known_servers: {"{}": -1}})
 
 
 def test_client_with_minimal_metrics_is_counted_and_noted(expect):
     results = {
-        "Client / Ready": {"{}": 1},
+        "Client / Ready": tile_text("1 of 1", Color.GOOD),
         "Exporter / Agents with errors": {"{}": 0},
         "Exporter / Failing polls / Summary": summary("No poll is failing"),
         **{title: {"{}": 1} for title, query in QUERIES.items() if query.names == NOTE},

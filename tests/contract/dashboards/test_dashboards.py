@@ -115,7 +115,7 @@ def test_cells_link_to_our_dashboards(board: Json) -> None:
 
 
 def test_alerts_link_to_their_runbooks() -> None:
-    [board] = [board for board in map(load, FILES) if "runbooks" in variables(board)]
+    [board] = [board for board in map(load, FILES) if board["uid"] == "nomad-fleet"]
     [panel] = [panel for panel in panels(board) if panel["title"] == "Firing alerts"]
 
     assert '"url": "${runbooks:raw}#${__data.fields.Alert:percentencode}"' in json.dumps(panel)
@@ -186,15 +186,15 @@ def test_queries_are_valid(tmp_path: Path) -> None:
 
 
 def test_every_selector_has_the_selected_target() -> None:
-    without = [
-        f"{query}: {found[0]}"
+    without = {
+        query.expr[found.start() :].partition(",")[0]
         for query in queries()
         for found in METRIC.finditer(query.expr)
         if not re.match(r'\{[^}]*\bjob=~"\$job", instance=~"\$instance"', query.expr[found.end() :])
-    ]
+    }
 
-    # This series is Nomad's own, so its target is not an exporter.
-    assert without == ["Nomad / Server / Resident memory / A: process_resident_memory_bytes"]
+    # These series are those of Nomad's telemetry, so their target is not an exporter.
+    assert without == {'process_resident_memory_bytes{agent!=""', 'up{agent!=""'}
 
 
 def test_counters_are_read_as_increases() -> None:
@@ -276,7 +276,7 @@ def test_queries_use_only_what_nomad_exports():
     ("title", "shown"),
     [
         ("Jobs / Jobs without a place", {"{}": 1}),
-        ("Jobs / Running allocations", {"{}": 3}),
+        ("Jobs / Allocations by status / A", {"{}": 3}),
         ("Node / Nodes, the worst first / Running", {'{nomad_cluster="prod", agent="c1"}': 2}),
     ],
 )
@@ -292,5 +292,5 @@ def test_old_series_of_real_agents_do_not_count(title, shown, tmp_path):
 def test_cluster_without_a_summary_does_not_look_healthy(tmp_path):
     series = {'nomad_cluster_state{nomad_cluster="prod"}': 1, **telemetry.scraped("workloads/follower", "s2")}
 
-    expect("Nomad / Jobs / Failing jobs", series, {"{}": GAP}, tmp_path)
+    expect("Nomad / Jobs / Failed recently", series, {"{}": GAP}, tmp_path)
     expect("Nomad / Jobs / Without telemetry", series, {"{}": 1}, tmp_path)

@@ -225,6 +225,28 @@ def test_task_is_listed_once_under_the_id_of_its_job(expect: Expect, name: str) 
     )
 
 
+@pytest.mark.parametrize("name", ["web", "web/periodic-1", "Storefront"])
+def test_usage_is_that_of_the_selected_job_even_if_it_is_scraped_twice(name: str, tmp_path: Path) -> None:
+    cpu = {"cpu_total_ticks": 2, "cpu_allocated": 5}
+    tasks = {
+        (name, "a1"): {"memory_rss": 10, "memory_usage": 99, "memory_allocated": 20, "memory_max_allocated": 40},
+        (name, "a2"): {"memory_rss": 0, "memory_usage": 5, "memory_allocated": 20},
+        ("other", "a3"): {"memory_rss": 500, "memory_allocated": 900},
+    }
+    series = {f'nomad:job_alias:info{{{WEB}, namespace="shop", exported_job="Storefront"}}': 1}
+    for (job, allocation), memory in tasks.items():
+        for scrape_job in ("agents", "twice"):
+            labels = f'{REGION}, namespace="shop", exported_job="{job}", alloc_id="{allocation}", job="{scrape_job}"'
+            series |= {f"nomad_client_allocs_{metric}{{{labels}}}": value for metric, value in (cpu | memory).items()}
+    lines = {("CPU", "A"): 4e6, ("CPU", "B"): 10e6, ("Memory", "A"): 15, ("Memory", "B"): 60}
+    results = {
+        QUERIES[f"{graph} of the selected jobs / {letter}"].replace("$nomad_job", "web"): {"{}": value}
+        for (graph, letter), value in lines.items()
+    }
+
+    assert_results(series, results, tmp_path)
+
+
 @pytest.mark.parametrize(("restarts", "shown"), [(1, GAP), (2, 1)])
 def test_crash_loop_is_counted_beside_a_client_without_telemetry(expect: Expect, restarts: int, shown: float) -> None:
     dead = f'{REGION}, agent="c2", role="client"'

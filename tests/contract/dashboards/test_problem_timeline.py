@@ -69,6 +69,7 @@ def measured(region: Mapping[str, str] = EAST, instance: str = "a") -> Series:
         selector("nomad_cluster_voters", **labels): 3,
         selector("nomad_cluster_state", **labels, state="ok"): 1,
         selector("nomad_cluster_state", **labels, state="no_leader"): 0,
+        selector("nomad_cluster_clients", **labels): 1,
         selector("nomad_cluster_nodes", **labels): 1,
         selector("nomad_node_condition", **labels, condition="ready"): 1,
         selector("nomad_cluster_jobs", **labels, condition="unknown"): 0,
@@ -89,6 +90,12 @@ def test_short_problem_of_a_removed_job_is_named(board: str, tmp_path: Path) -> 
 
 def test_problem_is_not_drawn_after_its_end(tmp_path: Path) -> None:
     expect(during(of_job("web", "job_down", "job", start=NEW), 22, 26), {}, tmp_path)
+
+
+def test_clients_that_are_not_monitored_have_no_green_line(tmp_path: Path) -> None:
+    series = {name: value for name, value in measured().items() if "nomad_cluster_clients" not in name}
+
+    expect(during(series), {"All control planes": OK, "All jobs": OK}, tmp_path)
 
 
 def test_future_part_of_the_last_step_is_no_gap(tmp_path: Path) -> None:

@@ -102,7 +102,7 @@ def test_causes_come_before_their_effects(tmp_path):
         problem("poll_failing", "monitoring", agent="c2"),
     ]
     series = {name: position for position, each in enumerate(in_order) for name in each}
-    results = {f'{{query="{letter}"}}': 1000 * position for position, letter in enumerate("ABDEFGJO")}
+    results = {f'{{query="{letter}"}}': 1000 * position for position, letter in enumerate("BCEFGHKP")}
 
     assert_results(series, {f"sum by (query) ({FLEET_ROWS})": results}, tmp_path)
 
@@ -186,6 +186,24 @@ def test_jobs_have_only_the_shared_faults_that_affect_jobs(expect):
 )
 def test_problem_links_to_the_dashboard_of_its_subject(expect, series, dashboard):
     expect(FLEET, series, [{"dashboard": dashboard}])
+
+
+@pytest.mark.parametrize(("scraped", "rows"), [("1 1 0 0", {'{subject="a:9441"}': 60_000}), ("1x3", {})])
+def test_dead_exporter_is_named_with_its_last_scrape(tmp_path, scraped, rows):
+    series = {
+        selector("up", instance="a:9441"): scraped,
+        selector("up", instance="another-program"): "0x3",
+        selector("nomad_cluster_state", **EAST, instance="a:9441", state="ok"): "1 1 stale",
+        selector("nomad_cluster_clients", **EAST, instance="a:9441", state="ready"): "0 0 stale",
+    }
+
+    assert_results(series, {f"sum by (subject) ({FLEET_ROWS})": rows}, tmp_path, minute=3)
+
+
+def test_server_that_lags_gets_the_runbook_of_its_cause(expect):
+    lagging = problem("agent_not_ready", "servers", agent="s1", cause="raft_apply_lag")
+
+    expect(FLEET, lagging, [{"kind": "raft_apply_lag"}])
 
 
 def test_since_is_the_start_of_the_problem(tmp_path):

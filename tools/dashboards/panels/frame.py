@@ -17,6 +17,7 @@ from grafana_foundation_sdk.models import common
 from grafana_foundation_sdk.models.dashboard import (
     DashboardSpecialValueMapOptions,
     DataTransformerConfig,
+    DynamicConfigValue,
     SpecialValueMap,
     SpecialValueMatch,
     Threshold,
@@ -27,6 +28,7 @@ from grafana_foundation_sdk.models.dashboard import (
 )
 from grafana_foundation_sdk.models.prometheus import PromQueryFormat
 
+from tools.dashboards.shared.needs import Need
 from tools.dashboards.states import Color, State, States
 
 T = TypeVar("T")
@@ -51,8 +53,6 @@ UNKNOWN = State("Unknown", Color.UNKNOWN)
 NOT_EXPORTED = State("Not exported", Color.UNKNOWN)
 """What a tile shows if a setting of the exporter leaves out series that the tile needs."""
 
-NEEDS_EXPORTER = "an exporter that Prometheus scrapes"
-
 EXACT = "locale"
 """The unit of counts and indexes. Grafana's ``short`` would show 12,345,678 and 12,341,678 both as "12.3 Mil"."""
 
@@ -64,10 +64,10 @@ FULL_WIDTH = 24
 _DOUBLE_NAME = r"(.* in )?([^/]+) ?/ ?\2(: [^/]*)?"
 
 
-def framed(panel: P, title: str, description: str, needs: str, width: int, height: int) -> P:
+def framed(panel: P, title: str, description: str, needs: Need, width: int, height: int) -> P:
     """Return the panel with its texts and its size. ``needs`` tells a user who sees no data what to check."""
     panel.datasource(DATA_SOURCE).title(title).no_value(NO_DATA.text)
-    panel.description(f"{description}\n\nThis panel needs {needs}.")
+    panel.description(f"{description}\n\nThis panel needs {needs.text}.")
     return panel.span(width).height(height)
 
 
@@ -99,7 +99,12 @@ def table_targets(queries: Iterable[str]) -> list[Builder[Dataquery]]:
 
 def lettered(items: Iterable[T]) -> list[tuple[str, T]]:
     """Return each item with the letter by which Grafana refers to its query."""
-    return list(zip(ascii_uppercase, items, strict=False))
+    return [(ascii_uppercase[position], item) for position, item in enumerate(items)]
+
+
+def properties(options: Mapping[str, object]) -> list[DynamicConfigValue]:
+    """Return the options of an override as Grafana stores them."""
+    return [DynamicConfigValue(name, value) for name, value in options.items()]
 
 
 def thresholds(steps: Steps) -> dashboard.ThresholdsConfig:

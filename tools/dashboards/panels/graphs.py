@@ -13,9 +13,10 @@ from grafana_foundation_sdk.models.dashboard import DynamicConfigValue, FieldCol
 
 from tools.dashboards.minimal import NOTE
 from tools.dashboards.panels import frame
-from tools.dashboards.panels.frame import BELOW, EXACT, FULL_WIDTH, NEEDS_EXPORTER, Queries
+from tools.dashboards.panels.frame import BELOW, EXACT, FULL_WIDTH, NO_DATA, Queries
 from tools.dashboards.queries import AGENT, limited
-from tools.dashboards.states import Color, States
+from tools.dashboards.shared.needs import EXPORTER, Need
+from tools.dashboards.states import NOT_MONITORED, Color, States
 
 MAX_LINES = 10
 """The lines of a graph that picks among many clients or jobs. The legend has room for this many."""
@@ -26,7 +27,14 @@ PAGE_SIZE = 20
 COARSE_POINTS = 100
 """The points of a line whose query reads a series of every client or job. Its cost grows with the number of points."""
 
-_SHORTEST_AXIS = {EXACT: 4, units.Seconds: 0.1, units.PercentUnit: 1, units.OpsPerSecond: 1, units.BytesIEC: 2**20}
+_SHORTEST_AXIS = {
+    EXACT: 4,
+    units.Seconds: 0.1,
+    units.PercentUnit: 1,
+    units.OpsPerSecond: 1,
+    units.BytesIEC: 2**20,
+    units.Hertz: 1e6,
+}
 """The value that an axis reaches at least, by its unit. Grafana would give a line of zeros an axis up to 100."""
 
 _ONLY_IN_LEGEND = {
@@ -36,6 +44,14 @@ _ONLY_IN_LEGEND = {
     "unit": EXACT,
 }
 """The options of a count that has no line."""
+
+_IN_FRONT = {
+    "custom.stacking": {"mode": "none"},
+    "custom.fillOpacity": 0,
+    "custom.lineWidth": 2,
+    "color": {"mode": "fixed", "fixedColor": Color.PLAIN},
+}
+"""The options of a line that is not part of a stack."""
 
 
 def graph(
@@ -50,13 +66,15 @@ def graph(
     is_coarse: bool = False,
     left_out: str = "",
     note: str = NOTE,
-    needs: str = NEEDS_EXPORTER,
+    needs: Need = EXPORTER,
     width: int = 12,
+    height: int = 7,
 ) -> TimeSeries:
     """Return a graph of values over time, with a dashed line at ``limit``.
 
-    Series with ``colors`` by their name are parts of a whole, and are stacked. A graph that ``is_coarse`` has
-    ``COARSE_POINTS``. While the query ``left_out`` returns clients, the legend has the ``note``.
+    Series with ``colors`` by their name are parts of a whole, and are stacked. Any other series is a line in front.
+    A graph that ``is_coarse`` has ``COARSE_POINTS``.
+    While the query ``left_out`` returns clients, the legend has the ``note``.
     """
     if left_out:
         queries = {**frame.by_name(queries), note: f"count(group by ({AGENT}) ({left_out}))"}
@@ -85,10 +103,13 @@ def graph(
         panel.override_by_name(next(iter(colors)), [DynamicConfigValue("custom.lineWidth", 2)])
         for name, color in colors.items():
             panel.override_by_name(name, [DynamicConfigValue("color", {"mode": "fixed", "fixedColor": color})])
+        for name in frame.by_name(queries):
+            if name not in colors:
+                panel.override_by_name(name, frame.properties(_IN_FRONT))
     if left_out:
-        panel.override_by_name(note, [DynamicConfigValue(name, value) for name, value in _ONLY_IN_LEGEND.items()])
+        panel.override_by_name(note, frame.properties(_ONLY_IN_LEGEND))
     frame.shorten_names(panel, queries)
-    return frame.framed(panel, title, description, needs, width, 8)
+    return frame.framed(panel, title, description, needs, width, height).no_value(_without_lines(needs))
 
 
 def ranking_graph(
@@ -99,7 +120,8 @@ def ranking_graph(
     unit: str = EXACT,
     limit: float | None = None,
     left_out: str = "",
-    needs: str = NEEDS_EXPORTER,
+    needs: Need = EXPORTER,
+    width: int = FULL_WIDTH,
 ) -> TimeSeries:
     """Return a graph for the lines that ``highest`` picks, with a legend that begins with the highest line."""
     legend = (
@@ -119,8 +141,10 @@ def ranking_graph(
         is_coarse=True,
         left_out=left_out,
         needs=needs,
-        width=FULL_WIDTH,
+        width=width,
     )
+    if width < FULL_WIDTH:
+        return panel.legend(legend.placement(common.LegendPlacement.BOTTOM)).height(8)
     return panel.legend(legend).height(9)
 
 
@@ -145,7 +169,7 @@ def timeline(
     states: States,
     *,
     is_coarse: bool = False,
-    needs: str = NEEDS_EXPORTER,
+    needs: Need = EXPORTER,
     height: int = 8,
 ) -> StateTimeline:
     """Return a line for each series with its states over time, a page at a time."""
@@ -161,7 +185,12 @@ def timeline(
     if is_coarse:
         panel.max_data_points(COARSE_POINTS)
     frame.shorten_names(panel, queries)
-    return frame.framed(panel, title, description, needs, FULL_WIDTH, height)
+    return frame.framed(panel, title, description, needs, FULL_WIDTH, height).no_value(_without_lines(needs))
+
+
+def _without_lines(needs: Need) -> str:
+    """Return the text of an empty panel. It is fixed, so it cannot tell a fault from data that is switched off."""
+    return f"{NOT_MONITORED.text}, or no data" if needs.switched_off else NO_DATA.text
 
 
 def legend_with(calculation: str) -> parts.VizLegendOptions:

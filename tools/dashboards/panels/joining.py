@@ -10,6 +10,8 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from grafana_foundation_sdk.models.dashboard import DataTransformerConfig, MatcherConfig
 
+_WITHOUT_RAW_VALUES = DataTransformerConfig("filterFieldsByName", options={"exclude": {"pattern": "/^(Time|Value #)/"}})
+
 
 def join(labels: Iterable[str], rows: Sequence[str], summary: Sequence[str]) -> list[DataTransformerConfig]:
     """Return the steps that join the queries, which are given by their letters. Only the ``labels`` are kept."""
@@ -42,6 +44,17 @@ def add_highest(title: str, fields: Sequence[str]) -> DataTransformerConfig:
     return DataTransformerConfig("calculateField", options=options)
 
 
+def keep_texts_and_highest() -> list[DataTransformerConfig]:
+    """Return the steps that make one row of the labels of all queries, and of their highest value."""
+    # With an alias, a tile would show the alias instead of the labels.
+    highest = {"mode": "reduceRow", "reduce": {"reducer": "max"}}
+    return [
+        DataTransformerConfig("merge", options={}),
+        DataTransformerConfig("calculateField", options=highest),
+        _WITHOUT_RAW_VALUES,
+    ]
+
+
 def sort_by(label: str) -> DataTransformerConfig:
     """Return the step that sorts the rows alphabetically. Rows with the same text keep the order of their queries."""
     return DataTransformerConfig("sortBy", options={"sort": [{"field": label}]})
@@ -52,6 +65,6 @@ def keep_columns(titles: Mapping[str, str]) -> list[DataTransformerConfig]:
     positions = {name: position for position, name in enumerate(titles)}
     options = {"renameByName": titles, "indexByName": positions, "excludeByName": {}}
     return [
-        DataTransformerConfig("filterFieldsByName", options={"exclude": {"pattern": "/^(Time|Value #)/"}}),
+        _WITHOUT_RAW_VALUES,
         DataTransformerConfig("organize", options=options),
     ]

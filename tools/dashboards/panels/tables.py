@@ -9,13 +9,15 @@ from string import ascii_uppercase
 from grafana_foundation_sdk.builders import common as parts
 from grafana_foundation_sdk.builders.table import Panel as Table
 from grafana_foundation_sdk.models import common, units
-from grafana_foundation_sdk.models.dashboard import DataTransformerConfig, DynamicConfigValue, MatcherConfig
+from grafana_foundation_sdk.models.dashboard import DataTransformerConfig, MatcherConfig
 
+from nomad_exporter.problems.metrics import PROBLEMS
 from tools.dashboards.links import Link
 from tools.dashboards.panels import frame, joining
-from tools.dashboards.panels.frame import BELOW, EXACT, FULL_WIDTH, NEEDS_EXPORTER, NO_DATA, Steps
-from tools.dashboards.queries import Parts, commented, limited
-from tools.dashboards.states import Color, State, States
+from tools.dashboards.panels.frame import BELOW, EXACT, FULL_WIDTH, NO_DATA, Steps
+from tools.dashboards.queries import JOINED, Parts, commented, limited
+from tools.dashboards.shared.needs import EXPORTER, Need
+from tools.dashboards.states import NOT_MONITORED, Color, State, States
 
 _EMPTY_CELL = State("–", Color.NONE)
 
@@ -35,9 +37,10 @@ _SUMMARY = "Summary"
 
 # The values of that column. No other column has values below the limit.
 _SUMMARY_LIMIT = -100
-_GAP = -101
-_ALL_CLEAR = -102
-_NO_DATA = -103
+_SWITCHED_OFF = -101
+_GAP = -102
+_ALL_CLEAR = -103
+_NO_DATA = -104
 
 PARTLY_UNKNOWN = State("None found, but data is missing", Color.UNKNOWN)
 
@@ -74,18 +77,21 @@ class Label:
 
 @dataclass(frozen=True, slots=True)
 class Sentences:
-    """A column with the sentences in a label. It takes the room that the others leave, and wraps its lines."""
+    """A column with the sentences in a label, in wrapped lines. Without a ``width``, it takes the remaining room."""
 
     title: str
     name: str
+    width: int | None = None
+    link: Link | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Hidden:
-    """A label that is not shown, but that links can read by its ``title``."""
+    """A label that is not shown, but that links can read by its ``title``. They get ``texts`` instead of its keys."""
 
     title: str
     name: str
+    texts: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,12 +117,13 @@ class AllClear:
     """What a table says if it has no row, and the query that must return a series to prove the ``text``.
 
     While any of the ``gaps`` returns a series, the table says ``PARTLY_UNKNOWN`` instead.
+    If what the table needs is switched off, it says ``unmonitored``.
     """
 
     text: str
     evidence: str
     gaps: Parts = field(default_factory=dict)
-    color: Color = Color.GOOD
+    unmonitored: str = NOT_MONITORED.text
 
 
 def table(
@@ -127,7 +134,7 @@ def table(
     sort: Sequence[str] = (),
     order: str = "",
     all_clear: AllClear | None = None,
-    needs: str = NEEDS_EXPORTER,
+    needs: Need = EXPORTER,
     height: int = 8,
 ) -> Table:
     """Return a table in which series with equal labels are one row.
@@ -136,28 +143,30 @@ def table(
     highest values come first. ``order`` instead names a label by which the rows are sorted alphabetically, and keeps
     rows with the same text in the order of their queries.
     """
-    summary = commented(_summary_queries(all_clear))
+    summary = commented({**_summary_queries(all_clear), **_switched_off(needs)})
     panel = _text_table([*(query for column in columns for query in _queries(column)), *summary])
     panel.transformations(_transformations(columns, len(summary), order))
     panel.sort_by([parts.TableSortByFieldState().display_name(name).desc(desc=True) for name in sort])
     panel.max_data_points(_SINCE_POINTS)
     for column in _widened(columns):
         if column.title:
-            panel.override_by_name(column.title, _properties(_column_options(column)))
+            panel.override_by_name(column.title, frame.properties(_column_options(column)))
     _show_summary(panel, all_clear)
     return frame.framed(panel, title, description, needs, FULL_WIDTH, height)
 
 
-def since(without_problem: str, by: str, rows: str) -> Value:
+def since(without_problem: str, by: str, rows: str, kinds: str) -> Value:
     """Return the column "Since": when ``without_problem`` was last 1, for each series of ``rows``.
 
-    ``by`` are the labels that identify a row. The cell is empty if the selected time has no such moment.
+    ``by`` are the labels that identify a row. If the selected time has no such moment, the cell has the start of the
+    row's oldest problem whose kind matches the pattern ``kinds``.
     """
     seconds = f"max by ({by}) (max_over_time((time() * ({without_problem}))[$__range:$__interval]) > 0)"
-    return Value("Since", limited(f"1000 * {seconds}", by, rows), units.DateTimeFromNow)
+    start = f'min by ({by}) ({PROBLEMS.name}{{kind=~"{kinds}", {JOINED}}})'
+    return Value("Since", limited(f"1000 * ({seconds} or {start})", by, rows), units.DateTimeFromNow)
 
 
-def matrix(title: str, description: str, expr: str, row: Label, column: str, states: States, *, needs: str) -> Table:
+def matrix(title: str, description: str, expr: str, row: Label, column: str, states: States, *, needs: Need) -> Table:
     """Return a table with a row for each value of one label, a column for each of another, and a state in each cell."""
     grouping = {"rowField": row.name, "columnField": column, "valueField": "Value", "emptyValue": "null"}
     renaming = {"renameByName": {f"{row.name}\\{column}": row.title}, "indexByName": {}, "excludeByName": {}}
@@ -165,7 +174,7 @@ def matrix(title: str, description: str, expr: str, row: Label, column: str, sta
         _text_table([f"sort_desc({expr})"])
         .with_transformation(DataTransformerConfig("groupingToMatrix", options=grouping))
         .with_transformation(DataTransformerConfig("organize", options=renaming))
-        .override_by_field_type("number", _properties(_color_options(frame.by_number(states))))
+        .override_by_field_type("number", frame.properties(_color_options(frame.by_number(states))))
     )
     return frame.framed(panel, title, description, needs, FULL_WIDTH, 8)
 
@@ -180,7 +189,7 @@ def _text_table(queries: Sequence[str]) -> Table:
         .cell_options(common.TableAutoCellOptions())
         .min_width(_MIN_NAME_WIDTH)
         # Grafana would repeat the panel's text for missing data in each empty cell.
-        .override_by_regexp(".*", _properties({"noValue": _EMPTY_CELL.text}))
+        .override_by_regexp(".*", frame.properties({"noValue": _EMPTY_CELL.text}))
     )
 
 
@@ -199,14 +208,21 @@ def _summary_queries(all_clear: AllClear | None) -> Parts:
     return queries
 
 
+def _switched_off(needs: Need) -> Parts:
+    if not needs.switched_off:
+        return {}
+    return {"A table without rows says what is not monitored.": f"{_SWITCHED_OFF} * group({needs.switched_off})"}
+
+
 def _show_summary(panel: Table, all_clear: AllClear | None) -> None:
-    shown = {str(_NO_DATA): NO_DATA}
+    shown = {str(_NO_DATA): NO_DATA, str(_SWITCHED_OFF): NOT_MONITORED}
     if all_clear:
-        shown[str(_ALL_CLEAR)] = State(all_clear.text, all_clear.color)
+        shown[str(_ALL_CLEAR)] = State(all_clear.text, Color.GOOD)
+        shown[str(_SWITCHED_OFF)] = replace(NOT_MONITORED, text=all_clear.unmonitored)
         shown[str(_GAP)] = PARTLY_UNKNOWN
-    panel.override_by_name(_SUMMARY, _properties({**_color_options(shown), "custom.align": "left", **_HIDDEN}))
+    panel.override_by_name(_SUMMARY, frame.properties({**_color_options(shown), "custom.align": "left", **_HIDDEN}))
     without_rows = MatcherConfig("byValue", options={"reducer": "max", "op": "lt", "value": _SUMMARY_LIMIT})
-    panel.with_override(without_rows, _properties(dict.fromkeys(_HIDDEN, False)))
+    panel.with_override(without_rows, frame.properties(dict.fromkeys(_HIDDEN, False)))
 
 
 # Columns.
@@ -243,11 +259,16 @@ def _transformations(columns: Sequence[Column], summary_queries: int, order: str
 
 
 def _column_options(column: Column) -> Mapping[str, object]:
-    if isinstance(column, Sentences):
-        return _WRAPPED
-    if isinstance(column, Hidden):
-        return _HIDDEN
-    options = _label_options(column) if isinstance(column, Label) else _value_options(column)
+    match column:
+        case Hidden():
+            texts = {key: State(text, Color.NONE) for key, text in column.texts.items()}
+            return {**_HIDDEN, "mappings": frame.value_mappings(texts)}
+        case Sentences():
+            options = {**_WRAPPED, **(_width_options(column.width) if column.width else {})}
+        case Label():
+            options = _label_options(column)
+        case Value():
+            options = _value_options(column)
     if column.link:
         options["links"] = [column.link._asdict()]
     return options
@@ -308,7 +329,3 @@ def _color_options(shown: States, steps: Steps | None = None) -> dict[str, objec
         "mappings": [*frame.value_mappings(shown), frame.color_without_value(Color.NONE)],
         "custom.cellOptions": _COLORED,
     }
-
-
-def _properties(options: Mapping[str, object]) -> list[DynamicConfigValue]:
-    return [DynamicConfigValue(name, value) for name, value in options.items()]

@@ -6,19 +6,43 @@ from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from tools.dashboards.links import cell, row_link
 from tools.dashboards.panels.tables import AllClear, Label, Value, since, table
-from tools.dashboards.queries import AGENT, OF_MONITORED, OF_REGION, WHOLE_RANGE, limited, single, with_copy, with_label
+from tools.dashboards.queries import (
+    AGENT,
+    JOINED,
+    OF_MONITORED,
+    OF_REGION,
+    WHOLE_RANGE,
+    Parts,
+    limited,
+    single,
+    with_copy,
+    with_label,
+)
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN, VANISHED
 from tools.dashboards.states import AGENT_STATES, Color, current_agent_state
 
 # Roles
 
 
+WITHOUT_ROLE: Parts = {
+    "an agent has never answered": (
+        f"(nomad_exporter_agent_info or nomad_agent_ready) unless on ({AGENT}) nomad_agent_info"
+    )
+}
+"""The gap of a panel about one role. Such an agent may be a dead server or a dead client."""
+
+
+def having_role(role: str) -> str:
+    """Return the selected agents that have this role."""
+    return f'nomad_agent_info{{nomad_region=~"$nomad_region", role=~".*{role}.*"}}'
+
+
 def with_role(role: str) -> str:
     """Return the selected agents that have had this role in the selected time, and so also those that are now dead."""
-    info = f'nomad_agent_info{{nomad_region=~"$nomad_region", role=~".*{role}.*"}}'
-    return f"last_over_time({info}{WHOLE_RANGE})"
+    return f"last_over_time({having_role(role)}{WHOLE_RANGE})"
 
 
 def of_servers(expr: str) -> str:
@@ -51,6 +75,9 @@ AGENT_COLUMN = Label("Agent", "agent", link=_AGENT_LINK)
 DASHBOARD_COLUMN = Label("Dashboard", "dashboard", width=120, link=_AGENT_LINK)
 
 # Verdicts
+
+DEFAULTS = Thresholds()
+"""The limits of a ready agent, unless the exporter is configured otherwise."""
 
 
 def verdict_reason(verdict: Question, preferred: str) -> str:
@@ -96,7 +123,7 @@ RESTART_LIMIT = "Nomad reports no start time, so the exporter can miss a restart
 
 def not_ready_since(agents: str) -> Value:
     """Return a column with the time at which each of the ``agents`` was last seen ready."""
-    return since("nomad_agent_ready", AGENT, agents)
+    return since(f"nomad_agent_ready{{{JOINED}}}", AGENT, agents, "(agent|client)_.+")
 
 
 def not_ready_table() -> Builder[Panel]:

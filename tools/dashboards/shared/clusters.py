@@ -6,11 +6,17 @@ from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.agents.judge.cluster import ClusterStatus
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.metrics import PROBLEMS
+from nomad_exporter.problems.record.findings import ENDED
+from nomad_exporter.problems.traits import SymptomGroup
+from tools.dashboards.links import Link
 from tools.dashboards.panels.frame import BELOW
-from tools.dashboards.panels.graphs import timeline
 from tools.dashboards.panels.tables import Label
-from tools.dashboards.queries import AGENT, CLUSTER, Parts, missing, single
-from tools.dashboards.states import CLUSTER_STATES, Color, States, current_state, worst_state
+from tools.dashboards.panels.tiles import SMALL_TEXT, text_tile, word, worst_tile
+from tools.dashboards.queries import AGENT, CLUSTER, CLUSTER_AND_REGION, JOINED, Parts, missing, single
+from tools.dashboards.shared import needs
+from tools.dashboards.states import CLUSTER_STATES, NOT_MONITORED, Color, States, current_state
 
 CLUSTER_COLUMN = Label("Cluster", "nomad_cluster", width=110)
 REGION_COLUMN = Label("Region", "nomad_region", width=100)
@@ -20,10 +26,23 @@ CLUSTER_LEGEND = "{{nomad_cluster}} / {{nomad_region}}"
 TOLERANCE = f"min by ({CLUSTER}) (nomad_cluster_failure_tolerance)"
 TOLERANCE_STEPS = {BELOW: Color.BAD, 0: Color.WARNING, 1: Color.GOOD}
 
-LEADER = single(f"max by ({CLUSTER}, agent) (nomad_cluster_leader_info)", by=CLUSTER)
-"""The leader of each cluster, in the label ``agent``."""
+VOTERS = f"max by ({CLUSTER}) (sum without (health) (nomad_cluster_voters))"
+
+MISSING_VOTERS: Parts = {"a voter is missing": f"{VOTERS} < max by ({CLUSTER}) (nomad_cluster_voters_expected)"}
+"""The only sign of a dead server that is not monitored, once autopilot has removed that server."""
+
+_LEADER = single(f"max by ({CLUSTER}, agent) (nomad_cluster_leader_info)", by=CLUSTER)
+
+_SEVERAL_CLUSTERS = f"count(group by ({CLUSTER}) (nomad_cluster_state)) > 1"
+
+_WITHOUT_LEADER = f"max by ({CLUSTER}) (nomad_cluster_has_leader) == 0"
 
 CURRENT_CLUSTERS = "nomad_cluster_state or nomad_cluster_clients"
+
+_OF_EITHER = ", ".join(['__name__=~"nomad_cluster_(state|clients)"', *CLUSTER_AND_REGION])
+
+EACH_VIEW = f"{{{_OF_EITHER}}}"
+"""The same series in one selector, for queries that would otherwise be too long to read."""
 
 CLUSTERS_WITH_SERVERS = "last_over_time(nomad_cluster_quorum_size[$__range])"
 
@@ -59,21 +78,72 @@ STATES_WITH_LEADER = "ok|degraded|no_tolerance"
 
 WITH_LEADER = in_state(STATES_WITH_LEADER)
 
-BY_URGENCY: States = {status: CLUSTER_STATES[status] for status in reversed(ClusterStatus)}
+BY_URGENCY: States = {
+    ClusterStatus.OK: CLUSTER_STATES[ClusterStatus.OK],
+    "not_monitored": NOT_MONITORED,
+    **{status: CLUSTER_STATES[status] for status in reversed(ClusterStatus)},
+}
 """The states of clusters in the order in which they need attention."""
 
-_KNOWN_STATES = [status for status in BY_URGENCY if status is not ClusterStatus.UNKNOWN]
+KINDS = "|".join(kind.label for kind in Kind if kind.value.symptom_group is SymptomGroup.CLUSTER)
+"""The pattern of the problems that are about the state of a cluster."""
 
-_WITHOUT_STATE = f'{ALL_CLUSTERS} unless on ({CLUSTER}) nomad_cluster_state{{state!="unknown"}} == 1'
+_KNOWN_STATES = [status for status in ClusterStatus if status is not ClusterStatus.UNKNOWN]
+
+_UNLESS_KNOWN = f'unless on ({CLUSTER}) nomad_cluster_state{{state!="unknown", {JOINED}}} == 1'
+
+_UNKNOWN = list(BY_URGENCY).index(ClusterStatus.UNKNOWN)
+
+_WITH_PROBLEM = f'{PROBLEMS.name}{{kind=~"{KINDS}", cause!="{ENDED}", {JOINED}}}'
 
 STATE: Parts = {
     "The best state that an exporter knows.": current_state(
         "(nomad_cluster_state == 1)", BY_URGENCY, CLUSTER, only=_KNOWN_STATES
     ),
-    '"Unknown" if none knows the state, or if the series of the cluster have ended.': (
-        f"{list(BY_URGENCY).index(ClusterStatus.UNKNOWN)} * {_WITHOUT_STATE}"
+    '"Not monitored" if none knows the state, and no other query finds a fault.': (
+        f"{list(BY_URGENCY).index('not_monitored')} * {ALL_CLUSTERS} {_UNLESS_KNOWN}"
     ),
+    '"Unknown" if all servers are monitored.': (
+        f"{_UNKNOWN} * group by ({CLUSTER}) (nomad_cluster_state) {_UNLESS_KNOWN} "
+        f"unless ({needs.omitting_servers(CLUSTER)})"
+    ),
+    '"Unknown" if the cluster has a problem.': (
+        f"{_UNKNOWN} * group by ({CLUSTER}) (nomad_cluster_state) {_UNLESS_KNOWN} and on ({CLUSTER}) {_WITH_PROBLEM}"
+    ),
+    **{f'"Unknown" if {cause}.': f"{_UNKNOWN} * group by ({CLUSTER}) ({gone})" for cause, gone in VANISHED.items()},
 }
+
+
+def control_plane_tile(link: Link) -> Builder[Panel]:
+    """Return the worst ``STATE`` of the selected clusters."""
+    return worst_tile(
+        "Control plane",
+        "The state of the servers in the selected cluster that is worst off. It says nothing about clients and jobs.",
+        STATE,
+        BY_URGENCY,
+        link=link,
+        needs=needs.ALL_SERVERS.described_only(),
+    )
+
+
+def leader_tile() -> Builder[Panel]:
+    """Return the name of the leader. If several clusters are selected, the leader of one must not seem to lead all."""
+    names = (
+        word("agent", "Several clusters", _SEVERAL_CLUSTERS),
+        f"group by (agent) ({_LEADER})",
+        word("agent", "None known", _WITHOUT_LEADER),
+    )
+    return text_tile(
+        "Leader",
+        'The leader of the newest term. "None known" means that no monitored server reaches a leader.',
+        {"the name": f"({' or on () '.join(names)})"},
+        {
+            Color.NONE: {"a region has a leader": "nomad_cluster_leader_info"},
+            Color.BAD: {"a region has no known leader": _WITHOUT_LEADER},
+        },
+        needs=needs.SERVER,
+        text_size=SMALL_TEXT,
+    )
 
 
 def _clients_not_ready() -> str:
@@ -89,14 +159,3 @@ def _clients_not_ready() -> str:
 
 CLIENTS_NOT_READY = _clients_not_ready()
 """The number of clients of each cluster that no exporter sees ready."""
-
-
-def cluster_timeline(height: int) -> Builder[Panel]:
-    """Return the state of each cluster over time."""
-    return timeline(
-        "State of each cluster",
-        "The worst state in each step, so that a short one is visible on a long range too.",
-        {CLUSTER_LEGEND: worst_state("nomad_cluster_state", CLUSTER_STATES, CLUSTER)},
-        CLUSTER_STATES,
-        height=height,
-    )

@@ -1,4 +1,4 @@
-"""Queries, columns and panels about the state of jobs, as the exporter judges it.
+"""Queries and columns about the state of jobs, as the exporter judges it.
 
 If exporters disagree about a job, the worst view counts, as in the alerting rules. An exporter that has not read the
 job yet does not count.
@@ -8,20 +8,18 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from grafana_foundation_sdk.cog.builder import Builder
-from grafana_foundation_sdk.models.dashboard import Panel
-
 from nomad_exporter.cluster.jobs.judge.states import Condition
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.statuses import BY_JOB_STATE, JobStatus
 from tools.dashboards.links import row_link, tile_link
-from tools.dashboards.panels.frame import ANY_IS_BAD
 from tools.dashboards.panels.tables import Label
-from tools.dashboards.panels.tiles import problem_tile
 from tools.dashboards.queries import CLUSTER, JOB, Parts, missing, one_of
-from tools.dashboards.shared import needs
 from tools.dashboards.shared.clusters import ALL_CLUSTERS, CLUSTER_COLUMN, REGION_COLUMN, lacking
 from tools.dashboards.states import Color, State, States
+
+SCRAPED = 'namespace=~"$nomad_namespace", exported_job=~"($nomad_job)(/(dispatch|periodic)-.*)?"'
+RECORDED = 'nomad_namespace=~"$nomad_namespace", nomad_job=~"$nomad_job"'
+"""The matchers of the selected jobs, for Nomad's series and for those of the rules."""
 
 UNKNOWN_JOBS = "Jobs unknown"
 """What a table says in the row of a region whose jobs no exporter can list."""
@@ -106,21 +104,6 @@ EVIDENCE = 'nomad_job_state{condition!="unknown"} or sum(nomad_cluster_jobs) == 
 """Has series if a selected job was judged, or if the regions are known to have no jobs."""
 
 JOBS_LINK = tile_link("Show the jobs", "jobs")
-
-
-def jobs_down_tile() -> Builder[Panel]:
-    """Return the number of ``DOWN_JOBS``, with a link to the dashboard Jobs."""
-    return problem_tile(
-        "Jobs down",
-        "Jobs with a task group that should run and runs nowhere, even if an allocation is starting, "
-        "or whose running allocations all fail a service check.",
-        f"count({DOWN_JOBS})",
-        evidence=EVIDENCE,
-        gaps=GAPS,
-        steps=ANY_IS_BAD,
-        link=JOBS_LINK,
-        needs=needs.JOBS,
-    )
 
 
 # Tables

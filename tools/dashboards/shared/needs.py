@@ -1,23 +1,110 @@
-"""What panels need in order to have data. Each text ends the sentence "This panel needs" in a description."""
+"""What panels need in order to have data, and how they find out that a user has not asked for it."""
 
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from nomad_exporter.problems.kinds import BLIND
+from nomad_exporter.problems.metrics import PROBLEMS
 from tools.dashboards.minimal import FLAG
+from tools.dashboards.queries import AGENT, CLUSTER, CLUSTER_NAME, JOINED, OF_NOMAD, one_of
 
-SERVER = "a monitored server that responds"
-CLIENT = "a monitored client that responds"
-CLIENT_DETAILS = f"{CLIENT}, and an exporter without {FLAG}"
-ALL_AGENTS = f"an exporter that Prometheus scrapes. With {FLAG}, it leaves out the clients"
-VOTERS = "a server that has reported its Raft configuration"
-NODES = "a leader, and a token that may list nodes"
-JOBS = "a leader, and a token that may list jobs"
-PROBLEMS = "an exporter of version 0.4 or later"
-ALERTING_RULES = "the rules of nomad.rules.yml in Prometheus"
 
-_SCRAPED = "which the scrape job nomad-agents collects"
+@dataclass(frozen=True, slots=True)
+class Need:
+    """What a panel needs. The ``text`` ends the sentence "This panel needs" in its description.
 
-LEADER_TELEMETRY = f"at least one job, and the leader's telemetry, {_SCRAPED}"
-LEADER_RULES = f"nomad-workloads.rules.yml, and the leader's telemetry, {_SCRAPED}"
-SERVER_TELEMETRY = f"the servers' telemetry, {_SCRAPED}"
-POOLS = f"a leader, a token that may list nodes, and the clients' telemetry, {_SCRAPED}"
-NODE_TELEMETRY = f"publish_node_metrics in the clients' telemetry, {_SCRAPED}"
-TASK_TELEMETRY = f"a running task, and publish_allocation_metrics in its client's telemetry, {_SCRAPED}"
-TASK_RULES = f"nomad-workloads.rules.yml, and the clients' telemetry, {_SCRAPED}"
+    The query ``switched_off`` has a series if nothing in the selection is set up to provide the data, and the panel
+    then says "Not monitored". It must have none if a fault is the cause.
+    """
+
+    text: str
+    switched_off: str = ""
+
+    def also(self, text: str) -> Need:
+        """Return the need with one more condition in its text."""
+        return replace(self, text=f"{self.text}. It also needs {text}")
+
+    def described_only(self) -> Need:
+        """Return the need of a panel whose own queries say what is not monitored."""
+        return replace(self, switched_off="")
+
+
+def _without(*signs: str) -> str:
+    """Return a series if an agent is monitored and ready, but none of the ``signs`` has a series."""
+    return " unless on () ".join(["nomad_agent_ready == 1", *signs])
+
+
+def _seen(metric: str) -> str:
+    return f"last_over_time({metric}[$__range])"
+
+
+_BLIND = f"{PROBLEMS.name}{{{one_of('kind', [kind.label for kind in BLIND])}, {', '.join(CLUSTER_NAME)}}}"
+"""The problems by which an exporter says that it should read something, and cannot."""
+
+EXPORTER = Need("an exporter that Prometheus scrapes")
+ALL_AGENTS = Need(f"{EXPORTER.text}. With {FLAG}, it leaves out the clients")
+
+# Agents
+
+
+def _other_than(role: str) -> str:
+    """Return the agents that have another role, or that have never reported theirs."""
+    return f'(nomad_exporter_agent_info unless on ({AGENT}) nomad_agent_info{{role="{role}", {JOINED}}})'
+
+
+_NO_SERVER = _without(_seen("nomad_cluster_state"), _other_than("client"))
+_NO_CLIENT = _without(_seen("nomad_cluster_clients"), _other_than("server"), _BLIND)
+
+SERVER = Need("a server that responds. Set --nomad.address to a server, or add --nomad.discover", _NO_SERVER)
+CLIENT = Need("a client that responds. Set --nomad.address to a client, or add --nomad.discover", _NO_CLIENT)
+CLIENT_DETAILS = CLIENT.also(f"an exporter without {FLAG}")
+
+
+def omitting_servers(by: str) -> str:
+    """Return the labels ``by`` under which too few servers are monitored to count the healthy voters."""
+    servers = f"max by ({by}) (sum without (state) (nomad_cluster_servers))"
+    voters = f"max by ({by}) (sum without (health) (nomad_cluster_voters{{{JOINED}}}))"
+    return f"{servers} < {voters} unless on ({by}) nomad_cluster_failure_tolerance{{{JOINED}}}"
+
+
+ALL_SERVERS = Need(
+    "one exporter that monitors all servers, as with --nomad.discover",
+    f"{omitting_servers(CLUSTER)} or {_without(_seen('nomad_cluster_state'))}",
+)
+
+# What the leader knows
+
+NODES = Need(
+    "a server in --nomad.address, or --nomad.discover. It also needs a leader, and a token that may list nodes",
+    _without(_seen("nomad_cluster_nodes"), _BLIND),
+)
+JOBS = Need(
+    "--nomad.discover or --poll.jobs, a leader, and with ACLs --nomad.jobs-token-file",
+    _without(_seen("nomad_cluster_jobs"), _BLIND),
+)
+PROBLEMS_OF_JOBS = replace(JOBS, text=f"{EXPORTER.text}. To see jobs, it needs {JOBS.text}")
+
+# Rules and telemetry
+
+ALERTING_RULES = Need(
+    "the rules of nomad.rules.yml in Prometheus, which `nomad-exporter init` writes",
+    _without(_seen("nomad:region_agents:count")),
+)
+
+
+def _telemetry(text: str, metric: str) -> Need:
+    """Return the need for Nomad's telemetry. A scrape that fails has the series ``up``, and is a fault."""
+    scraped = "which the scrape job nomad-agents of `nomad-exporter init --nomad.discover` collects"
+    return Need(f"{text}, {scraped}", _without(f"up{{{OF_NOMAD}}}", metric))
+
+
+LEADER_TELEMETRY = _telemetry("at least one job, and the leader's telemetry", "nomad_nomad_heartbeat_active")
+SERVER_TELEMETRY = _telemetry("the servers' telemetry", "nomad_nomad_heartbeat_active")
+NODE_TELEMETRY = _telemetry("publish_node_metrics in the clients' telemetry", "nomad_client_allocated_memory")
+TASK_TELEMETRY = _telemetry(
+    "a running task, and publish_allocation_metrics in its client's telemetry", "nomad_client_uptime"
+)
+POOLS = NODE_TELEMETRY.also("a leader, and a token that may list nodes")
+LEADER_RULES = LEADER_TELEMETRY.also("nomad-workloads.rules.yml")
+TASK_RULES = NODE_TELEMETRY.also("nomad-workloads.rules.yml")

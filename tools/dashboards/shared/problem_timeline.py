@@ -27,13 +27,13 @@ from tools.dashboards.queries import (
     with_copy,
     with_label,
 )
-from tools.dashboards.shared import clusters, jobs
+from tools.dashboards.shared import clusters, jobs, needs
 from tools.dashboards.shared.problems import OF_AGENTS, WEAK, of_kinds, pattern, present
-from tools.dashboards.states import ALL_BARS, BAR, STEP, Color, State, States
+from tools.dashboards.states import ALL_BARS, BAR, NOT_MEASURED, STEP, Color, State, States
 
 STATES: States = {
     "ok": State("OK", Color.GOOD),
-    "unknown": State("Unknown", Color.UNKNOWN),
+    "unknown": NOT_MEASURED,
     "problem": State("Problem", Color.WARNING),
     "down": State("Not working", Color.BAD),
 }
@@ -94,8 +94,8 @@ def _control_planes() -> str:
 
 _CLIENTS = _summary(
     _in_step(clusters.LOST_NODES),
-    known="nomad_cluster_nodes",
-    working="nomad_node_condition",
+    known=f"nomad_cluster_nodes{{{JOINED}}}",
+    working=f"nomad_node_condition and on ({CLUSTER}) nomad_cluster_clients{{{JOINED}}}",
 )
 
 _JOBS = _summary(
@@ -225,6 +225,7 @@ def _timeline(description: str, lines: _Lines, height: int) -> Builder[Panel]:
         lines,
         STATES,
         is_coarse=True,
+        needs=needs.PROBLEMS_OF_JOBS,
         height=height,
     )
 

@@ -15,12 +15,14 @@ from nomad_exporter.problems.metrics import PROBLEMS
 from nomad_exporter.problems.record.findings import ENDED, RECURRING
 from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
 from nomad_exporter.problems.traits import Severity
-from tools.dashboards.links import cell, row_link
+from nomad_exporter.web.status.runbooks import RUNBOOK_OF_KIND, RUNBOOK_OF_UNREADY_SERVER
+from tools.dashboards.links import cell, row_link, runbook_link
 from tools.dashboards.panels.tables import AllClear, Hidden, Label, Sentences, Value, table
 from tools.dashboards.queries import (
     AGENT,
     CLUSTER,
     JOB,
+    JOINED,
     OF_REGION,
     Parts,
     missing,
@@ -30,7 +32,6 @@ from tools.dashboards.queries import (
     with_label,
 )
 from tools.dashboards.shared import clusters, jobs, needs
-from tools.dashboards.shared.clusters import CLUSTER_COLUMN, REGION_COLUMN
 from tools.dashboards.states import Color
 
 
@@ -83,7 +84,7 @@ _REFUTABLE = (*OUTAGES, *WEAK, Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD, Kind.JOB
 OF_AGENTS = "(agent|client)_.+"
 """The pattern of the kinds that are refuted if another exporter sees the agent ready."""
 
-_OF_ANY_AGENT = present(f'kind=~"{OF_AGENTS}"')
+_OF_ANY_AGENT = present(f'kind=~"{OF_AGENTS}"', JOINED)
 
 # The exporter that reports a recurring fault sees the agent ready during each pause.
 _UNLESS_READY = f"unless on ({AGENT}) (nomad_agent_ready == 1 unless on (job, instance, {AGENT}) {_OF_ANY_AGENT})"
@@ -91,6 +92,9 @@ _UNLESS_DOWN = f"unless on ({AGENT}) {of_kinds(Kind.NODE_LOST, Kind.NODE_DISCONN
 
 _CUT_OFF = "|".join(CUT_OFF_REASONS)
 _OTHERS_NOT_READY = present(f'kind="{Kind.AGENT_NOT_READY.label}"', f'cause!~"{_CUT_OFF}"')
+
+_BY_CAUSE = {str(cause): runbook for cause, runbook in RUNBOOK_OF_UNREADY_SERVER.items()}
+"""The causes that have a runbook of their own. Such a cause takes the place of the row's kind."""
 
 _SILENT_CLIENTS = present(f'kind="{Kind.CLIENT_SILENT.label}"', f'cause!="{RECURRING}"')
 _RECURRING_OR_CUT_OFF = present(
@@ -105,7 +109,28 @@ _OTHERS_OF_AGENTS = present(
     f'kind=~"{OF_AGENTS}"', f'kind!~"{pattern(Kind.AGENT_SILENT, Kind.CLIENT_SILENT, Kind.AGENT_NOT_READY)}"'
 )
 
+_EXPORTER_DOWN = "exporter_down"
+"""The kind of the one row that no exporter reports."""
+
+
+def _dead_exporters() -> str:
+    """Return a row for each exporter that Prometheus cannot scrape, but has scraped within a day."""
+    last_seen = f"max_over_time((time() + 0 * {clusters.EACH_VIEW})[1d:1m])"
+    rows = with_copy(f"{last_seen} and on (job, instance) up == 0", "subject", "instance")
+    labels = {
+        "kind": _EXPORTER_DOWN,
+        "severity": Severity.WARNING,
+        "dashboard": "exporter",
+        "summary": "Prometheus cannot scrape this exporter.",
+        "remedy": "Check that the exporter runs. The page Targets of Prometheus has the error.",
+    }
+    for label, text in labels.items():
+        rows = with_label(rows, label, text)
+    return f"1000 * topk by (job, instance) (1, {rows})"
+
+
 _OUTAGES: Parts = {
+    "Dead exporters.": _dead_exporters(),
     "Regions without a working leader, unless another exporter sees one.": _region_rows(
         f"{of_kinds(*OUTAGES, Kind.CLUSTER_UNKNOWN)} unless on ({CLUSTER}) {clusters.WITH_LEADER}"
     ),
@@ -144,7 +169,9 @@ _ALL_ROWS: Parts = {
     "Clients that stop responding again and again, or reach no server.": _agent_rows(
         f"{_RECURRING_OR_CUT_OFF} {_UNLESS_DOWN}", "client"
     ),
-    "Agents that no exporter sees ready.": _agent_rows(f"{_OTHERS_NOT_READY} {_UNLESS_READY}", "cluster"),
+    "Agents that no exporter sees ready.": _agent_rows(
+        with_copy(f"{_OTHERS_NOT_READY} {_UNLESS_READY}", "kind", "cause", f"({'|'.join(_BY_CAUSE)})"), "cluster"
+    ),
     **_UNREAD_JOBS,
     "Regions whose nodes no exporter can list.": _region_rows(
         f"{of_kinds(Kind.NODES_UNREAD)} unless on ({CLUSTER}) nomad_cluster_nodes", "exporter"
@@ -178,13 +205,21 @@ _LINK = row_link(
     nomad_job="Job",
 )
 
+_RUNBOOKS = {
+    **{kind.label: runbook for kind, runbook in RUNBOOK_OF_KIND.items()},
+    **_BY_CAUSE,
+    _EXPORTER_DOWN: "NomadExporterDown",
+}
+
+# Each summary names its cluster and its region.
 _TEXT_COLUMNS = (
-    Label("Severity", "severity", width=100, colors={Severity.CRITICAL: Color.BAD, Severity.WARNING: Color.WARNING}),
-    Label("Subject", "subject", width=170, link=_LINK),
-    Sentences("Problem", "summary"),
-    Label("At fault", "nomad_fault", width=105),
-    CLUSTER_COLUMN,
-    REGION_COLUMN,
+    Label("Severity", "severity", width=90, colors={Severity.CRITICAL: Color.BAD, Severity.WARNING: Color.WARNING}),
+    Sentences("Subject", "subject", width=140, link=_LINK),
+    Sentences("Problem, with a link to its runbook", "summary", width=400, link=runbook_link("Runbook")),
+    Sentences("Remedy", "remedy"),
+    Hidden("Runbook", "kind", _RUNBOOKS),
+    Hidden("Cluster", "nomad_cluster"),
+    Hidden("Region", "nomad_region"),
     Hidden("Dashboard", "dashboard"),
     Hidden("Agent", "agent"),
     Hidden("Namespace", "nomad_namespace"),
@@ -197,34 +232,35 @@ _OLD_EXPORTERS = 'nomad_exporter_build_info{version=~"0[.][0-3][.].*"}'
 _NEW_EXPORTERS = f"nomad_exporter_build_info unless {_OLD_EXPORTERS}"
 
 
-UNREPORTED_JOBS = jobs.unreported({"a job is broken": f"{jobs.WITH_PROBLEM} unless on ({JOB}) nomad_job_muted"})
+_BROKEN_JOBS = f"{jobs.WITH_PROBLEM} unless on ({JOB}) nomad_job_muted{{{JOINED}}}"
+_BROKEN_NODES = f"{clusters.LOST_NODES} or nomad_node_driver_failing"
 
-UNREPORTED_NODES = jobs.unreported(
-    {"a node or its driver has failed": f"({clusters.LOST_NODES} or nomad_node_driver_failing)"}
+UNREPORTED_WORK = jobs.unreported({"a job, node or driver is broken": f"({_BROKEN_JOBS} or {_BROKEN_NODES})"})
+
+_NOT_RETIRED = f'unless on ({AGENT}) nomad_node_condition{{condition=~"drained|replaced", {JOINED}}}'
+
+_BROKEN_AGENTS = f"nomad_agent_ready == 0 {OF_REGION} {_NOT_RETIRED}"
+_BROKEN_CLUSTERS = 'nomad_cluster_state{state!="ok"} == 1'
+
+_GAPS: Parts = {"an exporter is older than 0.4": _OLD_EXPORTERS, **jobs.NOT_ALL_READ, **jobs.UNREPORTED_CHECKS}
+
+_NONE_FOUND = "No problem was found"
+
+_IN_PART = (
+    'None found, but jobs are not monitored. To see your agents, click on "Servers ready" or "Clients ready" above. '
+    "To monitor the whole cluster, add --nomad.discover."
 )
 
-_NOT_RETIRED = f'unless on ({AGENT}) nomad_node_condition{{condition=~"drained|replaced"}}'
 
-_UNREPORTED_AGENTS = jobs.unreported({"an agent is not ready": f"nomad_agent_ready == 0 {OF_REGION} {_NOT_RETIRED}"})
-
-_GAPS: Parts = {
-    "an exporter is older than 0.4": _OLD_EXPORTERS,
-    **jobs.NOT_ALL_READ,
-    **jobs.unreported({"a cluster is not OK": 'nomad_cluster_state{state!="ok"} == 1'}),
-    **jobs.UNREPORTED_CHECKS,
-    **UNREPORTED_JOBS,
-}
-
-
-def _table(title: str, description: str, rows: Parts, evidence: str, gaps: Parts, height: int) -> Builder[Panel]:
+def _table(title: str, description: str, rows: Parts, all_clear: AllClear, height: int) -> Builder[Panel]:
     return table(
         title,
         f"{description} Critical problems come first, and servers and nodes come before the jobs that they affect. "
         "Muted jobs are left out.",
         [*_TEXT_COLUMNS, Value("Since", rows, units.DateTimeFromNow)],
         order="severity",
-        all_clear=AllClear("No problem was found", evidence, gaps),
-        needs=needs.PROBLEMS,
+        all_clear=all_clear,
+        needs=needs.PROBLEMS_OF_JOBS,
         height=height,
     )
 
@@ -233,24 +269,30 @@ def all_problems_table(alerts: str) -> Builder[Panel]:
     """Return a table of all problems. ``alerts`` are the firing alerts that imply a problem."""
     # An alert can outlast its problem.
     recent = f"last_over_time({PROBLEMS.name}[1h])"
-    despite_alerts = missing("the problems", recent, {"an alert about a problem fires": alerts})
+    gaps = {
+        **_GAPS,
+        **clusters.WITHOUT_NODES,
+        **UNREPORTED_WORK,
+        **jobs.unreported({"an agent or a cluster is not OK": f"({_BROKEN_AGENTS} or {_BROKEN_CLUSTERS})"}),
+        **missing("the problems", recent, {"an alert about a problem fires": alerts}),
+    }
+    evidence = f"{_NEW_EXPORTERS} and on (job, instance) nomad_exporter_agent_info"
     return _table(
         "Problems",
         "What the exporters find wrong with clusters, agents, nodes, jobs and their own work.",
         _ALL_ROWS,
-        f"{_NEW_EXPORTERS} and on (job, instance) nomad_exporter_agent_info",
-        {**_GAPS, **clusters.WITHOUT_NODES, **UNREPORTED_NODES, **_UNREPORTED_AGENTS, **despite_alerts},
-        height=7,
+        AllClear(_NONE_FOUND, evidence, gaps, unmonitored=_IN_PART),
+        height=14,
     )
 
 
 def job_problems_table() -> Builder[Panel]:
     """Return a table of the problems of the selected jobs, and of the shared faults from which jobs suffer."""
+    unreported = jobs.unreported({"a cluster is not OK": _BROKEN_CLUSTERS, "a job is broken": _BROKEN_JOBS})
     return _table(
         "Problems of jobs",
         "What is wrong with the selected jobs, and the faults of servers, clients and the scheduler that affect jobs.",
         _JOB_ROWS,
-        f"{_NEW_EXPORTERS} and on () ({jobs.EVIDENCE})",
-        _GAPS,
-        height=9,  # The sentences about jobs are long.
+        AllClear(_NONE_FOUND, f"{_NEW_EXPORTERS} and on () ({jobs.EVIDENCE})", {**_GAPS, **unreported}),
+        height=11,
     )

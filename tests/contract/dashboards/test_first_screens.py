@@ -1,0 +1,152 @@
+"""The tiles with which the dashboards open, for one agent and for a whole cluster."""
+
+import pytest
+
+from tests.contract.dashboards.test_capacity_panels import TWO_CLIENTS, node, room
+from tests.contract.dashboards.test_dashboard_outages import EAST, HEALTHY, QUERIES, UNKNOWN, agent, summary
+from tests.contract.dashboards.test_problems_dashboard import problem
+from tests.support.dashboards import GAP, SWITCHED_OFF, assert_results, tile_text
+from tools.dashboards.server import STATES
+from tools.dashboards.shared.clusters import BY_URGENCY
+from tools.dashboards.states import Color
+
+NOT_MONITORED = tile_text("Not monitored", Color.NONE)
+NO_DATA = tile_text("No data", Color.UNKNOWN)
+
+
+@pytest.fixture
+def expect(tmp_path):
+    def check(series, results, minute=0):
+        samples = {title: each if isinstance(each, dict) else {"{}": each} for title, each in results.items()}
+        assert_results(series, {QUERIES[title].expr: each for title, each in samples.items()}, tmp_path, minute)
+
+    return check
+
+
+def server(name, instance="a", ready=1, **changes):
+    gauges = {"leader": 0, "raft_term": 7, "raft_num_peers": 2, "serf_members": 3, "serf_failed": 0, "serf_left": 0}
+    labels = f'nomad_cluster="prod", agent="{name}", instance="{instance}"'
+    series = {f"nomad_agent_{gauge}{{{labels}}}": value for gauge, value in (gauges | changes).items()}
+    return agent(name, ready, "server", instance) | series
+
+
+def cluster(state, servers, instance="a", **voters):
+    labels = f'{EAST}, instance="{instance}"'
+    return {
+        f'nomad_cluster_state{{{labels}, state="{state}"}}': 1,
+        f'nomad_cluster_servers{{{labels}, state="ready"}}': servers,
+        f"nomad_cluster_voters_expected{{{labels}}}": 3,
+        f'nomad_cluster_leader_info{{{labels}, agent="s3"}}': 1,
+        **{f'nomad_cluster_voters{{{labels}, health="{health}"}}': count for health, count in voters.items()},
+    }
+
+
+def everything(instance):
+    servers = server("s1", instance) | server("s2", instance) | server("s3", instance, leader=1)
+    clients = agent("c1", 1, instance=instance) | agent("c2", 1, instance=instance)
+    return HEALTHY | TWO_CLIENTS | servers | clients | cluster("ok", 3, instance, healthy=3)
+
+
+FOLLOWER = server("s1") | cluster("unknown", 1, healthy=0, unknown=3) | node("c1")
+FOLLOWER[f"nomad_cluster_nodes{{{EAST}}}"] = 1
+
+
+def test_pair_shows_the_size_of_a_healthy_cluster(expect):
+    results = {
+        "Fleet / Servers ready": tile_text("3 of 3", Color.GOOD),
+        "Fleet / Clients ready": tile_text("2 of 2", Color.GOOD),
+        "Fleet / Jobs OK": tile_text("1 of 1", Color.GOOD),
+        "Fleet / Allocated on clients": tile_text("CPU 13%, RAM 75%", Color.NONE),
+        "Server / State": list(STATES).index("ready"),
+        "Server / Serf members alive": tile_text("3 of 3", Color.NONE),
+    }
+    retired = node("c3", "drained") | agent("c3", 0) | room("c3", 0, 900)
+
+    expect(everything("a") | everything("b") | retired, results)
+
+
+@pytest.mark.parametrize(
+    ("fault", "tile", "shown"),
+    [
+        (server("s2", ready=0), "Servers ready", tile_text("2 of 3", Color.WARNING)),
+        (agent("new", 0, role=""), "Servers ready", tile_text("3 of 4", Color.WARNING)),
+        (agent("c2", 0), "Clients ready", tile_text("1 of 2", Color.WARNING)),
+        (node("c3", "lost"), "Clients ready", tile_text("2 of 3", Color.WARNING)),
+        ({f'nomad_job_state{{{EAST}, condition="down"}}': 1}, "Jobs OK", tile_text("1 of 2", Color.BAD)),
+    ],
+)
+def test_fleet_counts_what_is_broken(expect, fault, tile, shown):
+    expect(everything("a") | fault, {f"Fleet / {tile}": shown})
+
+
+def test_one_follower_has_its_own_values_and_no_claim_about_the_rest(expect):
+    results = {
+        "Server / State": list(STATES).index("follower"),
+        "Server / Leader": tile_text("s3", Color.NONE),
+        "Server / Raft term": 7,
+        "Server / Raft peers": 2,
+        "Server / Failed Serf members": 0,
+        "Fleet / Control plane": list(BY_URGENCY).index("not_monitored"),
+        "Fleet / Servers ready": tile_text("1 of 1 monitored", Color.NONE),
+        "Fleet / Clients ready": tile_text("1 of 1 nodes", Color.NONE),
+        **{f"Fleet / {title}": NOT_MONITORED for title in ("Jobs OK", "Allocated on clients", "Alerts")},
+        **{f"Cluster / {title}": SWITCHED_OFF for title in ("Healthy voters", "Clients not ready", "Jobs down")},
+        "Jobs / State of all jobs / Summary": summary("Not monitored"),
+    }
+
+    expect(FOLLOWER, results)
+
+
+def test_one_follower_notices_a_dead_server_that_autopilot_has_removed(expect):
+    removed = server("s1", serf_left=1) | cluster("unknown", 1, unknown=2) | problem("no_tolerance", "servers")
+    results = {
+        "Fleet / Control plane": list(BY_URGENCY).index("unknown"),
+        "Fleet / Servers ready": tile_text("1 of 1 monitored", Color.WARNING),
+        "Server / Serf members alive": tile_text("2 of 3", Color.WARNING),
+    }
+
+    expect(FOLLOWER | removed, results)
+
+
+def test_exporter_of_one_follower_does_not_lower_the_count_of_a_central_exporter(expect):
+    expect(FOLLOWER | everything("b"), {"Cluster / Healthy voters": {f"{{{EAST}}}": 3}})
+
+
+def test_one_client_has_its_own_values_and_no_claim_about_servers(expect):
+    gauges = {"last_heartbeat_seconds": 0.75, "known_servers": 3, "num_allocations": 9}
+    series = {f'nomad_agent_client_{name}{{nomad_cluster="prod", agent="c1"}}': value for name, value in gauges.items()}
+    results = {
+        "Client / Oldest heartbeat": 1,
+        "Client / All allocations": 9,
+        "Client / Known servers / B": 3,
+        "Fleet / Clients ready": tile_text("1 of 1", Color.GOOD),
+        "Fleet / Servers ready": NOT_MONITORED,
+        "Server / State": SWITCHED_OFF,
+    }
+
+    expect(agent("c1", 1) | series | {f"nomad_cluster_clients{{{EAST}}}": 1}, results)
+
+
+@pytest.mark.parametrize(
+    ("fault", "results"),
+    [
+        (problem("jobs_unread", "monitoring"), {"Fleet / Jobs OK": UNKNOWN, "Jobs / Down": GAP}),
+        ({f"nomad_cluster_jobs{{{EAST}}}": "1 stale"}, {"Fleet / Jobs OK": UNKNOWN}),
+        ({f"nomad:region_agents:count{{{EAST}}}": "1 stale"}, {"Fleet / Alerts": NO_DATA}),
+        ({f'up{{{EAST}, agent="c1"}}': 0}, {"Fleet / Allocated on clients": NO_DATA}),
+        (agent("c1", 0, role=""), {"Client / Ready": UNKNOWN}),
+        (cluster("unknown", 3), {"Fleet / Control plane": list(BY_URGENCY).index("unknown")}),
+    ],
+    ids=["unread jobs", "vanished jobs", "stopped rules", "failing scrape", "silent agent", "unproven voters"],
+)
+def test_fault_of_the_monitoring_is_not_taken_for_a_choice(expect, fault, results):
+    expect(FOLLOWER | fault, results, minute=2)
+
+
+def test_autopilot_judges_each_server_under_its_name_in_gossip(expect):
+    series = {
+        f'nomad_agent_info{{{EAST}, agent="s2", member="s2.east", role="server"}}': 1,
+        'nomad_agent_autopilot_server_healthy{nomad_cluster="prod", agent="s1", member="s2.east"}': 0,
+    }
+
+    expect(series, {"Server / Newest answers / Autopilot": {'{nomad_cluster="prod", agent="s2"}': 2}})

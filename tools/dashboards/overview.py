@@ -1,0 +1,125 @@
+"""The first row of the dashboard Fleet: how large the installation is, and how it is doing."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from tools.dashboards import alerts, pools
+from tools.dashboards.links import tile_link
+from tools.dashboards.panels.tiles import SMALL_TEXT, number_word, share_words, text_tile, word
+from tools.dashboards.queries import AGENT, CLUSTER, JOB, JOINED
+from tools.dashboards.shared import clusters, jobs, needs
+from tools.dashboards.shared.agents import READY, WITHOUT_ROLE, having_role
+from tools.dashboards.states import Color
+
+# Servers
+
+# As for the exporter, an agent that has never reported its role may be a server.
+_SERVERS = f'{READY} unless on ({AGENT}) nomad_agent_info{{role="client", {JOINED}}}'
+
+_WITH_UNMONITORED_VOTERS = (
+    f"count by ({CLUSTER}) (group by ({CLUSTER}, agent) ({having_role('server')})) < {clusters.VOTERS}"
+)
+
+_SERVERS_TILE = text_tile(
+    "Servers ready",
+    'The monitored servers that can do their work. If the region has other voters, the tile adds "monitored", and is '
+    "never green. It is also orange if a voter has failed or is missing. Click for Raft and Serf.",
+    {**share_words(_SERVERS), "there are other voters": word("part", "monitored", _WITH_UNMONITORED_VOTERS)},
+    {
+        Color.GOOD: {"a server is ready": f"({_SERVERS}) == 1 and on () nomad_cluster_voters"},
+        Color.UNKNOWN: clusters.VANISHED,
+        Color.NONE: {"there are other voters": _WITH_UNMONITORED_VOTERS},
+        Color.WARNING: {
+            "a server is not ready": f"({_SERVERS}) == 0",
+            "a voter has failed": f'min by ({CLUSTER}) (nomad_cluster_voters{{health="unhealthy"}}) > 0',
+            **clusters.MISSING_VOTERS,
+        },
+    },
+    link=tile_link("Show the servers", "server"),
+    needs=needs.SERVER,
+)
+
+# Clients
+
+
+_RETIRED = f'nomad_node_condition{{condition=~"drained|replaced", {JOINED}}}'
+
+_VIEWS = (
+    '0 * nomad_node_condition{condition=~"lost|disconnected|initializing|unknown"} or nomad_node_condition '
+    f"or max by ({AGENT}) (nomad_agent_ready{{{JOINED}}}) and on ({AGENT}) {having_role('client')}"
+)
+"""Whether each client works, in the view of the servers and in that of the exporters."""
+
+_CLIENTS = f"min by ({AGENT}) ({_VIEWS}) unless on ({AGENT}) {_RETIRED}"
+
+_ONLY_LISTED = f"nomad_node_condition unless on () {having_role('client')}"
+
+_NO_CLIENTS = f"sum(nomad_cluster_nodes) == 0 unless on () {having_role('client')}"
+
+_CLIENTS_TILE = text_tile(
+    "Clients ready",
+    "The clients that can do their work, without those that were drained and stopped, or replaced. If only the "
+    'servers\' list of nodes is monitored, the tile adds "nodes", and is never green. '
+    "Click for heartbeats and allocations.",
+    {
+        **share_words(_CLIENTS),
+        "no client is polled": word("part", "nodes", _ONLY_LISTED),
+        "there is no client": word("none", "None", _NO_CLIENTS),
+    },
+    {
+        Color.GOOD: {"a client is ready": f"nomad_agent_ready == 1 and on ({AGENT}) {having_role('client')}"},
+        Color.UNKNOWN: {**clusters.VANISHED, **clusters.WITHOUT_CONDITIONS, **WITHOUT_ROLE},
+        Color.NONE: {"no client is polled": _ONLY_LISTED, "there is no client": _NO_CLIENTS},
+        Color.WARNING: {"one is broken": f"min({_CLIENTS}) == 0"},
+    },
+    link=tile_link("Show the clients", "client"),
+    needs=replace(needs.CLIENT, switched_off=f"{needs.NODES.switched_off} unless on () {having_role('client')}"),
+)
+
+# Jobs
+
+_JOBS = f"0 * group by ({JOB}) ({jobs.WITH_PROBLEM}) or group by ({JOB}) (nomad_job_state{{{jobs.WORKING}}})"
+
+_COUNTED_JOBS = f"nomad_job_state{{{jobs.IN_SERVICE}}}"
+
+_JOBS_TILE = text_tile(
+    "Jobs OK",
+    "The jobs that work, without stopped jobs and periodic jobs that have no result. The tile is red if a job is down, "
+    "and orange if one is degraded or faulty.",
+    {
+        **share_words(_JOBS),
+        "no job counts": word("part", "None active", f"({jobs.EVIDENCE}) unless on () {_COUNTED_JOBS}"),
+    },
+    {
+        Color.GOOD: {"the jobs were read": jobs.EVIDENCE},
+        Color.UNKNOWN: jobs.GAPS,
+        Color.WARNING: {"a job has a problem": jobs.WITH_PROBLEM},
+        Color.BAD: {"a job is down": jobs.DOWN_JOBS},
+    },
+    link=jobs.JOBS_LINK,
+    needs=needs.JOBS,
+)
+
+_ALLOCATED_TILE = text_tile(
+    "Allocated on clients",
+    "The share that jobs have asked for, whether or not they use it. Only the clients that are ready and eligible, "
+    "and that have telemetry, count. Click for each node pool and client.",
+    {
+        "CPU": number_word("cpu", pools.allocated_percent("cpu"), "CPU $1%,"),
+        "memory": number_word("memory", pools.allocated_percent("memory"), "RAM $1%"),
+    },
+    {Color.NONE: {"it is known": pools.allocated_percent("memory")}},
+    link=tile_link("Show the nodes", "node"),
+    needs=needs.POOLS,
+    text_size=SMALL_TEXT,
+)
+
+TILES = [
+    clusters.control_plane_tile(tile_link("Show the cluster", "cluster")),
+    _SERVERS_TILE,
+    _CLIENTS_TILE,
+    _JOBS_TILE,
+    _ALLOCATED_TILE,
+    alerts.ALERTS_TILE,
+]
