@@ -650,7 +650,10 @@ def test_init_writes_the_same_rules_and_dashboards(settings: dict[str, Any], fla
     assert groups == found["PrometheusRule"]["spec"]["groups"]
     boards = {name: text for board in found["dashboards"] for name, text in board["data"].items()}
     for name, text in boards.items():
-        assert json.loads((tmp_path / "grafana/dashboards" / name).read_text()) == json.loads(text)
+        expected = json.loads(text)
+        # Only init provisions a data source.
+        expected["templating"]["list"][0]["current"] = dict.fromkeys(("text", "value"), "Prometheus (Nomad)")
+        assert json.loads((tmp_path / "grafana/dashboards" / name).read_text()) == expected
     command = [require_tool("promtool"), "check", "rules", "--lint-fatal", *files]
     subprocess.run(command, check=True, capture_output=True)
 

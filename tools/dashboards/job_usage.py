@@ -5,20 +5,33 @@ from __future__ import annotations
 from grafana_foundation_sdk.models import units
 
 from tools.dashboards.panels.graphs import graph
-from tools.dashboards.queries import ALIASES, CLUSTER
-from tools.dashboards.shared import needs, tasks
+from tools.dashboards.queries import ALIASES, CLUSTER, SCRAPED_CLUSTER, one_of
+from tools.dashboards.shared import needs
 from tools.dashboards.shared.jobs import RECORDED, SCRAPED
 
-_NAME = f"{CLUSTER}, namespace, exported_job"
+_OF_OTHER_NAMES = SCRAPED.replace("exported_job=~", "exported_job!~")
 
-# In the telemetry, a task has the name of its job, which can differ from the ID in the variable.
-_SELECTED = f"nomad_client_allocs_cpu_allocated{{{SCRAPED}}} unless on ({_NAME}) {ALIASES} or {ALIASES}{{{RECORDED}}}"
+_POINTS = 40
+"""The points of a line. With all jobs selected, each point merges the series of thousands of tasks."""
 
 
-def _total(each_task: str) -> str:
-    """Return the sum over the tasks of the selected jobs. A task counts once, even if it is scraped twice."""
-    return f"sum(max by (alloc_id, task) (({each_task}) and on ({_NAME}) ({_SELECTED})))"
+def _total(*metrics: str, merge: str = "max", only: str = "") -> str:
+    """Return the sum over the tasks of the selected jobs.
 
+    A task has a series for each of the ``metrics``, and more if it is scraped twice. ``merge`` chooses among the series
+    that pass the comparison ``only``.
+    """
+    names = one_of("__name__", [f"nomad_client_allocs_{name}" for name in metrics])
+    common = ", ".join([names, *SCRAPED_CLUSTER])
+    by_id = f"{{{common}, {SCRAPED}}}"
+    # In the telemetry, a task has the name of its job, which can differ from the ID in the variable.
+    by_name = f"({{{common}, {_OF_OTHER_NAMES}}} and on ({CLUSTER}, namespace, exported_job) {ALIASES}{{{RECORDED}}})"
+    each_task = " or ".join(f"{merge} by (alloc_id, task) ({series} {only})" for series in (by_id, by_name))
+    return f"sum({each_task})"
+
+
+# Docker with cgroups v2 reports no RSS. Where both are reported, the RSS is lower, because it has no file cache.
+_USED_MEMORY = _total("memory_rss", "memory_usage", merge="min", only="> 0")
 
 _SUM = "The sum over all running tasks. The table Tasks shows whether a single task is near its limit."
 
@@ -27,19 +40,17 @@ USAGE_GRAPHS = [
         "CPU of the selected jobs",
         f"{_SUM} A task may use more than it has allocated, unless its driver sets a hard limit.",
         {
-            "used": f"1e6 * {_total('nomad_client_allocs_cpu_total_ticks')}",
-            "allocated": f"1e6 * {_total('nomad_client_allocs_cpu_allocated')}",
+            "used": f"1e6 * {_total('cpu_total_ticks')}",
+            "allocated": f"1e6 * {_total('cpu_allocated')}",
         },
         unit=units.Hertz,
-        is_coarse=True,
         needs=needs.TASK_TELEMETRY,
-    ),
+    ).max_data_points(_POINTS),
     graph(
         "Memory of the selected jobs",
         f"{_SUM} The limit is `memory_max`, or `memory` if Nomad reports no maximum.",
-        {"used": _total(tasks.used_memory("")), "limit": _total(tasks.MEMORY_LIMIT)},
+        {"used": _USED_MEMORY, "limit": _total("memory_allocated", "memory_max_allocated")},
         unit=units.BytesIEC,
-        is_coarse=True,
         needs=needs.TASK_TELEMETRY,
-    ),
+    ).max_data_points(_POINTS),
 ]

@@ -54,7 +54,7 @@ OF_NOMAD = 'agent!=""'
 CLUSTER_NAME = (*TARGET, 'nomad_cluster=~"$nomad_cluster"')
 CLUSTER_AND_REGION = (*CLUSTER_NAME, 'nomad_region=~"$nomad_region"')
 _SELECTED_JOB = (*CLUSTER_AND_REGION, 'nomad_namespace=~"$nomad_namespace"', 'nomad_job=~"$nomad_job"')
-_SCRAPED_CLUSTER = ('nomad_cluster!=""', 'nomad_cluster=~"$nomad_cluster"', 'nomad_region=~"$nomad_region"')
+SCRAPED_CLUSTER = ('nomad_cluster!=""', 'nomad_cluster=~"$nomad_cluster"', 'nomad_region=~"$nomad_region"')
 """Excludes what another scrape configuration collects from the same agents."""
 
 _PROBLEM = (*TARGET, 'nomad_cluster=~"$nomad_cluster|"', f'nomad_region=~"$nomad_region|{UNKNOWN_REGION}|"')
@@ -62,6 +62,7 @@ _PROBLEM_OF_SELECTED_JOB = (*_PROBLEM, 'nomad_namespace=~"$nomad_namespace|"', '
 """A problem that lacks one of these labels concerns every value of that label."""
 
 _SELECTOR = re.compile(
+    r'(?<!["|])'  # A selector that has its names in a matcher brings all its matchers.
     r"\b(nomad_(?:agent|cluster|exporter|job|node|problem|nomad|client|raft)_\w+|nomad:[\w:]+|process_\w+|scrape_\w+|up)\b"
     r"(?:\{([^}]*)\})?"
 )
@@ -118,7 +119,7 @@ def _matchers(name: str, own: str, role: str, has_jobs: bool) -> tuple[str, ...]
         return ()
     if name.startswith(("nomad_nomad_", "nomad_client_", "nomad_raft_", "process_", "nomad:", "up")):
         # Nomad's own telemetry and its rules: job and instance are those of an agent, not of an exporter.
-        return (*_SCRAPED_CLUSTER, *selected_agent)
+        return (*SCRAPED_CLUSTER, *selected_agent)
     if name not in _NAMES:
         raise KeyError(name)
     if name.startswith("nomad_problem_"):

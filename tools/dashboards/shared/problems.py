@@ -282,7 +282,7 @@ def all_problems_table(alerts: str) -> Builder[Panel]:
         "What the exporters find wrong with clusters, agents, nodes, jobs and their own work.",
         _ALL_ROWS,
         AllClear(_NONE_FOUND, evidence, gaps, unmonitored=_IN_PART),
-        height=14,
+        height=16,
     )
 
 

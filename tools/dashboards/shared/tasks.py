@@ -44,8 +44,6 @@ _WITHOUT_RESTARTS = missing(
     {"a task has restarted": "(nomad_client_allocs_restart or nomad:task_restarting:count)"},
 )
 
-MEMORY_LIMIT = "nomad_client_allocs_memory_max_allocated or nomad_client_allocs_memory_allocated"
-
 _ROWS = 200
 
 _LIMIT_STEPS = {BELOW: Color.GOOD, 0.9: Color.WARNING}
@@ -84,8 +82,8 @@ def tasks_table(scraped: str = "", recorded: str = "") -> Builder[Panel]:
         return {_BY_ID: f"max by (namespace, {_TASK}) ({by_id})", _BY_NAME: f"max by (namespace, {_TASK}) ({by_name})"}
 
     # Only series with the labels of these tasks are used, so the other metrics need no matchers for the job.
-    share = by_task(used_memory, lambda tasks: f"{tasks} / (nomad_client_allocs_memory_allocated > 0)")
-    cpu = by_task(used_memory, lambda tasks: f"1e6 * nomad_client_allocs_cpu_total_ticks and {tasks}")
+    share = by_task(_memory, lambda tasks: f"{tasks} / (nomad_client_allocs_memory_allocated > 0)")
+    cpu = by_task(_memory, lambda tasks: f"1e6 * nomad_client_allocs_cpu_total_ticks and {tasks}")
     return table(
         "Tasks, the nearest to their limit first",
         "Memory % is the used share of the task's `memory`. Limit % is that of `memory_max`, or of `memory` if Nomad "
@@ -95,7 +93,7 @@ def tasks_table(scraped: str = "", recorded: str = "") -> Builder[Panel]:
         "use most memory. A task stays here for a minute after it has ended.",
         [
             *_task_columns("namespace"),
-            Value("Memory", by_task(used_memory), units.BytesIEC),
+            Value("Memory", by_task(_memory), units.BytesIEC),
             Value("Memory %", share, units.PercentUnit),
             Value("Limit %", by_task(_share_of_limit), units.PercentUnit, _LIMIT_STEPS),
             Value("CPU", cpu, units.Hertz),
@@ -107,14 +105,14 @@ def tasks_table(scraped: str = "", recorded: str = "") -> Builder[Panel]:
     )
 
 
-def used_memory(matchers: str) -> str:
-    """Return the bytes that each task uses."""
+def _memory(matchers: str) -> str:
     # Docker with cgroups v2 reports no RSS, and raw_exec may report nothing else.
     return " or ".join(f"nomad_client_allocs_memory_{name}{{{matchers}}} > 0" for name in ("rss", "usage"))
 
 
 def _share_of_limit(matchers: str) -> str:
-    return f"({used_memory(matchers)}) / ({MEMORY_LIMIT})"
+    limit = "nomad_client_allocs_memory_max_allocated or nomad_client_allocs_memory_allocated"
+    return f"({_memory(matchers)}) / ({limit})"
 
 
 def _throttled_share(matchers: str) -> str:
