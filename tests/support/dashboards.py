@@ -181,7 +181,7 @@ def _readings(board: Json, panel: Json) -> Iterator[Query]:
     title = f"{board['title']} / {panel['title']}"
     own = _queries(board, panel)
     if is_text_tile(panel):
-        yield replace(own["A"], title=title, expr=_text_and_color(panel, own))
+        yield replace(own["A"], title=title, expr=_text_and_color(panel, own), names="{{text}}")
         return
     if panel["type"] == "stat" and not steps(panel, "merge") and panel["options"]["textMode"] == "auto":
         yield replace(own["A"], title=title, expr=" or ".join(f"({each.expr})" for each in own.values()))

@@ -46,9 +46,8 @@ EMPTY = {
     },
     **{
         f"Nomad / Fleet / Problems over time / {letter}": "only a few agents fail, and no job, driver or scheduler does"
-        for letter in "FHIJKLMN"
+        for letter in "FHIJKLMNO"
     },
-    "Nomad / Client / Clients that were not ready / B": "a client is killed, so not all were always ready",
 }
 """Queries that may have no result, with the reason."""
 
@@ -96,7 +95,8 @@ class Run:
         return self.prometheus.series(expand(query.expr, self.variables[query.board]), self.begin, self.end)
 
     def now(self, query: Query, **fixed: str) -> list[Row]:
-        return self.prometheus.query(expand(query.expr, {**self.variables[query.board], **fixed}))
+        labels = ["text"] if query.names == "{{text}}" else []
+        return self.prometheus.query(expand(query.expr, {**self.variables[query.board], **fixed}), *labels)
 
     def is_like_one(self, query: Query) -> bool:
         """Return whether a query has the same result for the pair as for its first exporter."""

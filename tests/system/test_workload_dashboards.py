@@ -23,7 +23,7 @@ OF_ENDED_RUNS = ("Nomad / Jobs / Periodic jobs / Last success", "Nomad / Jobs / 
 """Queries that have a result only after a minute. contract/test_jobs_dashboard.py tests them without waiting."""
 
 OF_OTHER_FAULTS = (
-    *("/ Summary", "Deployments / B", "Deployments / C", "/ Lacking memory"),
+    *("/ Summary", "Deployments / B", "Deployments / C", "Deployments / D", "/ Lacking memory"),
     *("CPU allocated / B", "Memory allocated / B", "Most free memory on one client / B"),
     *(f"Problems over time / {letter}" for letter in "BCEF"),
 )

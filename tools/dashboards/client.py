@@ -39,15 +39,23 @@ def highest_clients(metric: str) -> dict[str, str]:
 
 READY = each_client("nomad_agent_ready")
 
-SHARE_NOT_READY = of_clients(f"1 - max by ({AGENT}) (avg_over_time(nomad_agent_ready{ALL_BARS}))")
-"""The share of the selected time in which each client was not ready."""
 
-LEAST_READY = highest(f"min_over_time(nomad_agent_ready{BAR})", f"({SHARE_NOT_READY}) > 0", AGENT)
+def share_not_ready(time: str) -> str:
+    """Return the share of ``time`` in which each agent was not ready, unless it always was."""
+    return f"1 - max by ({AGENT}) (avg_over_time(nomad_agent_ready{{{JOINED}}}{time})) > 0"
+
+
+# The first step of a timeline begins before ALL_BARS.
+SHARE_NOT_READY = of_clients(f"{share_not_ready(ALL_BARS)} or {share_not_ready(WHOLE_RANGE)}")
+
+READY_IN_STEP = f"min_over_time(nomad_agent_ready{{{JOINED}}}{BAR})"
+
+LEAST_READY = highest(READY_IN_STEP, SHARE_NOT_READY, AGENT)
 
 WORST_STATE = f"3 - max by ({AGENT}) (min_over_time(nomad_agent_live{{{JOINED}}}{BAR}) + ({LEAST_READY}))"
 """The worst of ``AGENT_STATES`` in each step, for the clients that were not ready for longest."""
 
-ALL_CLIENTS = f"2 - min({each_client(f'min_over_time(nomad_agent_ready{BAR})')})"
+ALL_CLIENTS = f"2 - min({agents.bars_of('client', f'max by ({AGENT}) ({READY_IN_STEP})')})"
 """One line for all selected clients, which is "Ready" or "Not ready" in ``AGENT_STATES``."""
 
 

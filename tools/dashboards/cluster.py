@@ -11,7 +11,6 @@ from tools.dashboards.panels.tables import AllClear, Label, Value, matrix, since
 from tools.dashboards.panels.tiles import problem_tile, tile
 from tools.dashboards.queries import AGENT, CLUSTER, OF_REGION, single
 from tools.dashboards.shared import agents, clusters, jobs, needs
-from tools.dashboards.shared.agents import of_servers
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN, CLUSTER_LEGEND
 from tools.dashboards.states import (
     AGENT_STATES,
@@ -110,7 +109,7 @@ HISTORY = Row(
         timeline(
             "Servers",
             "Which server led, and which was not ready. The worst state in each step.",
-            {"{{agent}}": of_servers(worst_agent_state(AGENT))},
+            {"{{agent}}": agents.bars_of("server", worst_agent_state(AGENT))},
             AGENT_STATES,
             is_coarse=True,
             needs=needs.SERVER,

@@ -107,7 +107,7 @@ NOT_WORKING = " or ".join(
 )
 
 UNREAD_REGIONS: Parts = {
-    "Regions whose jobs no exporter can list.": (
+    "Unread jobs.": (
         f"group by ({CLUSTER}) ({clusters.EACH_VIEW}) unless on ({CLUSTER}) nomad_cluster_jobs{{{JOINED}}} "
         f"unless on () ({needs.JOBS.switched_off})"
     ),

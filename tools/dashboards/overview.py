@@ -17,19 +17,18 @@ from tools.dashboards.states import Color
 # As for the exporter, an agent that has never reported its role may be a server.
 _SERVERS = f'{READY} unless on ({AGENT}) nomad_agent_info{{role="client", {JOINED}}}'
 
-_WITH_UNMONITORED_VOTERS = (
-    f"count by ({CLUSTER}) (group by ({CLUSTER}, agent) ({having_role('server')})) < {clusters.VOTERS}"
-)
+_PLANNED = f"max by ({CLUSTER}) ({clusters.VOTERS} or nomad_cluster_voters_expected)"
+_UNSEEN = f"{_PLANNED} - count by ({CLUSTER}) (group by ({CLUSTER}, agent) ({having_role('server')})) > 0"
 
 _SERVERS_TILE = text_tile(
     "Servers ready",
-    'The monitored servers that can do their work. If the region has other voters, the tile adds "monitored", and is '
-    "never green. It is also orange if a voter has failed or is missing. Click for Raft and Serf.",
-    {**share_words(_SERVERS), "there are other voters": word("part", "monitored", _WITH_UNMONITORED_VOTERS)},
+    "The monitored servers that can do their work. Unseen are the other voters that a region has or expects. "
+    "The tile is also orange if a voter has failed or is missing. Click for Raft and Serf.",
+    {**share_words(_SERVERS), "other voters": number_word("part", f"sum({_UNSEEN})", "($1 unseen)")},
     {
         Color.GOOD: {"a server is ready": f"({_SERVERS}) == 1 and on () nomad_cluster_voters"},
         Color.UNKNOWN: clusters.VANISHED,
-        Color.NONE: {"there are other voters": _WITH_UNMONITORED_VOTERS},
+        Color.NONE: {"there are other voters": _UNSEEN},
         Color.WARNING: {
             "a server is not ready": f"({_SERVERS}) == 0",
             "a voter has failed": f'min by ({CLUSTER}) (nomad_cluster_voters{{health="unhealthy"}}) > 0',
@@ -53,19 +52,19 @@ _VIEWS = (
 
 _CLIENTS = f"min by ({AGENT}) ({_VIEWS}) unless on ({AGENT}) {_RETIRED}"
 
-_ONLY_LISTED = f"nomad_node_condition unless on () {having_role('client')}"
+_ONLY_LISTED = f"nomad_node_condition unless on ({CLUSTER}) {having_role('client')}"
 
 _NO_CLIENTS = f"sum(nomad_cluster_nodes) == 0 unless on () {having_role('client')}"
 
 _CLIENTS_TILE = text_tile(
     "Clients ready",
     "The clients that can do their work, without those that were drained and stopped, or replaced. If only the "
-    'servers\' list of nodes is monitored, the tile adds "nodes", and is never green. '
+    'servers\' list of nodes is monitored in a region, the tile adds "nodes", and is never green. '
     "Click for heartbeats and allocations.",
     {
         **share_words(_CLIENTS),
         "no client is polled": word("part", "nodes", _ONLY_LISTED),
-        "there is no client": word("none", "None", _NO_CLIENTS),
+        "there is no client": word("none", "No clients", _NO_CLIENTS),
     },
     {
         Color.GOOD: {"a client is ready": f"nomad_agent_ready == 1 and on ({AGENT}) {having_role('client')}"},

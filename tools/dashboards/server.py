@@ -66,6 +66,10 @@ FINDINGS = (
     ("follower", "a ready server does not lead", f"({by_server('nomad_agent_leader < nomad_agent_ready')})"),
     ("ready", "there are several servers", f"count({READY}) > 1"),
     *(("unknown", cause, gap) for cause, gap in {**clusters.VANISHED, **agents.WITHOUT_ROLE}.items()),
+    *(
+        ("unknown", f"{cause}, and may be selected", f"count({READY}) > 1 and on () {regions}")
+        for cause, regions in clusters.MISSING_VOTERS.items()
+    ),
     ("not_ready", "no exporter sees a server ready", f"({READY}) == 0"),
     ("not_live", "a server responds to no exporter", f"({by_server('nomad_agent_live')}) == 0"),
 )
@@ -160,7 +164,7 @@ AUTOPILOT: Parts = {
         f"{agents.having_role('server')})"
     ),
     f'"{NOT_MONITORED.text}" if no exporter polls autopilot.': (
-        f"group by ({AGENT}) ({agents.having_role('server')}) "
+        f"group by ({AGENT}) ({of_servers('nomad_exporter_agent_info')}) "
         f'unless on (nomad_cluster) nomad_exporter_poll_duration_seconds{{source="autopilot", {JOINED}}}'
     ),
 }

@@ -13,7 +13,7 @@ from enum import StrEnum
 from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES
-from tools.dashboards.queries import AHEAD, WHOLE_RANGE, with_label
+from tools.dashboards.queries import AHEAD, JOINED, WHOLE_RANGE, with_label
 
 
 class Color(StrEnum):
@@ -143,12 +143,14 @@ def current_agent_state(by: str) -> str:
 
 
 def worst_agent_state(by: str) -> str:
-    """Return the worst of ``AGENT_STATES`` in each step of a timeline."""
-    return _agent_state(by, f"min_over_time(nomad_agent_live{BAR})", f"min_over_time(nomad_agent_ready{BAR})")
+    """Return the worst of ``AGENT_STATES`` in each step of a timeline. The caller must select the agents."""
+    live = f"min_over_time(nomad_agent_live{{{JOINED}}}{BAR})"
+    ready = f"min_over_time(nomad_agent_ready{{{JOINED}}}{BAR})"
+    return _agent_state(by, live, ready)
 
 
 def _agent_state(by: str, live: str, ready: str) -> str:
     number = f"3 - max by ({by}) ({live} + {ready})"
     # A server that does not answer claims nothing: it has no sample of nomad_agent_leader.
-    leader = f"0 * group by ({by}) (nomad_agent_leader == 1 and {ready} == 1)"
+    leader = f"1 - max by ({by}) (nomad_agent_leader{{{JOINED}}} * {ready}) == 0"
     return f"{leader} or {number}"

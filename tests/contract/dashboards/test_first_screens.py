@@ -2,6 +2,7 @@
 
 import pytest
 
+from nomad_exporter.problems.kinds import BLIND
 from tests.contract.dashboards.test_capacity_panels import TWO_CLIENTS, node, room
 from tests.contract.dashboards.test_dashboard_outages import EAST, HEALTHY, QUERIES, UNKNOWN, agent, summary
 from tests.contract.dashboards.test_problems_dashboard import problem
@@ -33,6 +34,7 @@ def server(name, instance="a", ready=1, **changes):
 def cluster(state, servers, instance="a", **voters):
     labels = f'{EAST}, instance="{instance}"'
     return {
+        f'nomad_cluster_state{{{labels}, state="ok"}}': 0,
         f'nomad_cluster_state{{{labels}, state="{state}"}}': 1,
         f'nomad_cluster_servers{{{labels}, state="ready"}}': servers,
         f"nomad_cluster_voters_expected{{{labels}}}": 3,
@@ -87,7 +89,7 @@ def test_one_follower_has_its_own_values_and_no_claim_about_the_rest(expect):
         "Server / Raft peers": 2,
         "Server / Failed Serf members": 0,
         "Fleet / Control plane": list(BY_URGENCY).index("not_monitored"),
-        "Fleet / Servers ready": tile_text("1 of 1 monitored", Color.NONE),
+        "Fleet / Servers ready": tile_text("1 of 1 (2 unseen)", Color.NONE),
         "Fleet / Clients ready": tile_text("1 of 1 nodes", Color.NONE),
         **{f"Fleet / {title}": NOT_MONITORED for title in ("Jobs OK", "Allocated on clients", "Alerts")},
         **{f"Cluster / {title}": SWITCHED_OFF for title in ("Healthy voters", "Clients not ready", "Jobs down")},
@@ -101,7 +103,7 @@ def test_one_follower_notices_a_dead_server_that_autopilot_has_removed(expect):
     removed = server("s1", serf_left=1) | cluster("unknown", 1, unknown=2) | problem("no_tolerance", "servers")
     results = {
         "Fleet / Control plane": list(BY_URGENCY).index("unknown"),
-        "Fleet / Servers ready": tile_text("1 of 1 monitored", Color.WARNING),
+        "Fleet / Servers ready": tile_text("1 of 1 (2 unseen)", Color.WARNING),
         "Server / Serf members alive": tile_text("2 of 3", Color.WARNING),
     }
 
@@ -110,6 +112,15 @@ def test_one_follower_notices_a_dead_server_that_autopilot_has_removed(expect):
 
 def test_exporter_of_one_follower_does_not_lower_the_count_of_a_central_exporter(expect):
     expect(FOLLOWER | everything("b"), {"Cluster / Healthy voters": {f"{{{EAST}}}": 3}})
+
+
+def test_server_that_died_with_its_own_exporter_is_missed(expect):
+    results = {
+        "Fleet / Servers ready": tile_text("2 of 2 (1 unseen)", Color.WARNING),
+        "Server / State": list(STATES).index("unknown"),
+    }
+
+    expect(server("s1") | server("s2", "b") | cluster("unknown", 1, unknown=2), results)
 
 
 def test_one_client_has_its_own_values_and_no_claim_about_servers(expect):
@@ -130,17 +141,27 @@ def test_one_client_has_its_own_values_and_no_claim_about_servers(expect):
 @pytest.mark.parametrize(
     ("fault", "results"),
     [
-        (problem("jobs_unread", "monitoring"), {"Fleet / Jobs OK": UNKNOWN, "Jobs / Down": GAP}),
         ({f"nomad_cluster_jobs{{{EAST}}}": "1 stale"}, {"Fleet / Jobs OK": UNKNOWN}),
         ({f"nomad:region_agents:count{{{EAST}}}": "1 stale"}, {"Fleet / Alerts": NO_DATA}),
         ({f'up{{{EAST}, agent="c1"}}': 0}, {"Fleet / Allocated on clients": NO_DATA}),
         (agent("c1", 0, role=""), {"Client / Ready": UNKNOWN}),
         (cluster("unknown", 3), {"Fleet / Control plane": list(BY_URGENCY).index("unknown")}),
+        ({'nomad_exporter_poll_failing{source="jobs"}': 1}, {"Fleet / Jobs OK": UNKNOWN}),
+        (
+            dict.fromkeys(cluster("ok", 3, "b"), "1 stale"),
+            {"Fleet / Control plane": list(BY_URGENCY).index("unknown"), "Cluster / Failure tolerance": {}},
+        ),
     ],
-    ids=["unread jobs", "vanished jobs", "stopped rules", "failing scrape", "silent agent", "unproven voters"],
+    ids=["vanished", "no rules", "failing scrape", "silent", "unproven", "refused token", "dead exporter"],
 )
 def test_fault_of_the_monitoring_is_not_taken_for_a_choice(expect, fault, results):
     expect(FOLLOWER | fault, results, minute=2)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("kind", BLIND, ids=lambda kind: kind.label)
+def test_jobs_that_the_exporter_cannot_see_are_unknown(expect, kind):
+    expect(FOLLOWER | problem(kind.label, "monitoring"), {"Fleet / Jobs OK": UNKNOWN, "Jobs / Down": GAP})
 
 
 def test_autopilot_judges_each_server_under_its_name_in_gossip(expect):

@@ -25,7 +25,7 @@ CHECK_UNKNOWN = "State of all jobs / Check unknown"
 
 REGION = 'nomad_cluster="prod", nomad_region="global"'
 WEB = f'{REGION}, nomad_namespace="shop", nomad_job="web"'
-CLUSTER_STATE = {f'nomad_cluster_state{{{REGION}, instance="a"}}': 1}
+CLUSTER_STATE = {f'nomad_cluster_state{{{REGION}, instance="a", state="ok"}}': 1}
 
 
 @pytest.fixture

@@ -98,6 +98,16 @@ def test_clients_that_are_not_monitored_have_no_green_line(tmp_path: Path) -> No
     expect(during(series), {"All control planes": OK, "All jobs": OK}, tmp_path)
 
 
+def test_machine_that_was_broken_only_in_the_first_step_is_named(tmp_path: Path) -> None:
+    # promtool evaluates one step, which is its own end.
+    first_step = FLEET.replace("@ end()", f"@ {60 * LAST_STEP}")
+    series = during(problem("node_lost", "clients", agent="c1"), 3, 5)
+
+    assert_results(
+        series, {f"sum by (agent) (({first_step}) == {DOWN})": {'{agent="c1"}': DOWN}}, tmp_path, 0, TIMES, END
+    )
+
+
 def test_future_part_of_the_last_step_is_no_gap(tmp_path: Path) -> None:
     until_minute_32 = {**TIMES, "__from": "120000"}
     results = {f"count(({FLEET}) == {OK})": {"{}": 3}}

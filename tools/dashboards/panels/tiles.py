@@ -31,7 +31,7 @@ _SWITCHED_OFF = 0.75
 
 _ABOUT_UNKNOWN = f' "{UNKNOWN.text}" means that no fault was found, but data is missing.'
 
-_WHY_NOT_MONITORED = f'"{NOT_MONITORED.text}" if nothing is configured to provide the data.'
+_WHY_NOT_MONITORED = f'"{NOT_MONITORED.text}" if the data is switched off.'
 
 TEXT_COLORS = (NO_DATA.color, Color.GOOD, Color.UNKNOWN, Color.NONE, Color.WARNING, Color.BAD)
 """The color of a ``text_tile`` for each result of its queries."""

@@ -11,6 +11,7 @@ from tools.dashboards.links import cell, row_link
 from tools.dashboards.panels.tables import AllClear, Label, Value, since, table
 from tools.dashboards.queries import (
     AGENT,
+    AHEAD,
     JOINED,
     OF_MONITORED,
     OF_REGION,
@@ -56,6 +57,13 @@ def of_servers(expr: str) -> str:
 def of_clients(expr: str) -> str:
     """Return the series of ``expr`` about the selected clients."""
     return limited(expr, AGENT, with_role("client"))
+
+
+def bars_of(role: str, expr: str) -> str:
+    """Return the lines of a timeline about the selected agents of a role, even if they are new in the last step."""
+    return limited(
+        expr, AGENT, f"{with_role(role)} or last_over_time({having_role(role)}[$__interval] @ end() {AHEAD})"
+    )
 
 
 def dashboards_of(rows: str) -> Value:

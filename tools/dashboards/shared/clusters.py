@@ -39,10 +39,10 @@ _WITHOUT_LEADER = f"max by ({CLUSTER}) (nomad_cluster_has_leader) == 0"
 
 CURRENT_CLUSTERS = "nomad_cluster_state or nomad_cluster_clients"
 
-_OF_EITHER = ", ".join(['__name__=~"nomad_cluster_(state|clients)"', *CLUSTER_AND_REGION])
+_OF_EITHER = ", ".join(['__name__=~"nomad_cluster_(state|clients)"', 'state=~"ok|ready"', *CLUSTER_AND_REGION])
 
 EACH_VIEW = f"{{{_OF_EITHER}}}"
-"""The same series in one selector, for queries that would otherwise be too long to read."""
+"""One or two series for each exporter of a current cluster."""
 
 CLUSTERS_WITH_SERVERS = "last_over_time(nomad_cluster_quorum_size[$__range])"
 
@@ -109,6 +109,9 @@ STATE: Parts = {
     ),
     '"Unknown" if the cluster has a problem.': (
         f"{_UNKNOWN} * group by ({CLUSTER}) (nomad_cluster_state) {_UNLESS_KNOWN} and on ({CLUSTER}) {_WITH_PROBLEM}"
+    ),
+    '"Unknown" if an exporter has seen all servers within a day.': (
+        f"{_UNKNOWN} * group by ({CLUSTER}) ({EACH_VIEW}) {_UNLESS_KNOWN} and on ({CLUSTER}) {needs.SEEN_WHOLE}"
     ),
     **{f'"Unknown" if {cause}.': f"{_UNKNOWN} * group by ({CLUSTER}) ({gone})" for cause, gone in VANISHED.items()},
 }

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from nomad_exporter.problems.kinds import BLIND
 from nomad_exporter.problems.metrics import PROBLEMS
 from tools.dashboards.minimal import FLAG
-from tools.dashboards.queries import AGENT, CLUSTER, CLUSTER_NAME, JOINED, OF_NOMAD, one_of
+from tools.dashboards.queries import AGENT, CLUSTER, CLUSTER_NAME, JOINED, OF_NOMAD
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,14 +31,15 @@ class Need:
 
 def _without(*signs: str) -> str:
     """Return a series if an agent is monitored and ready, but none of the ``signs`` has a series."""
-    return " unless on () ".join(["nomad_agent_ready == 1", *signs])
+    return f"nomad_agent_ready == 1 unless on () ({' or '.join(signs)})"
 
 
 def _seen(metric: str) -> str:
-    return f"last_over_time({metric}[$__range])"
+    """Return the series of the last day, for which a dead exporter is remembered."""
+    return f"last_over_time({metric}[1d])"
 
 
-_BLIND = f"{PROBLEMS.name}{{{one_of('kind', [kind.label for kind in BLIND])}, {', '.join(CLUSTER_NAME)}}}"
+_BLIND = f'{PROBLEMS.name}{{kind=~".*(unread|discover|problems).*", {", ".join(CLUSTER_NAME)}}}'
 """The problems by which an exporter says that it should read something, and cannot."""
 
 EXPORTER = Need("an exporter that Prometheus scrapes")
@@ -54,7 +54,7 @@ def _other_than(role: str) -> str:
 
 
 _NO_SERVER = _without(_seen("nomad_cluster_state"), _other_than("client"))
-_NO_CLIENT = _without(_seen("nomad_cluster_clients"), _other_than("server"), _BLIND)
+_NO_CLIENT = _without(_seen('nomad_cluster_clients{state="ready"}'), _other_than("server"), _BLIND)
 
 SERVER = Need("a server that responds. Set --nomad.address to a server, or add --nomad.discover", _NO_SERVER)
 CLIENT = Need("a client that responds. Set --nomad.address to a client, or add --nomad.discover", _NO_CLIENT)
@@ -68,9 +68,12 @@ def omitting_servers(by: str) -> str:
     return f"{servers} < {voters} unless on ({by}) nomad_cluster_failure_tolerance{{{JOINED}}}"
 
 
+SEEN_WHOLE = f'max_over_time(nomad_cluster_state{{state="ok", {JOINED}}}[1d]) == 1'
+"""The clusters of which an exporter has monitored all servers within a day. That exporter may have died since."""
+
 ALL_SERVERS = Need(
     "one exporter that monitors all servers, as with --nomad.discover",
-    f"{omitting_servers(CLUSTER)} or {_without(_seen('nomad_cluster_state'))}",
+    f"{omitting_servers(CLUSTER)} unless on ({CLUSTER}) {SEEN_WHOLE} or {_without(_seen('nomad_cluster_state'))}",
 )
 
 # What the leader knows
@@ -81,7 +84,7 @@ NODES = Need(
 )
 JOBS = Need(
     "--nomad.discover or --poll.jobs, a leader, and with ACLs --nomad.jobs-token-file",
-    _without(_seen("nomad_cluster_jobs"), _BLIND),
+    _without(_seen("nomad_cluster_jobs"), _BLIND, f'nomad_exporter_poll_failing{{source="jobs", {JOINED}}}'),
 )
 PROBLEMS_OF_JOBS = replace(JOBS, text=f"{EXPORTER.text}. To see jobs, it needs {JOBS.text}")
 

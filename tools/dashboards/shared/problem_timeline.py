@@ -184,6 +184,8 @@ def _broken_machines() -> _Lines:
     others = all_but_highest(machines(), ranking, MACHINE_LINES)
     return {
         _MACHINE: highest(f"{_DOWN} * {machines(JOINED)}", unrefuted, count=MACHINE_LINES),
+        # The ranking lacks the first step. The space only makes the key differ.
+        f"{_MACHINE} ": f"{_DOWN} * topk({MACHINE_LINES}, {machines()} unless {ranking})",
         "More machines": f"{_PROBLEM} * group({others})",
     }
 
@@ -221,7 +223,7 @@ def _timeline(description: str, lines: _Lines, height: int) -> Builder[Panel]:
         f"{description} If many were broken, those with the longest problems have a line each, and the others share "
         'a line "More". To see other names and more exact times, drag across a shorter time. The lines "All" show the '
         "state of servers, lost clients and broken jobs, even muted ones, and are grey while a region was not "
-        "measured.",
+        "measured. The line of the clients is never green unless clients are monitored.",
         lines,
         STATES,
         is_coarse=True,

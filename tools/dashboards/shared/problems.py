@@ -115,8 +115,8 @@ _EXPORTER_DOWN = "exporter_down"
 
 def _dead_exporters() -> str:
     """Return a row for each exporter that Prometheus cannot scrape, but has scraped within a day."""
-    last_seen = f"max_over_time((time() + 0 * {clusters.EACH_VIEW})[1d:1m])"
-    rows = with_copy(f"{last_seen} and on (job, instance) up == 0", "subject", "instance")
+    dead = f"{clusters.EACH_VIEW} and on (job, instance) up @ end() == 0"
+    rows = with_copy(f"max_over_time((time() + 0 * ({dead}))[1d:1m])", "subject", "instance")
     labels = {
         "kind": _EXPORTER_DOWN,
         "severity": Severity.WARNING,
@@ -248,7 +248,7 @@ _NONE_FOUND = "No problem was found"
 
 _IN_PART = (
     'None found, but jobs are not monitored. To see your agents, click on "Servers ready" or "Clients ready" above. '
-    "To monitor the whole cluster, add --nomad.discover."
+    "The panel's description has the flags."
 )
 
 
