@@ -59,7 +59,7 @@ STATES: States = {
 READY = by_server("nomad_agent_ready")
 
 MEMBERS = by_server("nomad_agent_serf_members")
-ALIVE = by_server("nomad_agent_serf_members - nomad_agent_serf_failed - nomad_agent_serf_left")
+GONE = by_server("nomad_agent_serf_failed + nomad_agent_serf_left")
 
 FINDINGS = (
     ("leader", "a ready server leads", f"({by_server('nomad_agent_leader * nomad_agent_ready')}) == 1"),
@@ -98,14 +98,15 @@ TILES = [
     highest_tile("Raft peers", "The other voters, whether or not they are alive.", "nomad_agent_raft_num_peers"),
     text_tile(
         "Serf members alive",
-        "Servers of all regions, by the selected server that sees the fewest alive. The others have failed or left. "
+        "Servers of all regions. The others have failed or left. Of several selected servers, the highest number of "
+        "members and the highest number of missing members count. "
         "The tile is orange if a region has fewer voters than its bootstrap_expect.",
         {
-            "the living members": number_word("alive", f"min({ALIVE})"),
+            "the living members": number_word("alive", f"max({MEMBERS}) - max({GONE})"),
             "all members": number_word("all", f"max({MEMBERS})", "of $1"),
         },
         {
-            Color.NONE: {"a server responds": ALIVE},
+            Color.NONE: {"a server responds": MEMBERS},
             Color.WARNING: {cause: f"{each} and on () ({MEMBERS})" for cause, each in clusters.MISSING_VOTERS.items()},
         },
         needs=needs.SERVER,

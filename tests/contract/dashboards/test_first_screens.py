@@ -123,6 +123,12 @@ def test_server_that_died_with_its_own_exporter_is_missed(expect):
     expect(server("s1") | server("s2", "b") | cluster("unknown", 1, unknown=2), results)
 
 
+def test_clusters_of_different_sizes_lack_no_member(expect):
+    series = server("s1") | server("other", serf_members=5)
+
+    expect(series, {"Server / Serf members alive": tile_text("5 of 5", Color.NONE)})
+
+
 def test_one_client_has_its_own_values_and_no_claim_about_servers(expect):
     gauges = {"last_heartbeat_seconds": 0.75, "known_servers": 3, "num_allocations": 9}
     series = {f'nomad_agent_client_{name}{{nomad_cluster="prod", agent="c1"}}': value for name, value in gauges.items()}

@@ -90,6 +90,12 @@ def test_empty_table_reassures_if_all_is_measured(expect, query):
     expect(query, HEALTHY | NEW_EXPORTER, [{"summary": "No problem was found"}])
 
 
+def test_cluster_of_one_server_lacks_no_data(expect):
+    as_planned = {selector("nomad_cluster_state", **EAST, state="no_tolerance"): 1}
+
+    expect(FLEET, HEALTHY | NEW_EXPORTER | as_planned, [{"summary": "No problem was found"}])
+
+
 def test_causes_come_before_their_effects(tmp_path):
     in_order = [
         problem("quorum_lost", "servers"),

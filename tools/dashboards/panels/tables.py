@@ -87,7 +87,10 @@ class Sentences:
 
 @dataclass(frozen=True, slots=True)
 class Hidden:
-    """A label that is not shown, but that links can read by its ``title``. They get ``texts`` instead of its keys."""
+    """A label that is not shown, but that links can read by its ``title``.
+
+    ``texts`` maps a value of the label to the text that a link gets instead.
+    """
 
     title: str
     name: str

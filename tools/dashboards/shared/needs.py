@@ -25,7 +25,7 @@ class Need:
         return replace(self, text=f"{self.text}. It also needs {text}")
 
     def described_only(self) -> Need:
-        """Return the need of a panel whose own queries say what is not monitored."""
+        """Return the need without its query, for a panel that has its own answer to missing data."""
         return replace(self, switched_off="")
 
 

@@ -240,7 +240,9 @@ UNREPORTED_WORK = jobs.unreported({"a job, node or driver is broken": f"({_BROKE
 _NOT_RETIRED = f'unless on ({AGENT}) nomad_node_condition{{condition=~"drained|replaced", {JOINED}}}'
 
 _BROKEN_AGENTS = f"nomad_agent_ready == 0 {OF_REGION} {_NOT_RETIRED}"
-_BROKEN_CLUSTERS = 'nomad_cluster_state{state!="ok"} == 1'
+
+# A cluster of one server never has tolerance, and that is no problem.
+_BROKEN_CLUSTERS = 'nomad_cluster_state{state!~"ok|no_tolerance"} == 1'
 
 _GAPS: Parts = {"an exporter is older than 0.4": _OLD_EXPORTERS, **jobs.NOT_ALL_READ, **jobs.UNREPORTED_CHECKS}
 
@@ -248,7 +250,7 @@ _NONE_FOUND = "No problem was found"
 
 _IN_PART = (
     'None found, but jobs are not monitored. To see your agents, click on "Servers ready" or "Clients ready" above. '
-    "The panel's description has the flags."
+    "This panel's description says what jobs need."
 )
 
 
