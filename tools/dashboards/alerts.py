@@ -79,14 +79,14 @@ def count_alerts(severity: str) -> str:
     return f"count({by_subject(firing(severity), 'group')})"
 
 
-_NOTIFYING = 'severity!="info"'
+NOTIFYING = 'severity!="info"'
 
 ALERTS_TILE = text_tile(
     "Alerts",
     "Alerts that fire in Prometheus, even if Alertmanager silences or inhibits them, except for the severity info. "
     "The table Firing alerts has their names.",
     {
-        "all alerts": number_word("all", f"{count_alerts(_NOTIFYING)} or 0 * group({EVIDENCE})"),
+        "all alerts": number_word("all", f"{count_alerts(NOTIFYING)} or 0 * group({EVIDENCE})"),
         "the critical alerts": number_word("critical", count_alerts(CRITICAL), "($1 critical)"),
     },
     {

@@ -41,7 +41,7 @@ READY = each_client("nomad_agent_ready")
 
 
 def share_not_ready(time: str) -> str:
-    """Return the share of ``time`` in which each agent was not ready, unless it always was."""
+    """Return the share of ``time`` in which each agent was not ready. Leave out the agents that were always ready."""
     return f"1 - max by ({AGENT}) (avg_over_time(nomad_agent_ready{{{JOINED}}}{time})) > 0"
 
 

@@ -9,7 +9,7 @@ from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
 from tools.dashboards.panels.graphs import graph, timeline
 from tools.dashboards.panels.tables import AllClear, Label, Value, matrix, since, table
 from tools.dashboards.panels.tiles import problem_tile, tile
-from tools.dashboards.queries import AGENT, CLUSTER, OF_REGION, single
+from tools.dashboards.queries import AGENT, CLUSTER, EXPORTER, OF_REGION, single
 from tools.dashboards.shared import agents, clusters, jobs, needs
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN, CLUSTER_LEGEND
 from tools.dashboards.states import (
@@ -33,7 +33,6 @@ UNLESS_IN_ORDER = f'unless on ({AGENT}) nomad_node_condition{{condition=~"{"|".j
 
 NODE_CONDITION = current_state("nomad_node_condition", NODE_CONDITIONS, AGENT, "condition", only=NOT_IN_ORDER)
 
-EXPORTER = f"job, instance, {CLUSTER}"
 
 HEALTHY_VOTERS = f'nomad_cluster_voters{{health="healthy"}} unless on ({EXPORTER}) ({needs.omitting_servers(EXPORTER)})'
 

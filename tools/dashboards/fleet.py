@@ -23,7 +23,7 @@ CLIENTS_LOST = f"""min by ({CLUSTER}) (
 )"""
 """The number of lost and disconnected nodes by the best evidence. It is 0 only if the nodes are known."""
 
-EACH_ALERT = f"""group by (alertname, {JOB}, agent, member) ({alerts.firing('severity!="info"')})"""
+EACH_ALERT = f"group by (alertname, {JOB}, agent, member) ({alerts.firing(alerts.NOTIFYING)})"
 
 ALERTS: Parts = {
     "The alerts of each region. An alert that names no region adds no row.": limited(

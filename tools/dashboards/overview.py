@@ -42,15 +42,13 @@ _SERVERS_TILE = text_tile(
 # Clients
 
 
-_RETIRED = f'nomad_node_condition{{condition=~"drained|replaced", {JOINED}}}'
-
 _VIEWS = (
     '0 * nomad_node_condition{condition=~"lost|disconnected|initializing|unknown"} or nomad_node_condition '
     f"or max by ({AGENT}) (nomad_agent_ready{{{JOINED}}}) and on ({AGENT}) {having_role('client')}"
 )
 """Whether each client works, in the view of the servers and in that of the exporters."""
 
-_CLIENTS = f"min by ({AGENT}) ({_VIEWS}) unless on ({AGENT}) {_RETIRED}"
+_CLIENTS = f"min by ({AGENT}) ({_VIEWS}) {clusters.UNLESS_RETIRED}"
 
 _ONLY_LISTED = f"nomad_node_condition unless on ({CLUSTER}) {having_role('client')}"
 

@@ -17,6 +17,7 @@ from tools.dashboards.layout import has_operator, lay_out
 
 CLUSTER = "nomad_cluster, nomad_region"
 AGENT = "nomad_cluster, agent"
+EXPORTER = f"job, instance, {CLUSTER}"
 JOB = f"{CLUSTER}, nomad_namespace, nomad_job"
 
 ALIASES = "nomad:job_alias:info"

@@ -46,7 +46,7 @@ NOT_MONITORED = State("Not monitored", Color.NONE)
 """What a panel shows if the user has not set up its data. That is neither good news nor a fault."""
 
 NOT_MEASURED = State(f"{NOT_MONITORED.text}, or unknown", Color.UNKNOWN)
-"""What a timeline shows for both causes."""
+"""What a timeline shows without data. It cannot tell a fault from data that is switched off."""
 
 CLUSTER_STATES: States = {
     ClusterStatus.OK: State("OK", Color.GOOD),

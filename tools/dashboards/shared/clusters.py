@@ -14,7 +14,7 @@ from tools.dashboards.links import Link
 from tools.dashboards.panels.frame import BELOW
 from tools.dashboards.panels.tables import Label
 from tools.dashboards.panels.tiles import SMALL_TEXT, text_tile, word, worst_tile
-from tools.dashboards.queries import AGENT, CLUSTER, CLUSTER_AND_REGION, JOINED, Parts, missing, single
+from tools.dashboards.queries import AGENT, CLUSTER, CLUSTER_AND_REGION, EXPORTER, JOINED, Parts, missing, single
 from tools.dashboards.shared import needs
 from tools.dashboards.states import CLUSTER_STATES, NOT_MONITORED, Color, States, current_state
 
@@ -65,6 +65,8 @@ WITHOUT_NODES = lacking("nomad_cluster_nodes", "no exporter has a region's list 
 WITHOUT_CONDITIONS = missing(
     "the conditions of nodes", "nomad_node_condition", {"a region has nodes": "nomad_cluster_nodes > 0"}, by=CLUSTER
 )
+
+UNLESS_RETIRED = f'unless on ({AGENT}) nomad_node_condition{{condition=~"drained|replaced", {JOINED}}}'
 
 LOST_NODES = 'nomad_node_condition{condition=~"lost|disconnected"}'
 
@@ -150,10 +152,9 @@ def leader_tile() -> Builder[Panel]:
 
 
 def _clients_not_ready() -> str:
-    exporter = f"job, instance, {CLUSTER}"
     # An exporter that monitors no client counts 0, which says nothing about the clients.
     seen = 'nomad_cluster_clients{state!="ready"} and ignoring (state) nomad_cluster_clients > 0'
-    best_count = f"bottomk by ({CLUSTER}) (1, sum by ({exporter}) ({seen}))"
+    best_count = f"bottomk by ({CLUSTER}) (1, sum by ({EXPORTER}) ({seen}))"
     # If exporters monitor different agents, as with an exporter on each node, the best count is too low.
     infos = f'nomad_agent_info{{role=~".*client.*"}} unless on ({AGENT}) nomad_agent_ready == 1'
     named_count = f"count by ({CLUSTER}) (group by ({CLUSTER}, agent) ({infos}))"

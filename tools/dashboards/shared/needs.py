@@ -35,7 +35,7 @@ def _without(*signs: str) -> str:
 
 
 def _seen(metric: str) -> str:
-    """Return the series of the last day, for which a dead exporter is remembered."""
+    """Return the series of the last day, so that the data of a dead exporter does not count as switched off."""
     return f"last_over_time({metric}[1d])"
 
 

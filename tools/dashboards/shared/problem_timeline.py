@@ -184,7 +184,8 @@ def _broken_machines() -> _Lines:
     others = all_but_highest(machines(), ranking, MACHINE_LINES)
     return {
         _MACHINE: highest(f"{_DOWN} * {machines(JOINED)}", unrefuted, count=MACHINE_LINES),
-        # The ranking lacks the first step. The space only makes the key differ.
+        # A machine that was broken only in the first step is not in the ranking, and needs a second query.
+        # The name ends with a space, because the keys of the two queries must differ.
         f"{_MACHINE} ": f"{_DOWN} * topk({MACHINE_LINES}, {machines()} unless {ranking})",
         "More machines": f"{_PROBLEM} * group({others})",
     }

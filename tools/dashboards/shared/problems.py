@@ -237,9 +237,7 @@ _BROKEN_NODES = f"{clusters.LOST_NODES} or nomad_node_driver_failing"
 
 UNREPORTED_WORK = jobs.unreported({"a job, node or driver is broken": f"({_BROKEN_JOBS} or {_BROKEN_NODES})"})
 
-_NOT_RETIRED = f'unless on ({AGENT}) nomad_node_condition{{condition=~"drained|replaced", {JOINED}}}'
-
-_BROKEN_AGENTS = f"nomad_agent_ready == 0 {OF_REGION} {_NOT_RETIRED}"
+_BROKEN_AGENTS = f"nomad_agent_ready == 0 {OF_REGION} {clusters.UNLESS_RETIRED}"
 
 # A cluster of one server never has tolerance, and that is no problem.
 _BROKEN_CLUSTERS = 'nomad_cluster_state{state!~"ok|no_tolerance"} == 1'
