@@ -87,6 +87,13 @@ def assert_monitors(*program: str | Path, **variables: str) -> None:
             assert [path for path in ("/", "/health/live", "/runbooks") if not exporter.get(path).ok] == []
 
 
+def expected_from_init(original: Path) -> bytes:
+    """Return what ``init`` makes of a setup file. A dashboard opens on the data source that ``init`` provisions."""
+    if original.parent.name == "dashboards":
+        return original.read_bytes().replace(b'"default"', b'"Prometheus (Nomad)"')
+    return original.read_bytes()
+
+
 def assert_writes_setup_files(directory: Path, program: Path) -> None:
     """Assert that ``init`` of an installed exporter writes each of the package's setup files."""
     with refusing() as address:
@@ -94,7 +101,7 @@ def assert_writes_setup_files(directory: Path, program: Path) -> None:
     originals = ROOT / "nomad_exporter/setup_files"
     names = [path.relative_to(originals) for path in originals.rglob("*.*")]
     assert names
-    assert [name for name in names if (directory / name).read_bytes() != (originals / name).read_bytes()] == []
+    assert [name for name in names if (directory / name).read_bytes() != expected_from_init(originals / name)] == []
 
 
 @pytest.mark.full
