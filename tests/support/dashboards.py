@@ -7,6 +7,7 @@ import re
 import subprocess
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -143,6 +144,12 @@ def _green_series(reading: Query, options: Json) -> list[str]:
             if limit["color"] in (Color.GOOD, Color.NONE):
                 found.append(f"{expr} >= {start} < {end}{unmapped}")
     return found
+
+
+@cache
+def readings_by_title() -> Mapping[str, Query]:
+    """Return the ``readings`` by titles such as "Fleet / Alerts"."""
+    return {query.title.removeprefix("Nomad / "): query for query in readings()}
 
 
 def tile_text(shown: str, color: Color) -> dict[str, float]:

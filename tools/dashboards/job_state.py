@@ -62,7 +62,10 @@ COVERAGE = {
     State("No: a region has no leader", Color.BAD): WITHOUT_LEADER,
     NOT_MONITORED: needs.JOBS.switched_off,
 }
-"""Whether the jobs are read, with the query that finds the regions of each answer. The last such answer counts."""
+"""The answers to whether the jobs are read, each with a query for the regions to which it applies.
+
+If several answers apply, the tile shows the last one.
+"""
 
 COVERAGE_STATES: States = {state.text: state for state in COVERAGE}
 

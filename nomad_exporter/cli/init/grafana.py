@@ -28,7 +28,7 @@ def link_dashboard(text: str, endpoint: Endpoint, runbooks: str) -> str:
     variables = dashboard["templating"]["list"]
     for index, variable in enumerate(variables):
         if variable["type"] == "datasource":
-            # Grafana has chosen the uid of an existing data source, and its provisioning fails if a file sets another.
+            # Select it by name, because Grafana's provisioning fails if we give an existing data source a new uid.
             variable["current"] = {"text": _DATA_SOURCE, "value": _DATA_SOURCE}
         if variable["name"] == _RUNBOOKS_VARIABLE:
             variables[index] = _link_variable(variable, endpoint, runbooks)
@@ -61,7 +61,7 @@ def format_dashboard_provider(dashboards: Path) -> str:
 
 def format_data_source() -> str:
     """Return the file that adds the local Prometheus as a data source."""
-    # It is not the default, because Grafana does not start if two provisioned data sources are.
+    # This data source is not the default, because Grafana does not start with two provisioned defaults.
     source = {
         "name": _DATA_SOURCE,
         "type": "prometheus",

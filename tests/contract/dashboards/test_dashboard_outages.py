@@ -3,13 +3,13 @@
 import pytest
 
 from tests.support import telemetry
-from tests.support.dashboards import GAP, assert_results, readings, tile_text
+from tests.support.dashboards import GAP, assert_results, readings_by_title, tile_text
 from tools.dashboards.minimal import NOTE
 from tools.dashboards.node import MACHINE_STATES
 from tools.dashboards.shared.clusters import BY_URGENCY
 from tools.dashboards.states import CLUSTER_STATES, SERVER_STATES, Color
 
-QUERIES = {query.title.removeprefix("Nomad / "): query for query in readings()}
+QUERIES = readings_by_title()
 
 EAST = 'nomad_cluster="prod", nomad_region="east"'
 WEST = 'nomad_cluster="prod", nomad_region="west"'
@@ -25,14 +25,6 @@ HEALTHY = {
 
 CLUSTERS = "Fleet / Clusters, the worst first"
 UNKNOWN = tile_text("Unknown", Color.UNKNOWN)
-
-
-@pytest.fixture
-def expect(tmp_path):
-    def check(series, results, minute=0):
-        assert_results(series, {QUERIES[title].expr: samples for title, samples in results.items()}, tmp_path, minute)
-
-    return check
 
 
 def summary(text):

@@ -4,24 +4,15 @@ import pytest
 
 from nomad_exporter.problems.kinds import BLIND
 from tests.contract.dashboards.test_capacity_panels import TWO_CLIENTS, node, room
-from tests.contract.dashboards.test_dashboard_outages import EAST, HEALTHY, QUERIES, UNKNOWN, agent, summary
+from tests.contract.dashboards.test_dashboard_outages import EAST, HEALTHY, UNKNOWN, agent, summary
 from tests.contract.dashboards.test_problems_dashboard import problem
-from tests.support.dashboards import GAP, SWITCHED_OFF, assert_results, tile_text
+from tests.support.dashboards import GAP, SWITCHED_OFF, tile_text
 from tools.dashboards.server import STATES
 from tools.dashboards.shared.clusters import BY_URGENCY
 from tools.dashboards.states import Color
 
 NOT_MONITORED = tile_text("Not monitored", Color.NONE)
 NO_DATA = tile_text("No data", Color.UNKNOWN)
-
-
-@pytest.fixture
-def expect(tmp_path):
-    def check(series, results, minute=0):
-        samples = {title: each if isinstance(each, dict) else {"{}": each} for title, each in results.items()}
-        assert_results(series, {QUERIES[title].expr: each for title, each in samples.items()}, tmp_path, minute)
-
-    return check
 
 
 def server(name, instance="a", ready=1, **changes):

@@ -84,6 +84,9 @@ DASHBOARD_COLUMN = Label("Dashboard", "dashboard", width=120, link=_AGENT_LINK)
 
 # Verdicts
 
+OF_AGENTS = "(agent|client)_.+"
+"""The pattern of the kinds of problems that are refuted if another exporter sees the agent ready."""
+
 DEFAULTS = Thresholds()
 """The limits of a ready agent, unless the exporter is configured otherwise."""
 
@@ -131,7 +134,7 @@ RESTART_LIMIT = "Nomad reports no start time, so the exporter can miss a restart
 
 def not_ready_since(agents: str) -> Value:
     """Return a column with the time at which each of the ``agents`` was last seen ready."""
-    return since(f"nomad_agent_ready{{{JOINED}}}", AGENT, agents, "(agent|client)_.+")
+    return since(f"nomad_agent_ready{{{JOINED}}}", AGENT, agents, OF_AGENTS)
 
 
 def not_ready_table() -> Builder[Panel]:

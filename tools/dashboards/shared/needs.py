@@ -62,7 +62,10 @@ CLIENT_DETAILS = CLIENT.also(f"an exporter without {FLAG}")
 
 
 def omitting_servers(by: str) -> str:
-    """Return the labels ``by`` under which too few servers are monitored to count the healthy voters."""
+    """Return a series wherever too few servers are monitored to count the healthy voters.
+
+    ``by`` are the labels of a cluster, or those of one exporter's view of a cluster.
+    """
     servers = f"max by ({by}) (sum without (state) (nomad_cluster_servers))"
     voters = f"max by ({by}) (sum without (health) (nomad_cluster_voters{{{JOINED}}}))"
     return f"{servers} < {voters} unless on ({by}) nomad_cluster_failure_tolerance{{{JOINED}}}"

@@ -28,7 +28,8 @@ from tools.dashboards.queries import (
     with_label,
 )
 from tools.dashboards.shared import clusters, jobs, needs
-from tools.dashboards.shared.problems import OF_AGENTS, WEAK, of_kinds, pattern, present
+from tools.dashboards.shared.agents import OF_AGENTS
+from tools.dashboards.shared.problems import WEAK, of_kinds, pattern, present
 from tools.dashboards.states import ALL_BARS, BAR, NOT_MEASURED, STEP, Color, State, States
 
 STATES: States = {

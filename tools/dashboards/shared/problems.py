@@ -32,6 +32,7 @@ from tools.dashboards.queries import (
     with_label,
 )
 from tools.dashboards.shared import clusters, jobs, needs
+from tools.dashboards.shared.agents import OF_AGENTS
 from tools.dashboards.states import Color
 
 
@@ -80,9 +81,6 @@ def _job_rows(problems: str) -> str:
 WEAK = (Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED)
 _REFUTABLE = (*OUTAGES, *WEAK, Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD, Kind.JOBS_UNREAD)
 """The kinds about regions that the view of another exporter can refute."""
-
-OF_AGENTS = "(agent|client)_.+"
-"""The pattern of the kinds that are refuted if another exporter sees the agent ready."""
 
 _OF_ANY_AGENT = present(f'kind=~"{OF_AGENTS}"', JOINED)
 
