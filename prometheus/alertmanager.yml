@@ -3,11 +3,12 @@
 #
 # If you already run Alertmanager, merge this file into your own:
 #
-# 1. Copy nomad-exporter.tmpl beside your file, and add it to `templates`.
+# 1. Add the whole path of nomad-exporter.tmpl to `templates`.
 # 2. Copy the route for alert_source="nomad-exporter", with all routes below it, to the top of your `route.routes`.
 # 3. Add alert_source!="nomad-exporter" to `source_matchers` and `target_matchers` of each of your own inhibit rules.
 #    Otherwise Alertmanager's stock rule lets a critical alert about one Nomad job hide the warnings about other jobs.
 # 4. Copy the inhibit rules and the receivers.
+# 5. Fill in the receivers, reload Alertmanager, and send a test alert.
 templates:
   - nomad-exporter.tmpl
 

@@ -19,7 +19,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base import logs
 from nomad_exporter.cli import entry
 from nomad_exporter.cli.check.jobs.drain import ClientReason
-from nomad_exporter.cli.init import alerts_file
+from nomad_exporter.cli.init import alerts_file, saved_file
 from nomad_exporter.cli.options import EnvOnlyOption
 from nomad_exporter.cluster.discovery.metrics import DISCOVERED_STATES
 from nomad_exporter.cluster.discovery.targets import target_group
@@ -99,6 +99,10 @@ def alerts_file_keys() -> Iterator[str]:
     yield from (f"ephemeralNodes.{key}" for key in alerts_file.EPHEMERAL_KEYS)
     yield from (f"alerts.ALERT.{key}" for key in alerts_file.ALERT_KEYS)
     yield from (f"alerts.ALERT.SEVERITY.{key}" for key in alerts_file.ALERT_KEYS)
+
+
+def saved_file_keys() -> Iterator[str]:
+    yield from saved_file.ALL_KEYS
 
 
 FORMER_CHART_VALUES = {

@@ -19,6 +19,7 @@ KINDS: Mapping[str, Callable[[], Iterable[str]]] = {
     "Keys of the configuration file": declared.file_keys,
     "Keys of the web configuration file": declared.web_file_keys,
     "Keys of the alerts file of init": declared.alerts_file_keys,
+    "Keys of init.yml": declared.saved_file_keys,
     "Paths": declared.paths,
     "Query parameters": observed.parameters,
     "Status codes and headers of probes": observed.responses,

@@ -1,8 +1,9 @@
 """The command ``nomad-exporter init``, which writes the files that users need around the exporter.
 
-``command.py`` takes these steps:
+``command.py`` declares the options, and ``run.py`` takes these steps:
 
-1. ``settings.py`` loads and checks the settings. ``endpoint.py`` works out how others reach the exporter.
+1. ``saved.py`` adds the settings of earlier runs, from ``saved_file.py``, or from the old rules with ``recovery.py``.
+   ``settings.py`` loads and checks the settings. ``endpoint.py`` works out how others reach the exporter.
    ``alerts_file.py`` reads the user's changes to the alerts.
 2. ``survey.py`` asks each cluster for its regions, and whether it has ACLs. No other module uses the network.
 3. ``files.py`` builds the text of every file. ``scrape_jobs.py`` decides how the agents are scraped, and
@@ -12,4 +13,5 @@
 4. ``writing.py`` writes the files.
 5. ``warnings.py`` says what was assumed or left to the user, and ``next_steps.py`` gives the next commands.
    ``side_effects.py`` warns of changes that can lose an alert, and ``outdated.py`` of files from an earlier release.
+   ``routes.py`` finds the lines that a user must merge into Alertmanager's configuration.
 """

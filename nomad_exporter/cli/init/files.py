@@ -8,16 +8,13 @@ from importlib import resources
 from importlib.resources.abc import Traversable
 from pathlib import Path
 
-import click
-
-from nomad_exporter.base.paths import is_file
 from nomad_exporter.cli.init.alerts_file import read_changes
 from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.grafana import format_dashboard_provider, format_data_source, link_dashboard
 from nomad_exporter.cli.init.job import Job, NoJob
 from nomad_exporter.cli.init.job_text import format_job
 from nomad_exporter.cli.init.prometheus import format_prometheus_config
-from nomad_exporter.cli.init.rules import CHANGED_MARK, RuleChanges, change_rules, list_alerts, list_severities
+from nomad_exporter.cli.init.rules import RuleChanges, change_rules, list_alerts, list_severities
 from nomad_exporter.cli.init.scrape_jobs import plan_scrape_jobs
 from nomad_exporter.cli.init.side_effects import list_side_effects
 from nomad_exporter.cli.init.survey import Cluster
@@ -29,16 +26,17 @@ JOB = Path("nomad/exporter.nomad.hcl")
 TELEMETRY = Path("nomad/telemetry.hcl")
 PROMETHEUS_CONFIG = Path("prometheus/prometheus.yml")
 ALERTMANAGER_CONFIG = Path("alertmanager/alertmanager.yml")
+TEMPLATE = Path("alertmanager/nomad-exporter.tmpl")
 DASHBOARDS = Path("grafana/dashboards")
 PROVISIONING = Path("grafana/provisioning")
 
-_RULE_FILES = "prometheus/*.rules.yml"
+RULE_FILES = "prometheus/*.rules.yml"
 _DASHBOARD_FILES = f"{DASHBOARDS}/*.json"
 
-_UPDATED_FILES = (_RULE_FILES, _DASHBOARD_FILES, "alertmanager/*.tmpl")
+_UPDATED_FILES = (RULE_FILES, _DASHBOARD_FILES, str(TEMPLATE))
 """The patterns of the files that users need not edit, and that ``--update`` therefore replaces."""
 
-_EXPORTER_IN_LINKS = '{{ . | first | label "instance" }}'
+EXPORTER_IN_LINKS = '{{ . | first | label "instance" }}'
 """The template with which the rules put the exporter's address into the link to a runbook."""
 
 _LOOKUP_IN_LINKS = re.compile(r"\{\{ with .*\{\{ end \}\}(?=/runbooks#)")
@@ -49,7 +47,7 @@ def read_rule_changes(alerts_file: Path | None) -> RuleChanges:
     """Return the changes that the user's file makes to the rules of this release. Raises DocumentError."""
     if alerts_file is None:
         return RuleChanges()
-    rule_files = [text for path, text in _read_setup_files().items() if path.match(_RULE_FILES)]
+    rule_files = [text for path, text in _read_setup_files().items() if path.match(RULE_FILES)]
     return read_changes(alerts_file, list_severities(rule_files))
 
 
@@ -58,45 +56,34 @@ def check_rule_changes(changes: RuleChanges) -> list[str]:
     if not changes.alerts and not changes.alert_labels:
         return []
     files = _read_setup_files()
-    alerts = list_alerts(files[path] for path in _select(files, _RULE_FILES))
+    alerts = list_alerts(files[path] for path in _select(files, RULE_FILES))
     return list_side_effects(alerts, parse_yaml(files[ALERTMANAGER_CONFIG])["inhibit_rules"], changes)
 
 
-def require_unchanged_rules(directory: Path) -> None:
-    """Raise ClickException if a rule file below ``directory`` has the changes of an alerts file, or is unreadable."""
-    for name in _select(_read_setup_files(), _RULE_FILES):
-        if _has_changes(directory / name):
-            raise click.ClickException(
-                f"--update requires --alerts-file, because the rules in {directory} have changes from such a file. "
-                "To keep your changes, add --alerts-file with your file, as in --alerts-file alerts.yml. "
-                "To discard them, add --alerts-file /dev/null."
-            )
+def list_rule_files() -> list[Path]:
+    """Return the paths of the rule files."""
+    return _select(_read_setup_files(), RULE_FILES)
 
 
-def _has_changes(rule_file: Path) -> bool:
-    try:
-        return is_file(rule_file) and CHANGED_MARK.encode() in rule_file.read_bytes()
-    except OSError as error:
-        raise click.ClickException(f"cannot read {rule_file}: {error.strerror}") from None
-
-
-def build_files(
-    directory: Path, endpoint: Endpoint, clusters: Sequence[Cluster], job: Job | NoJob, changes: RuleChanges
-) -> dict[Path, str]:
-    """Return the text of each file, sorted by its path relative to ``directory``."""
+def build_release_files(directory: Path, endpoint: Endpoint, changes: RuleChanges) -> dict[Path, str]:
+    """Return the text of each file that is the same for all clusters, by its path relative to ``directory``."""
     files = _read_setup_files()
-    rule_files = _select(files, _RULE_FILES)
-    for path in rule_files:
+    for path in _select(files, RULE_FILES):
         files[path] = change_rules(_link_runbooks(files[path], endpoint), changes)
     for path in _select(files, _DASHBOARD_FILES):
         files[path] = link_dashboard(files[path], endpoint, changes.runbooks)
-    rule_names = [path.name for path in rule_files]
-    files[PROMETHEUS_CONFIG] = format_prometheus_config(endpoint, plan_scrape_jobs(clusters), rule_names)
     files[PROVISIONING / "dashboards/nomad-exporter.yml"] = format_dashboard_provider(directory / DASHBOARDS)
     files[PROVISIONING / "datasources/nomad-exporter.yml"] = format_data_source()
+    return files
+
+
+def build_cluster_files(endpoint: Endpoint, clusters: Sequence[Cluster], job: Job | NoJob) -> dict[Path, str]:
+    """Return the text of each file that depends on the clusters, by its relative path."""
+    rule_names = [path.name for path in list_rule_files()]
+    files = {PROMETHEUS_CONFIG: format_prometheus_config(endpoint, plan_scrape_jobs(clusters), rule_names)}
     if isinstance(job, Job):
         files[JOB] = format_job(job)
-    return dict(sorted(files.items()))
+    return files
 
 
 def select_updated(paths: Iterable[Path]) -> list[Path]:
@@ -122,9 +109,9 @@ def _read_tree(tree: Traversable, prefix: Path) -> Iterator[tuple[Path, str]]:
 
 def _link_runbooks(rules: str, endpoint: Endpoint) -> str:
     """Return the rules with links to the external URL, or else with the exporter's scheme and route prefix."""
-    link = f"{endpoint.scheme}://{_EXPORTER_IN_LINKS}{endpoint.route_prefix}"
+    link = f"{endpoint.scheme}://{EXPORTER_IN_LINKS}{endpoint.route_prefix}"
     if endpoint.external_url:
         link = endpoint.external_url
         # The alert about a missing exporter keeps its lookup, because it links to Prometheus if no exporter is left.
         rules = _LOOKUP_IN_LINKS.sub(link, rules)
-    return rules.replace(f"http://{_EXPORTER_IN_LINKS}", link)
+    return rules.replace(f"http://{EXPORTER_IN_LINKS}", link)

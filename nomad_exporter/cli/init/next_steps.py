@@ -15,13 +15,15 @@ from nomad_exporter.cli.init.endpoint import ADDRESS_FLAG, Endpoint
 from nomad_exporter.cli.init.job import VARIABLE, Job, NoJob
 from nomad_exporter.cli.init.survey import Cluster
 from nomad_exporter.cli.init.tokens import suggest_token_files, would_need_allow
+from nomad_exporter.cli.init.writing import Outcome
 from nomad_exporter.config.settings import SETTINGS
 
-STEPS_AFTER_UPDATE = """\
-# If Prometheus, Alertmanager or Grafana reads copies of the replaced files, copy the files again.
-# Then reload Prometheus and Alertmanager.
-"""
-"""What is left to do after ``--update``, when all programs are already set up."""
+_LIST_RULE_FILES = """curl -sS localhost:9090/api/v1/rules | grep -o '"file":"[^"]*nomad[^"]*"' | sort -u"""
+
+_SEND_TEST_ALERT = (
+    "amtool --alertmanager.url=http://localhost:9093 "
+    "alert add alertname=Test alert_source=nomad-exporter severity=critical"
+)
 
 _INTRODUCTION = """\
 # Next steps. You have installed the exporter (step 1), and written the setup files (step 2).
@@ -41,6 +43,36 @@ job "exporter-test" {
     }
   }
 }"""
+
+
+def format_steps_after_update(directory: Path, outcomes: Mapping[Path, Outcome]) -> str:
+    """Return what is left to do after ``--update``, when all programs are already set up."""
+    created = [path for path in files.list_rule_files() if outcomes[path] is Outcome.CREATED]
+    lines = [
+        *(f"# {directory / path} is new. Add it to rule_files, unless a pattern matches it." for path in created),
+        "# If Prometheus, Alertmanager or Grafana reads copies of the replaced files, copy the files again.",
+        "# Then reload Prometheus and Alertmanager.",
+    ]
+    return "\n".join(lines) + "\n"
+
+
+def format_steps_for_services(directory: Path, alertmanager_file: Path) -> str:
+    """Return the steps of docs/guide/alerts.md, for a user who already runs Prometheus and Alertmanager."""
+    directory = directory.absolute()
+    return f"""\
+# Next steps, if your Prometheus and Alertmanager do not read this directory yet.
+# In your prometheus.yml, add {directory / files.RULE_FILES} to rule_files.
+# Also add the scrape_configs of {directory / files.PROMETHEUS_CONFIG}.
+# Merge {directory / files.ALERTMANAGER_CONFIG} into {alertmanager_file} by the steps at its top.
+# Fill in the receivers, or nobody is notified. Then check the files, and reload both programs:
+sudo nomad-exporter init {_quote(directory)} --update
+sudo promtool check config /etc/prometheus/prometheus.yml
+sudo amtool check-config {_quote(alertmanager_file)}
+sudo systemctl reload prometheus prometheus-alertmanager
+# The first command must list our three rule files. The second sends a test alert to whoever is on call.
+{_LIST_RULE_FILES}
+{_SEND_TEST_ALERT}
+"""
 
 
 def format_next_steps(
@@ -172,7 +204,7 @@ def _read_status_page(endpoint: Endpoint) -> Iterator[str]:
 def _start_prometheus(directory: Path) -> Iterator[str]:
     config = directory / files.PROMETHEUS_CONFIG
     start = f"prometheus --config.file={_quote(config)} --storage.tsdb.path={_quote(config.with_name('data'))}"
-    yield f"# If you already run Prometheus, copy the rule files, and merge {_quote(config)} into your file."
+    yield f"# If you already run Prometheus, merge {_quote(config)} into your file by the steps at its top."
     yield "# Otherwise, start Prometheus:"
     yield f"promtool check config {_quote(config)}"
     yield _in_background(start, "prometheus.log")
@@ -180,13 +212,14 @@ def _start_prometheus(directory: Path) -> Iterator[str]:
     yield "promtool query instant http://localhost:9090 up"
     yield f"# The agents show 0 until you add {_quote(directory / files.TELEMETRY)} to their configuration."
     yield "# That can wait, because you must then restart the agents, one server at a time."
+    yield "# This must list our three rule files:"
+    yield _LIST_RULE_FILES
 
 
 def _start_alertmanager(directory: Path) -> Iterator[str]:
     config = directory / files.ALERTMANAGER_CONFIG
     storage = config.with_name("data")
     start = f"alertmanager --config.file={_quote(config)} --storage.path={_quote(storage)} --cluster.listen-address="
-    test_alert = "alertname=Test alert_source=nomad-exporter severity=critical"
     yield f"# Fill in the receivers in {_quote(config)}, or nobody is notified."
     yield "# If you already run Alertmanager, merge that file into yours by the steps at its top."
     yield "# Do not skip the step about your own inhibit rules, because even the stock rule hides alerts about jobs."
@@ -194,7 +227,7 @@ def _start_alertmanager(directory: Path) -> Iterator[str]:
     yield f"amtool check-config {_quote(config)}"
     yield _in_background(start, "alertmanager.log")
     yield "sleep 5"
-    yield f"amtool --alertmanager.url=http://localhost:9093 alert add {test_alert}"
+    yield _SEND_TEST_ALERT
 
 
 def _open_dashboards(directory: Path) -> Iterator[str]:

@@ -26,7 +26,8 @@ _TARGET_LABELS = {
 
 _ABOUT_FILE = """\
 Written by nomad-exporter init. Relative paths start at the directory of this file.
-If you already run Prometheus, copy rule_files and scrape_configs into your own file."""
+If you already run Prometheus, copy scrape_configs into your own file.
+Then add THIS_DIRECTORY/*.rules.yml to your rule_files."""
 
 _ABOUT_SCRAPE_JOBS = """\
 The first scrape job is the exporter. The others get Nomad's own telemetry from the agents that the exporter lists.

@@ -18,7 +18,7 @@ Group = Mapping[str, Any]
 """A group as in the file, with the keys ``name``, ``rules`` and perhaps ``interval``."""
 
 CHANGED_MARK = "# This file was written with --alerts-file. To update it, pass that option again."
-"""The first line of each rule file, if the user has any changes. Later releases must recognize this line."""
+"""The first line of each rule file, if the user has any changes. Earlier and later releases look for this line."""
 
 DEPRECATED_PREFIX = "nomad-deprecated"
 """The start of the name of each group whose records no alert and no dashboard reads."""
@@ -75,7 +75,7 @@ def change_rules(text: str, changes: RuleChanges) -> str:
         return text
     document = parse_yaml(text)
     document["groups"] = [_change_group(group, changes) for group in document["groups"]]
-    return f"{CHANGED_MARK}\n{edit_yaml(text, document)}"
+    return f"{CHANGED_MARK}\n# init does that for you if init.yml names the file.\n{edit_yaml(text, document)}"
 
 
 def _change_group(group: Group, changes: RuleChanges) -> Group | Removed:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from nomad_exporter.base.text import format_list
 from nomad_exporter.cli.init.endpoint import Endpoint
-from nomad_exporter.cli.init.files import PROMETHEUS_CONFIG, select_updated
+from nomad_exporter.cli.init.files import ALERTMANAGER_CONFIG, PROMETHEUS_CONFIG, select_updated
 from nomad_exporter.cli.init.prometheus import PASSWORD_FILE
 from nomad_exporter.cli.init.scrape_jobs import may_have_tls, seeds_by_region
 from nomad_exporter.cli.init.survey import Cluster
@@ -31,7 +31,8 @@ def list_warnings(endpoint: Endpoint, clusters: Sequence[Cluster], outcomes: Map
     if any(list_failures(clusters)):
         yield (
             "init got no answer from Nomad, so it has guessed some settings. The top of this output says why. "
-            "If you correct a setting, run init again with --force."
+            "If you correct a setting, run init again with --force and all your flags. "
+            "That deletes your changes to the files, including the receivers in alertmanager.yml."
         )
     for cluster in clusters:
         yield from _about_regions(cluster)
@@ -48,11 +49,12 @@ def _about_kept_files(outcomes: Mapping[Path, Outcome]) -> Iterator[str]:
             f"These files do not match this release and these settings, and were kept: {_format_paths(outdated)}. "
             "To replace them, add --update. If you have edited the rules, first move your changes into --alerts-file."
         )
-    others = [path for path in kept if path not in outdated]
+    # Alertmanager's file differs as soon as it has receivers, which the advice to delete it would destroy.
+    others = [path for path in kept if path not in (*outdated, ALERTMANAGER_CONFIG)]
     if others:
         yield (
             f"These files differ from what init would write, and were kept: {_format_paths(others)}. "
-            "To renew a file, delete it and run init again. To replace them all, add --force."
+            "To renew a file, delete it and run init again. That discards your changes to the file."
         )
 
 

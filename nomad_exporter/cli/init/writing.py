@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 from enum import StrEnum
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -29,7 +30,7 @@ def write_files(directory: Path, files: Mapping[Path, str], *, replaceable: Coll
     Raises ClickException for the first file that cannot be written.
     """
     outcomes = {}
-    for name, text in files.items():
+    for name, text in sorted(files.items()):
         path = directory / name
         try:
             outcomes[name] = _write(path, text.encode(), can_replace=name in replaceable)
@@ -60,12 +61,21 @@ def _has_content(path: Path, content: bytes) -> bool:
 
 
 def _write_atomically(path: Path, content: bytes) -> None:
-    """Put a whole file at ``path``. Keep the mode of a replaced file. Replace a symbolic link, and not its target."""
+    """Put a whole file at ``path``. Keep the permissions of a replaced file. Replace a link, and not its target."""
     path.parent.mkdir(parents=True, exist_ok=True)
     # Unlike a temporary file, a file in a temporary directory gets the usual mode, so that Prometheus can read it.
     with TemporaryDirectory(prefix=".", dir=path.parent) as temporary:
         draft = Path(temporary, "draft")
         draft.write_bytes(content)
         if os.path.isfile(path):
-            shutil.copymode(path, draft)
+            _copy_permissions(path, draft)
         draft.replace(path)
+
+
+def _copy_permissions(source: Path, target: Path) -> None:
+    """Copy the mode, and as far as this user may, the group and the owner, through which Prometheus may read."""
+    shutil.copymode(source, target)
+    status = source.stat()
+    with suppress(OSError):
+        os.chown(target, -1, status.st_gid)
+        os.chown(target, status.st_uid, -1)

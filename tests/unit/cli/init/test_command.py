@@ -8,7 +8,6 @@ import os
 import re
 import shlex
 import sys
-from functools import cache
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -20,73 +19,34 @@ import yaml
 from nomad_exporter.base import durations
 from nomad_exporter.cli.entry import command
 from nomad_exporter.cli.errors import ERRORS
-from nomad_exporter.cli.init.grafana import link_dashboard
 from nomad_exporter.nomad.agent import Credentials
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import Mistake
 from nomad_exporter.nomad.reply import Reply
 from tests.support.sentences import NOT_ASKED
 from tests.support.web_files import HASH, write_credentials
+from tests.unit.cli.init.conftest import (
+    ALERTMANAGER,
+    JOB,
+    PLAIN_SEED,
+    REFUSED,
+    TLS_SEED,
+    TOKEN,
+    alerts_file,
+    config_file,
+    written,
+)
 from tools.dashboards.generate import files as dashboard_files
 from tools.rules import FILES
 
-TOKEN = "5ec2e700-0000-4000-8000-000000000000"
-TLS_SEED = ("--nomad.discover", "--nomad.address=https://10.0.0.1:4646")
-PLAIN_SEED = ("--nomad.discover", "--nomad.address=http://10.0.0.1:4646")
-REFUSED = Failure(FailureReason.REFUSED, "connection refused")
 WITH_ACLS = Reply(403, b"Permission denied")
 WITHOUT_ACLS = Reply(200, b'{"config": {"ACL": {"Enabled": false}}, "stats": {"nomad": {}}}')
-ALERTMANAGER = Path("setup/alertmanager/alertmanager.yml")
-JOB = Path("setup/nomad/exporter.nomad.hcl")
-WALKTHROUGH = (Path(__file__).parents[3] / "docs/guide/getting-started.md").read_text()
+WALKTHROUGH = (Path(__file__).parents[4] / "docs/guide/getting-started.md").read_text()
 IN_BACKGROUND = [">", "exporter.log", "2>&1", "&"]
-
-
-@pytest.fixture(autouse=True)
-def nomad(monkeypatch, tmp_path):
-    """Replace the network by ``nomad.replies``, and work in an empty directory. ``nomad.asked`` lists the agents."""
-    nomad = SimpleNamespace(replies={}, asked=[])
-
-    def transport(agent, *_):
-        nomad.asked.append(agent)
-        return SimpleNamespace(get=lambda path, *_, **__: nomad.replies.get(path, REFUSED), close=lambda: None)
-
-    monkeypatch.setattr("nomad_exporter.cli.init.survey.Transport", transport)
-    monkeypatch.chdir(tmp_path)
-    for name in [name for name in os.environ if name.startswith("NOMAD_")]:
-        monkeypatch.delenv(name)
-    return nomad
-
-
-@pytest.fixture(autouse=True, scope="module")
-def link_each_dashboard_once():
-    """Reuse the results of a pure function that takes most of the time of a call of init."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("nomad_exporter.cli.init.files.link_dashboard", cache(link_dashboard))
-        yield
-
-
-@pytest.fixture
-def init(capsys):
-    def run(*arguments, directory="setup"):
-        assert command().main(["init", directory, *arguments], standalone_mode=False) == 0
-        return capsys.readouterr()
-
-    return run
 
 
 def replies(*regions, agent_self=WITH_ACLS):
     return {"/v1/regions": Reply(200, json.dumps(regions).encode()), "/v1/agent/self": agent_self}
-
-
-def config_file(**document):
-    Path("exporter.yml").write_text(json.dumps(document))
-    return "--config.file=exporter.yml"
-
-
-def alerts_file(**document):
-    Path("alerts.yml").write_text(json.dumps(document))
-    return "--alerts-file=alerts.yml"
 
 
 def scrape_jobs():
@@ -135,10 +95,6 @@ def walkthrough_steps(*notes):
         script = "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL))
         steps.append((heading, split_commands(script)))
     return steps
-
-
-def written():
-    return {path: path.read_text() for path in Path("setup").rglob("*") if path.is_file()}
 
 
 # Scrape jobs.
@@ -422,7 +378,7 @@ def test_job_requires_the_network_that_its_tokens_lack(init):
 
 
 def test_commands_for_the_job_are_those_of_the_guide(init):
-    guide = (Path(__file__).parents[3] / "docs/guide/install.md").read_text()
+    guide = (Path(__file__).parents[4] / "docs/guide/install.md").read_text()
 
     put, run = job_commands(init(*PLAIN_SEED, "--nomad.discover-allow=10.0.0.0/16"))
 
@@ -565,7 +521,18 @@ def test_second_run_keeps_changes_and_creates_what_is_missing(init):
         f"kept      {ALERTMANAGER}",
         "created   setup/nomad/policy.hcl",
     ]
-    assert "were kept: alertmanager/alertmanager.yml." in output.err
+
+
+def test_no_warning_advises_to_delete_the_receivers(init, nomad):
+    nomad.replies = replies("global")
+    init(*TLS_SEED)
+    ALERTMANAGER.write_text("mine")
+    JOB.write_text("mine")
+
+    warnings = init().err
+
+    assert "were kept: nomad/exporter.nomad.hcl. " in warnings
+    assert "--force" not in warnings
 
 
 def test_update_replaces_only_the_files_that_need_no_edits(init):
@@ -590,6 +557,7 @@ def test_update_replaces_only_the_files_that_need_no_edits(init):
 )
 def test_update_without_the_alerts_file_writes_nothing(init, changes):
     init(alerts_file(**changes))
+    Path("setup/init.yml").unlink()
     Path("setup/grafana/dashboards/nomad-fleet.json").write_text("old")
     before = written()
 
@@ -619,6 +587,17 @@ def test_force_replaces_a_file_and_keeps_its_mode(init):
     assert f"replaced  {ALERTMANAGER}" in init("--force").out
     assert written() == expected
     assert ALERTMANAGER.stat().st_mode & 0o777 == 0o600
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
+def test_update_keeps_the_owner_and_the_group_through_which_prometheus_reads(init):
+    rules = Path("setup/prometheus/nomad.rules.yml")
+    init()
+    rules.write_text("old")
+    os.chown(rules, 1, 2)
+
+    assert f"replaced  {rules}" in init("--update").out
+    assert (rules.stat().st_uid, rules.stat().st_gid) == (1, 2)
 
 
 @pytest.mark.parametrize(("flags", "is_kept"), [([], True), (["--force"], False)])
@@ -659,15 +638,23 @@ def test_printed_steps_are_those_of_the_walkthrough(init, nomad, monkeypatch, no
     nomad.replies = replies("global", agent_self=agent_self)
     monkeypatch.setenv("NOMAD_ADDR", f"{scheme}://10.0.0.1:4646")
     _, (_, commands_of_step_2), *later_steps = walkthrough_steps(*notes)
-    _, content, _, alerts_file = commands_of_step_2[-2]
-    Path(alerts_file).write_text(content)
     _, _, directory, *flags = commands_of_step_2[-1]
 
     output = init(*flags, directory=directory)
 
     assert printed_steps(output) == later_steps
     assert len(later_steps) == 7
-    assert not any("name: nomad-deprecated" in text for text in written().values())
+
+
+def test_printed_steps_for_running_services_are_those_of_the_guide(init):
+    guide = (Path(__file__).parents[4] / "docs/guide/alerts.md").read_text()
+
+    output = init("--alertmanager-file=/etc/prometheus/alertmanager.yml")
+
+    printed = [shlex.join(words).replace(str(Path.cwd()), "/etc/nomad-exporter") for words in commands(output)]
+    documented = guide.partition("## Reload and test")[2].partition("\n## ")[0]
+    script = "".join(re.findall(r"```sh\n(.*?)```", documented, re.DOTALL))
+    assert printed == [shlex.join(words) for words in split_commands(script)]
 
 
 def test_steps_name_no_page_of_the_manual_because_pip_installs_none(init):
@@ -680,11 +667,28 @@ def test_update_does_not_warn_of_the_files_that_it_leaves_alone(init):
     assert init("--update").err == ""
 
 
-def test_update_says_that_the_kept_routes_are_out_of_date(init):
-    init()
-    ALERTMANAGER.write_text(re.sub(r"group_interval: \w+", "group_interval: 20s", ALERTMANAGER.read_text()))
+def test_update_asks_for_a_merge_until_the_running_file_has_our_changed_routes(init):
+    running = Path("running.yml")
+    saved = Path("setup/init.yml")
+    init("--alertmanager-file=running.yml")
+    outdated = ALERTMANAGER.read_text().replace("group_interval: 90s", "group_interval: 20s")
+    running.write_text(outdated)
+    saved.write_text(re.sub(r"routes: \w+", "routes: older", saved.read_text()))
 
-    assert f"{ALERTMANAGER} was kept, but is out of date" in init("--update").err
+    assert "+   group_interval: 90s" in init("--update").err
+    assert "+   group_interval: 90s" in init("--update").err
+    assert running.read_text() == outdated
+    running.write_text(ALERTMANAGER.read_text())
+    assert "routes" not in init("--update").err
+    running.write_text(outdated)
+    assert "have not changed, but" in init("--update").err
+
+
+def test_update_names_a_new_rule_file(init):
+    init()
+    Path("setup/prometheus/nomad-jobs.rules.yml").unlink()
+
+    assert re.findall(r"(\S+) is new", init("--update").out) == ["setup/prometheus/nomad-jobs.rules.yml"]
 
 
 @pytest.mark.ci
@@ -813,6 +817,7 @@ def test_failure_comes_before_all_other_output(capfd, monkeypatch):
     first, *_, last = capfd.readouterr().out.splitlines()
     assert NOT_ASKED in first
     assert "run init again with --force" in last
+    assert "including the receivers" in last
 
 
 def test_switch_that_is_off_stays_off_in_the_printed_command(init):

@@ -6,10 +6,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from nomad_exporter.cli.init.outdated import check_alertmanager, check_policy
+from nomad_exporter.cli.init.outdated import check_policy, review_alertmanager
+from nomad_exporter.cli.init.routes import checksum_routes
 from tests.support.permissions import denied
 
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[4]
 SHIPPED = (ROOT / "prometheus/alertmanager.yml").read_text()
 CONFIG = yaml.safe_load(SHIPPED)
 INHIBIT_RULES = CONFIG["inhibit_rules"]
@@ -18,9 +19,11 @@ TITLE = '{{ template "nomad_exporter.title" . }}'
 
 @pytest.fixture
 def check(tmp_path):
-    def check_text(text):
+    def check_text(text, merged_routes="older", is_running=False):
         (tmp_path / "alertmanager.yml").write_text(text)
-        return check_alertmanager(tmp_path / "alertmanager.yml", SHIPPED)
+        return review_alertmanager(
+            tmp_path / "alertmanager.yml", SHIPPED, merged_routes, is_running=is_running
+        ).warnings
 
     return check_text
 
@@ -60,9 +63,58 @@ def test_additions_to_the_current_file_have_no_warning(check, text):
 
 
 OUTDATED = {
-    "Replace our old routes": SHIPPED.replace("repeat_interval: 1h", "group_interval: 10s"),
-    "at the top of route.routes": changed(route={"routes": [{"receiver": "a"}, *CONFIG["route"]["routes"]]}),
-    "Replace all our old inhibit_rules": changed(inhibit_rules=INHIBIT_RULES[1:]),
+    "Change the route for": SHIPPED.replace("repeat_interval: 1h", "group_interval: 10s"),
+    "Put the route for": changed(route={"routes": [{"receiver": "a"}, *CONFIG["route"]["routes"]]}),
+    "Add this route at the top": changed(route={"receiver": "a"}),
+    "Add these entries to inhibit_rules": changed(inhibit_rules=INHIBIT_RULES[1:]),
+}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("message", OUTDATED)
+def test_only_the_outdated_part_is_named(check, message):
+    _, instruction = [line for line in check(OUTDATED[message]) if not line.startswith(("+", "-", " "))]
+
+    assert message in instruction
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("text", OUTDATED.values(), ids=OUTDATED)
+def test_no_merge_is_asked_for_while_our_routes_stay_the_same(check, text):
+    [note] = check(text, checksum_routes(SHIPPED))
+
+    assert note.startswith("Our routes and inhibit rules have not changed, but")
+
+
+def test_shown_lines_leave_the_receivers_and_the_routes_of_teams_alone(check):
+    text = CURRENT["route of a team"].replace("pager", "on-call").replace("group_wait: 10s", "group_wait: 1s")
+
+    lines = [line.split() for line in check(text) if line.startswith(("+", "-"))]
+
+    assert lines == [["-", "group_wait:", "1s"], ["+", "group_wait:", "10s"]]
+
+
+def test_missing_inhibit_rules_can_be_pasted(check):
+    _, _, *lines = check(changed(inhibit_rules=INHIBIT_RULES[:-2]))
+
+    assert yaml.safe_load("\n".join(line.removeprefix("+") for line in lines)) == INHIBIT_RULES[-2:]
+
+
+def test_checksum_follows_the_routes_and_inhibit_rules_but_not_the_comments():
+    assert checksum_routes(changed()) == checksum_routes(SHIPPED)
+    assert checksum_routes(OUTDATED["Change the route for"]) != checksum_routes(SHIPPED)
+    assert checksum_routes(changed(inhibit_rules=[])) != checksum_routes(SHIPPED)
+
+
+def test_empty_receiver_of_a_running_alertmanager_is_named(check):
+    receivers = [{"name": "pager"}, {"name": "tickets", "webhook_configs": [{}]}, {"name": "nobody"}]
+
+    [warning] = check(changed(receivers=receivers), is_running=True)
+
+    assert "The receiver pager is empty" in warning
+
+
+RISKY = {
     "Entry 1 of inhibit_rules may hide": changed(inhibit_rules=[{"equal": ["alertname"]}, *INHIBIT_RULES]),
     "Add nomad-exporter.tmpl": changed(templates=None),
     "In slack_configs of the receiver pager, use the templates": with_slack(send_resolved=True),
@@ -71,11 +123,11 @@ OUTDATED = {
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("message", OUTDATED)
-def test_only_the_outdated_part_is_named(check, message):
-    _, difference = check(OUTDATED[message])
+@pytest.mark.parametrize("message", RISKY)
+def test_risk_is_named_even_if_our_routes_stay_the_same(check, message):
+    [warning] = check(RISKY[message], checksum_routes(SHIPPED))
 
-    assert message in difference
+    assert message in warning
 
 
 @pytest.mark.parametrize("text", ["", "secret", "a: [secret", "route: {routes: [secret]}", "route: &a {routes: [*a]}"])

@@ -12,7 +12,7 @@ from nomad_exporter.cli.init.rules import AlertChange, RuleChanges, change_rules
 from nomad_exporter.config.errors import DocumentError
 from tools.rules import FILES, load_groups, load_rules, parse_groups
 
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[4]
 
 SEVERITIES = {"NomadJobDown": ["critical", "warning"], "NomadExporterCertificateExpiring": ["warning"]}
 

@@ -10,7 +10,7 @@ from nomad_exporter.cli.init.files import check_rule_changes, read_rule_changes
 from nomad_exporter.cli.init.rules import RuleChanges
 from nomad_exporter.cli.init.side_effects import IDENTIFYING_LABELS
 
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[4]
 
 
 @pytest.fixture

@@ -1,0 +1,127 @@
+"""Our routes and inhibit rules in a user's ``alertmanager.yml``.
+
+Users edit that file, so its meaning is compared. They may rename receivers, and add routes and inhibit rules.
+"""
+
+from __future__ import annotations
+
+import difflib
+import hashlib
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+from nomad_exporter.cli.init.yaml_edit import parse_yaml
+from nomad_exporter.cli.init.yaml_text import format_yaml
+
+Section = Mapping[str, Any]
+
+_ROUTE_TIMES = ("group_wait", "group_interval", "repeat_interval")
+_ROUTE_LISTS = ("matchers", "group_by")
+_SHOWN_KEYS = (*_ROUTE_LISTS, *_ROUTE_TIMES, "receiver", "continue")
+_INHIBIT_KEYS = ("source_matchers", "target_matchers", "equal")
+
+
+def checksum_routes(shipped_text: str) -> str:
+    """Return a text that changes with our routes and inhibit rules, but not with their comments or layout."""
+    shipped = parse_yaml(shipped_text)
+    meaning = json.dumps([shipped["route"]["routes"], shipped["inhibit_rules"]], sort_keys=True)
+    return hashlib.sha256(meaning.encode()).hexdigest()[:12]
+
+
+def list_edits(kept: Section, shipped: Section) -> Iterator[str]:
+    """Yield the instructions and lines that give the configuration ``kept`` our routes and inhibit rules."""
+    [ours] = shipped["route"]["routes"]
+    routes = subroutes(as_section(kept.get("route")))
+    theirs = find_route(routes, ours)
+    if not theirs:
+        yield "Add this route at the top of route.routes, in place of any old routes for our alerts:"
+        yield from _as_added([ours])
+    elif not _has_route(theirs, ours):
+        yield 'Change the route for alert_source="nomad-exporter", but keep your receivers and your own routes:'
+        yield from _compare_lines(_outline(theirs), _outline(_merge(theirs, ours)))
+    if theirs and theirs is not routes[0]:
+        yield 'Put the route for alert_source="nomad-exporter" at the top of route.routes.'
+    missing = [rule for rule in shipped["inhibit_rules"] if not has_inhibit_rule(kept, rule)]
+    if missing:
+        yield "Add these entries to inhibit_rules:"
+        yield from _as_added(missing)
+
+
+def find_route(routes: Iterable[Section], wanted: Section) -> Section:
+    """Return the first of the ``routes`` with the matchers of ``wanted``, or an empty section."""
+    return next((route for route in routes if words(route, "matchers") == words(wanted, "matchers")), {})
+
+
+def has_inhibit_rule(config: Section, wanted: Section) -> bool:
+    """Return whether a configuration has an inhibit rule with the meaning of ``wanted``."""
+    rules = sections(config, "inhibit_rules")
+    return any(all(words(rule, key) == words(wanted, key) for key in _INHIBIT_KEYS) for rule in rules)
+
+
+def _has_route(kept: Section, shipped: Section) -> bool:
+    """Return whether ``kept`` is the route ``shipped``, apart from its receivers and from added routes."""
+    if any(kept.get(key) != shipped.get(key) for key in _ROUTE_TIMES):
+        return False
+    if any(words(kept, key) != words(shipped, key) for key in _ROUTE_LISTS):
+        return False
+    # The order of routes matters, so each search continues where the previous search has ended.
+    remaining = iter(subroutes(kept))
+    return all(any(_has_route(route, wanted) for route in remaining) for wanted in subroutes(shipped))
+
+
+def _merge(kept: Section, shipped: Section) -> Section:
+    """Return the route ``shipped``, with the receivers of ``kept``, and with its routes that need no change."""
+    if _has_route(kept, shipped):
+        return kept
+    routes = [_merge(find_route(subroutes(kept), route), route) for route in subroutes(shipped)]
+    merged = {**shipped, "routes": routes}
+    if "receiver" in kept:
+        merged["receiver"] = kept["receiver"]
+    return merged
+
+
+def _outline(route: Section) -> Section:
+    """Return only the keys that our routes have, so that a misplaced secret is not shown."""
+    outline = {key: route[key] for key in _SHOWN_KEYS if key in route}
+    if subroutes(route):
+        outline["routes"] = [_outline(each) for each in subroutes(route)]
+    return outline
+
+
+def _compare_lines(old: Section, new: Section) -> Iterator[str]:
+    old_lines = format_yaml([old]).splitlines()
+    new_lines = format_yaml([new]).splitlines()
+    _, _, *lines = difflib.unified_diff(old_lines, new_lines, lineterm="")
+    for line in lines:
+        yield "  ..." if line.startswith("@@") else f"{line[0]} {line[1:]}"
+
+
+def _as_added(entries: list[Section]) -> list[str]:
+    return [f"+ {line}" for line in format_yaml(entries).splitlines()]
+
+
+def subroutes(route: Section) -> list[Section]:
+    """Return the routes directly below ``route``."""
+    return sections(route, "routes")
+
+
+def words(section: Section, key: str) -> set[str]:
+    """Return the items of a list without quotes and spaces, which are optional in a matcher."""
+    return {re.sub(r'["\s]', "", str(item)) for item in _items(section, key)}
+
+
+def sections(section: Section, key: str) -> list[Section]:
+    """Return the mappings in a list that may be missing or malformed."""
+    return [as_section(item) for item in _items(section, key)]
+
+
+def as_section(value: object) -> Section:
+    """Return ``value`` if it is a mapping, and otherwise an empty mapping."""
+    return value if isinstance(value, dict) else {}
+
+
+def _items(section: Section, key: str) -> list[object]:
+    value = section.get(key)
+    return value if isinstance(value, list) else []

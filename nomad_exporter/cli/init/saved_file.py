@@ -1,0 +1,174 @@
+"""The file ``init.yml``, in which ``init`` saves its settings. Later releases must read every version of it.
+
+::
+
+    version: 1
+    routes: 0123456789ab
+    alerts-file: alerts.yml
+    nomad.address: https://10.0.0.1:4646
+    nomad.discover-allow: [10.0.0.0/16]
+
+``routes`` is the checksum of those of our routes that the user has merged. Each other key is a flag without its dashes.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from nomad_exporter.base import durations
+from nomad_exporter.base.file_formats import decode
+from nomad_exporter.cli.init.endpoint import parse_address
+from nomad_exporter.cli.init.routes import as_section
+from nomad_exporter.cli.init.yaml_text import format_yaml, parse_edited_yaml
+from nomad_exporter.config import parsers, yaml
+from nomad_exporter.config.file import parse_value
+from nomad_exporter.config.parsers import AgentUrl, ExternalUrl
+from nomad_exporter.config.settings import SETTINGS
+from nomad_exporter.config.yaml import Node
+
+SAVED_FILE = Path("init.yml")
+
+VERSION = 1
+
+OWN_KEYS = {
+    "alerts_file": "alerts-file",
+    "alertmanager_file": "alertmanager-file",
+    "exporter_address": "exporter-address",
+    "file": "config.file",
+}
+"""The key of each option that is not in ``SETTINGS``, by the name of the option."""
+
+KEYS = OWN_KEYS | {name: setting.name for name, setting in SETTINGS.items() if not setting.is_secret}
+"""The key of each option that is saved, by the name of the option."""
+
+ALL_KEYS = ("version", "routes", *KEYS.values())
+
+Values = Mapping[str, Any]
+"""Parsed values, by the name of their option."""
+
+_ABOUT_FILE = """\
+The settings of nomad-exporter init for this directory. They contain no token and no password.
+After an edit or an upgrade, run: nomad-exporter init THIS_DIRECTORY --update
+The key version is the format of this file. The key routes says which of our Alertmanager routes you have merged.
+Each other key is a flag of init. Relative paths start at this directory. The exporter does not read this file."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Saved:
+    """The content of the file."""
+
+    values: Values = field(default_factory=dict)
+    routes: str = ""
+    """The checksum of the merged routes, or an empty text if it is not known."""
+    text: str = ""
+    """The text that was read, or an empty text if there is no file."""
+
+
+def read_saved(directory: Path) -> Saved:
+    """Return the content of the file in ``directory``. Raises DocumentError."""
+    file = directory / SAVED_FILE
+    document = yaml.read(file)
+    _check_version(document)
+    entries = {key: node for key, node in document.entries(ALL_KEYS).items() if not node.is_empty}
+    return Saved(
+        values={name: _parse(name, entries[key]) for name, key in KEYS.items() if key in entries},
+        routes=entries["routes"].text() if "routes" in entries else "",
+        text=decode(file.read_bytes()),
+    )
+
+
+def _check_version(document: Node) -> None:
+    version = document.entries().get("version")
+    if version is None:
+        document.fail(f"must have the line 'version: {VERSION}'. If the file is damaged, restore it or delete it.")
+    if version.text() != str(VERSION):
+        version.fail(f"must be {VERSION}. If a later release has written this file, delete it, and pass your flags.")
+
+
+def _parse(name: str, node: Node) -> Any:
+    if name in SETTINGS:
+        return parse_value(name, node)
+    if name == "exporter_address":
+        return node.parse(parse_address, can_hold_secret=True)
+    return node.file.parent / node.parse(parsers.path, can_hold_secret=True)
+
+
+def format_saved(directory: Path, old: Saved, new: Saved) -> str:
+    """Return the text of the file. Change only the entries that differ, so that the user's comments stay."""
+    old_entries = _to_entries(directory, old)
+    new_entries = _to_entries(directory, new)
+    changes = {key: new_entries.get(key) for key in ALL_KEYS if new_entries.get(key) != old_entries.get(key)}
+    if old.text:
+        with suppress(ValueError):
+            return _edit(old.text, changes)
+    return format_yaml(new_entries, _ABOUT_FILE)
+
+
+def _to_entries(directory: Path, saved: Saved) -> dict[str, object]:
+    entries: dict[str, object] = {"version": VERSION, "routes": saved.routes}
+    for name, key in KEYS.items():
+        if name in saved.values:
+            value = saved.values[name]
+            if isinstance(value, Path):
+                value = _from_any_directory(value, directory)
+            entries[key] = to_plain(name, value)
+    return entries
+
+
+def _from_any_directory(path: Path, directory: Path) -> Path:
+    """Return a path relative to ``directory`` if it is below it, so that both can move. Otherwise, make it absolute."""
+    absolute = to_absolute(path)
+    base = to_absolute(directory)
+    return absolute.relative_to(base) if absolute.is_relative_to(base) else absolute
+
+
+def to_absolute(path: Path) -> Path:
+    """Return an absolute path without ``..``. Keep its links, which often move when a certificate is renewed."""
+    return Path(os.path.normpath(path.absolute()))
+
+
+def to_plain(name: str, value: object) -> object:
+    """Return the parsed value of an option as a text, a number, a boolean or a list, without any password."""
+    match value:
+        case AgentUrl():
+            return str(value.address)
+        case ExternalUrl():
+            return value.link or f"http://:80{value.path}"
+        case tuple():
+            return [to_plain(name, item) for item in value]
+        case int():
+            return f"{value:04o}" if name == "socket_mode" else value
+        case float():
+            return durations.text(value)
+        case _:
+            return str(value)
+
+
+def _edit(text: str, changes: Mapping[str, object]) -> str:
+    """Return ``text`` with the changed entries, and without those whose value is None.
+
+    Raises ValueError if the text is not laid out with one entry below the other, as in JSON.
+    """
+    if not changes:
+        return text
+    old_entries = as_section(parse_edited_yaml(text.encode()))
+    edited = "".join(f"{line}\n" for line in text.splitlines())
+    for key, value in changes.items():
+        entry = "" if value is None else format_yaml({key: value})
+        # The items of a list can follow on further lines, with comments between them.
+        old_entry = re.search(rf"^{re.escape(key)}:.*\n(?:(?:#.*\n|\n)*[ -].*\n)*", edited, re.MULTILINE)
+        if old_entry:
+            edited = edited[: old_entry.start()] + entry + edited[old_entry.end() :]
+        elif key in old_entries:
+            raise ValueError("must begin each line with its key")
+        else:
+            edited += entry
+    # This raises an error if an added line does not fit the layout.
+    parse_edited_yaml(edited.encode())
+    return edited

@@ -1,0 +1,248 @@
+"""The settings that ``init`` saves. tests/system/test_init_upgrade.py updates the directories of earlier releases."""
+
+import json
+import os
+import re
+import shlex
+from pathlib import Path
+from textwrap import indent
+
+import pytest
+import trustme
+import yaml
+
+from nomad_exporter.cli.errors import ERRORS
+from nomad_exporter.cli.init.saved import to_flags
+from nomad_exporter.cli.init.saved_file import KEYS, Saved, format_saved, read_saved
+from nomad_exporter.config.settings import SETTINGS
+from tests.unit.cli.init.conftest import JOB, PLAIN_SEED, TLS_SEED, TOKEN, alerts_file, config_file, written
+
+SAVED = Path("setup/init.yml")
+RULES = Path("setup/prometheus/nomad.rules.yml")
+PROMETHEUS = Path("setup/prometheus/prometheus.yml")
+SAMPLE = Path(__file__).with_name("version-1.yml").read_text()
+EXTERNAL_URL = "--web.external-url=https://old.example.org"
+WITHOUT_SKEW = {"NomadVersionSkew": {"enabled": False}}
+
+
+def saved():
+    return yaml.safe_load(SAVED.read_bytes())
+
+
+def read(content):
+    SAVED.parent.mkdir(exist_ok=True)
+    SAVED.write_bytes(content.encode() if isinstance(content, str) else content)
+    return read_saved(SAVED.parent)
+
+
+# The file.
+
+
+def test_sample_of_version_1_is_read_whole():
+    sample = read(SAMPLE)
+
+    assert sample.routes == "d70a042069e5"
+    assert shlex.join(to_flags(sample.values)).replace(f"{Path.cwd()}/", "") == (
+        "--alerts-file setup/alerts.yml --alertmanager-file setup/alertmanager/alertmanager.yml "
+        "--exporter-address monitor.example.org:9441 --config.file exporter.yml --nomad.address http://10.0.0.1:4646 "
+        "--nomad.cluster 007 --nomad.token-file /etc/nomad-exporter/nomad-token --nomad.discover "
+        "--nomad.discover-allow 10.0.0.0/16 --nomad.discover-allow fd00::/8 --poll.interval 1m30s --poll.jobs=false "
+        "--verdict.failure-threshold 5 --web.socket-mode 0600 --web.external-url https://ops.example.org/nomad "
+        "--web.route-prefix /"
+    )
+
+
+EXAMPLES = {
+    "ADDRESS": "[::1]:1",
+    "CIDR": "fd00::/8",
+    "DIR": "/a: b",
+    "DURATION": "1m1.5s",
+    "EXPRESSION": 'Name == "a #b"',
+    "FILE": "/it's é",
+    "FORMAT": "json",
+    "KEY": "no",
+    "LEVEL": "debug",
+    "MODE": "007",
+    "NAME": "12:30:00",
+    "NUMBER": "7",
+    "PATH": "/x",
+    "PATTERN": "*/[a]",
+    "URL": "http://[::1]:1",
+    "": "",
+}
+"""A text for each kind of value. A switch has no kind, and its example is off."""
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", sorted(KEYS.keys() & SETTINGS.keys()))
+def test_each_setting_is_read_as_it_was_saved(name):
+    setting = SETTINGS[name]
+    value = setting.parse(EXAMPLES[setting.metavar])
+    values = {name: (value, value) if setting.is_repeatable else value}
+
+    assert read(format_saved(SAVED.parent, Saved(), Saved(values=values))).values == values
+
+
+LAYOUTS = {
+    "Windows": SAMPLE.replace("\n", "\r\n").encode("utf-8-sig"),
+    "UTF-16": SAMPLE.encode("utf-16"),
+    "no last newline": SAMPLE.rstrip(),
+    "markers": f"---\n{SAMPLE}...\n",
+    "indented": indent(SAMPLE, "  "),
+    "JSON": json.dumps(yaml.safe_load(SAMPLE)),
+    "quoted key": SAMPLE.replace("nomad.cluster", '"nomad.cluster"'),
+    "list on several lines": SAMPLE.replace(" [10.0.0.0/16, 'fd00::/8']", "\n- 10.0.0.0/16\n\n# IPv6\n- fd00::/8"),
+}
+
+
+@pytest.mark.parametrize("content", LAYOUTS.values(), ids=LAYOUTS)
+def test_file_is_read_and_changed_however_it_was_saved(content):
+    expected = read(SAMPLE).values
+    changed = {**expected, "cluster": "new", "log_level": "debug"}
+    del changed["allow"]
+
+    old = read(content)
+    new = read(format_saved(SAVED.parent, old, Saved(values=changed)))
+
+    assert old.values == expected
+    assert list(to_flags(new.values)) == list(to_flags(changed))
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("", "init.yml:1: must have the line 'version: 1'"),
+        ("version: 2\nnew-key: a", "version: must be 1. If a later release"),
+        ("version: 1\nalerts_file: a", "did you mean alerts-file"),
+        ("version: 1\nnomad.token: a", "unknown key"),
+        ("version: 1\nweb.external-url: a", "init.yml:2: web.external-url: must be a URL"),
+        ("version: 1\nalerts-file: gone.yml", "setup/gone.yml: No such file .* settings in setup/init.yml"),
+    ],
+)
+def test_wrong_file_is_named_and_nothing_is_written(init, text, message):
+    SAVED.parent.mkdir()
+    SAVED.write_text(text)
+
+    with pytest.raises(ERRORS, match=message):
+        init("--update")
+
+    assert written() == {SAVED: text}
+
+
+def test_secret_in_the_place_of_an_unused_path_is_not_saved(init, monkeypatch):
+    monkeypatch.setenv("NOMAD_CACERT", "-----BEGIN SECRET")
+
+    init(config_file(agents=[{"address": "http://a:1"}]), f"--nomad.token-file={TOKEN}")
+
+    assert set(saved()) == {"version", "routes", "config.file"}
+
+
+# Later runs.
+
+
+def test_update_needs_no_flag_no_nomad_and_no_tls_file_in_any_directory(init, nomad, monkeypatch):
+    trustme.CA().cert_pem.write_to_path("ca.pem")
+    web = config_file(web={"external_url": "https://example.org/x"})
+    init(*TLS_SEED, "--nomad.ca-file=ca.pem", "--nomad.token-file=token", web, alerts_file(alerts=WITHOUT_SKEW))
+    expected = written()
+    RULES.write_text("old")
+    Path("ca.pem").unlink()
+    nomad.asked.clear()
+
+    with monkeypatch.context() as elsewhere:
+        elsewhere.chdir("setup/nomad")
+        elsewhere.setenv("NOMAD_ADDR", "http://other-cluster:4646")
+        output = init("--update", directory="..")
+
+    assert written() == expected
+    assert (nomad.asked, output.err) == ([], "")
+
+
+def test_flag_wins_and_changes_only_its_line(init):
+    init(EXTERNAL_URL, "--nomad.cluster=a")
+    edited = SAVED.read_text().replace("cluster: a", "cluster: b # mine")
+    SAVED.write_text(edited)
+
+    output = init("--update", "--web.external-url=https://new.example.org")
+
+    assert SAVED.read_text() == edited.replace("old.example", "new.example")
+    assert re.findall(r"init\.yml now has (.*)", output.out) == [
+        "--web.external-url https://new.example.org instead of --web.external-url https://old.example.org"
+    ]
+
+
+def test_deleted_files_return_with_the_first_flags_and_variables(init, monkeypatch):
+    with monkeypatch.context() as first_shell:
+        first_shell.setenv("NOMAD_ADDR", "https://10.0.0.1:4646")
+        init("--nomad.discover", "--exporter-address=a:1")
+    expected = written()
+    PROMETHEUS.unlink()
+    JOB.unlink()
+
+    output = init()
+
+    assert written() == expected
+    assert "nomad-exporter --nomad.address https://10.0.0.1:4646 --nomad.discover >" in output.out
+
+
+@pytest.mark.ci
+def test_deleted_line_ends_its_setting(init):
+    init(EXTERNAL_URL)
+    SAVED.write_text(re.sub(r"web.external-url.*\n", "", SAVED.read_text()))
+
+    init("--update")
+
+    assert "old.example" not in RULES.read_text()
+
+
+@pytest.mark.ci
+def test_directory_moves_with_its_alerts_file(init):
+    Path("first").mkdir()
+    Path("first/alerts.yml").write_text("")
+    init("--alerts-file=first/alerts.yml", directory="first")
+    Path("first").rename("setup")
+    Path("setup/alerts.yml").write_text(json.dumps({"alerts": WITHOUT_SKEW}))
+
+    init("--update")
+
+    assert "alert: NomadVersionSkew" not in RULES.read_text()
+
+
+@pytest.mark.ci
+def test_alerts_from_a_pipe_are_not_dropped_by_the_next_update(init):
+    reading, writing = os.pipe()
+    os.write(writing, json.dumps({"alerts": WITHOUT_SKEW}).encode())
+    os.close(writing)
+    with os.fdopen(reading):
+        init(f"--alerts-file=/dev/fd/{reading}")
+
+        with pytest.raises(ERRORS, match="--update requires --alerts-file"):
+            init("--update")
+
+
+@pytest.mark.ci
+def test_new_configuration_file_replaces_the_settings_that_it_has(init):
+    init(*PLAIN_SEED, "--nomad.discover-allow=10.0.0.0/16", EXTERNAL_URL, "--log.level=debug")
+
+    output = init(config_file(discover=[{"address": "http://a:1"}], web={"external_url": "https://new.example.org"}))
+
+    assert set(saved()) == {"version", "routes", "config.file", "log.level"}
+    assert "no longer has --nomad.discover-allow 10.0.0.0/16" in output.out
+
+
+@pytest.mark.ci
+def test_force_names_the_settings_that_it_deletes(init):
+    init(EXTERNAL_URL)
+
+    assert "no longer has --web.external-url https://old.example.org" in init("--force").out
+    assert set(saved()) == {"version", "routes"}
+
+
+def test_run_without_update_saves_the_links_of_an_old_directory_too(init):
+    init(EXTERNAL_URL)
+    SAVED.unlink()
+
+    init()
+
+    assert saved()["web.external-url"] == "https://old.example.org"
