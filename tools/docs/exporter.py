@@ -207,7 +207,7 @@ def limits() -> str:
 
 
 def internal_limits() -> str:
-    """Return a table of all other limits."""
+    """Return a table of the limits that unusual input or a slow network can reach."""
     return _format_limits(INTERNAL_LIMITS)
 
 
