@@ -94,8 +94,16 @@ def _metric_tables() -> dict[str, str]:
     for family in FAMILIES:
         origin = _origin(family)
         groups.setdefault(_GROUPS.get(origin, origin.capitalize()), []).append(_metric(family))
-    head = ("Metric", "Type", "Labels", "Meaning", "Origin")
-    return {heading: format_table(head, rows) for heading, rows in groups.items() if rows}
+    return {heading: _metric_table(rows) for heading, rows in groups.items() if rows}
+
+
+def _metric_table(rows: list[Row]) -> str:
+    """Return the table of one group. Leave out an origin that all rows share, because it repeats the heading."""
+    head = ("Metric", "Type", "Labels", "Meaning")
+    origins = {row[-1] for row in rows}
+    if len(origins) == 1:
+        return format_table(head, [row[:-1] for row in rows])
+    return format_table((*head, "Origin"), rows)
 
 
 def essential_metrics() -> str:
