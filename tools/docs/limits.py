@@ -20,7 +20,7 @@ from nomad_exporter.cluster.nodes.read import source as nodes
 from nomad_exporter.cluster.nodes.read.history import HISTORIES_LIMIT
 from nomad_exporter.config import load, yaml
 from nomad_exporter.http_server import connection_limit, protocol, request_limits
-from nomad_exporter.nomad.client import ages, sockets
+from nomad_exporter.nomad.client import sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.session import Request
 from nomad_exporter.nomad.sources import agent_self, format_size, members
@@ -189,12 +189,6 @@ INTERNAL_LIMITS = (
         f"half of the poll's timeout, but at least {durations.text(sockets.MIN_CONNECT_SECONDS)}, and never more than "
         "the whole timeout",
         "the poll fails with `timeout`",
-    ),
-    Limit(
-        "mean age of a connection to an agent",
-        durations.text(ages.MIN_AGE),
-        "the exporter reconnects, but less often if the handshakes with all agents would take more than "
-        f"{ages.MAX_SHARE:.0%} of a core".replace("%", " %"),
     ),
     Limit(
         "pause between polls of an endpoint that times out",
