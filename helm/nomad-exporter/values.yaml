@@ -1,4 +1,4 @@
-# `make docs` copies the comments of this file into the table of values in the README.
+# The README has examples for the alerts, the Ingress and Nomad's own telemetry.
 # When you add a value to the chart, repeat its default in templates/_defaults.tpl.
 
 # What to monitor
@@ -51,8 +51,8 @@ podMonitor:
 podAnnotations: {}
 
 scrapeConfig:
-  # Create ScrapeConfigs, so that Prometheus scrapes [Nomad's own telemetry](#nomads-own-telemetry) from every agent.
-  # The chart also creates a Secret with an empty token, which replaces the token of a [scrape class](#scrape-classes).
+  # Create ScrapeConfigs, so that Prometheus scrapes Nomad's own telemetry from every agent.
+  # The chart also creates a Secret with an empty token, which replaces the token of a scrape class.
   enabled: false
   # Labels by which the operator selects the ScrapeConfigs.
   additionalLabels: {}
@@ -81,9 +81,9 @@ prometheusRule:
     classes: []
   # Keep the deprecated recording rules, which none of the project's alerts and dashboards read.
   deprecatedRecords: true
-  # Labels to add to all alerts, such as `{namespace: monitoring}` for [the route of a namespace](#the-route-of-a-namespace).
+  # Labels to add to all alerts, such as `{namespace: monitoring}` for the route of a namespace.
   alertLabels: {}
-  # [Changes to individual alerts](#alerts). Each key is the name of an alert.
+  # Changes to individual alerts. Each key is the name of an alert.
   alerts: {}
   #  NomadVersionSkew: {enabled: false}
   #  NomadExporterDown: {labels: {team: platform}, critical: {for: 5m}}
@@ -196,7 +196,7 @@ service:
   annotations: {}
 
 ingress:
-  # Create [an Ingress](#ingress) for the status page.
+  # Create an Ingress for the status page.
   enabled: false
   # Name of the IngressClass. If it is empty, Kubernetes uses its default class.
   className: ""

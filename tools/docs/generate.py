@@ -1,20 +1,13 @@
 """Generate the parts of docs/ that repeat what the code declares: ``python -m tools.docs.generate``.
 
-The values of the Helm chart are in the README of the chart. A page holds each generated part between two marks, and
-``make docs`` replaces what is between them. It also writes the runbooks as the exporter serves them.
+A page holds each generated part between two marks, and ``make docs`` replaces what is between them. It also writes the
+runbooks as the exporter serves them.
 """
 
 from __future__ import annotations
 
-import json
-import re
-from collections.abc import Callable, Iterator, Mapping
-from functools import reduce
-from operator import getitem
+from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any
-
-import yaml
 
 from tools.docs.alerts import alerts
 from tools.docs.exporter import (
@@ -32,39 +25,13 @@ from tools.docs.exporter import (
     settings,
     verdict_reasons,
 )
-from tools.docs.markdown import format_table
 from tools.docs.runbooks import to_html, to_text
 from tools.docs.waits import waits
 from tools.generated import write
 
 DOCS = Path(__file__).parent.parent.parent / "docs"
 WEB = DOCS.parent / "nomad_exporter/web"
-
-# The Helm chart
-
 CHART = DOCS.parent / "helm/nomad-exporter"
-
-
-def chart_values() -> str:
-    """Return a table of the chart's values."""
-    rows = ((f"`{name}`", f"`{json.dumps(default)}`", meaning) for name, default, meaning in documented_values())
-    return format_table(("Value", "Default", "Meaning"), rows)
-
-
-def documented_values() -> Iterator[tuple[str, Any, str]]:
-    """Yield name, default and meaning of the values that have a comment in the chart's ``values.yaml``."""
-    text = (CHART / "values.yaml").read_text()
-    defaults = yaml.safe_load(text)
-    path: list[str] = []
-    for comment, indent, key in re.findall(r"((?:^ *# \S.*\n)*)^( *)(\w+):", text, re.MULTILINE):
-        depth = len(indent) // 2
-        path = [*path[:depth], key]
-        if comment:
-            default = reduce(getitem, path, defaults)
-            yield ".".join(path), default, " ".join(line.strip(" #") for line in comment.splitlines())
-
-
-# Pages
 
 PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "reference/configuration.md": {"settings": settings, "paths": paths},
@@ -79,7 +46,6 @@ PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
         "verdict reasons": verdict_reasons,
     },
     "runbooks.md": {"alerts": alerts},
-    "../helm/nomad-exporter/README.md": {"values": chart_values},
 }
 """The generated parts of each page."""
 

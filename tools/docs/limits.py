@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from nomad_exporter.agents.metrics import page, render
-from nomad_exporter.base import backoff, durations
+from nomad_exporter.base import backoff, credential_files, durations
 from nomad_exporter.cluster.discovery import client_search, discoverer
 from nomad_exporter.cluster.jobs.checks import consul
 from nomad_exporter.cluster.jobs.checks import nomad as nomad_checks
@@ -17,15 +17,17 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import NAME_LIMIT
 from nomad_exporter.cluster.jobs.read.session import BODY_LIMIT, MAX_SINGLE_REQUESTS
 from nomad_exporter.cluster.nodes.metrics import NODES_PER_HOUR
 from nomad_exporter.cluster.nodes.read import source as nodes
+from nomad_exporter.cluster.nodes.read.decoding import DRIVERS_LIMIT
 from nomad_exporter.cluster.nodes.read.history import HISTORIES_LIMIT
 from nomad_exporter.config import load, yaml
 from nomad_exporter.http_server import connection_limit, protocol, request_limits
-from nomad_exporter.nomad.client import sockets
+from nomad_exporter.nomad import raft_configuration
+from nomad_exporter.nomad.client import exchange, sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.session import Request
 from nomad_exporter.nomad.sources import agent_self, format_size, members
 from nomad_exporter.problems.record import record
-from nomad_exporter.web import management
+from nomad_exporter.web import management, responder
 from tools.catalogue import ALL_SOURCES, MAIN_REQUESTS
 
 
@@ -123,6 +125,15 @@ LIMITS = (
 
 INTERNAL_LIMITS = (
     Limit("size of a configuration file", format_size(yaml.MAX_BYTES), "the file is refused"),
+    Limit("size of a credential file", format_size(credential_files.MAX_BYTES), "the file cannot be used"),
+    Limit(
+        "headers of a response from Nomad",
+        f"{exchange.MAX_HEADERS} names, and {format_size(exchange.OVERHEAD_BYTES)} with the framing",
+        "the poll fails with `protocol`",
+    ),
+    Limit("servers in a Raft configuration", str(raft_configuration.RAFT_SERVERS_LIMIT), _INVALID),
+    Limit("task drivers of a node", str(DRIVERS_LIMIT), "the rest is left out; unhealthy drivers are exported first"),
+    Limit("parameters in a query", str(responder.MAX_PARAMETERS), "the exporter answers 400"),
     Limit("bytes of an ID, an address or any other text", str(TEXT_LIMIT), _INVALID),
     Limit("servers in one response to `/v1/agent/members`", str(members.LISTED_LIMIT), _TOO_LARGE),
     Limit(
@@ -165,8 +176,8 @@ INTERNAL_LIMITS = (
         _OMITTED,
     ),
     Limit(
-        "size of the URL and headers of a request to the exporter",
-        format_size(request_limits.MAX_HEAD_BYTES),
+        "URL and headers of a request to the exporter",
+        f"{format_size(request_limits.MAX_HEAD_BYTES)}, and {request_limits.MAX_HEADERS} headers",
         "the exporter answers 431, and closes the connection",
     ),
     Limit(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain, product
 
@@ -52,7 +53,7 @@ from tests.support.answers import AGENT as AN_AGENT
 from tools.catalogue import ALL_SOURCES, FAMILIES, all_labels
 from tools.dashboards.generate import BOARDS
 from tools.docs.exporter import exported_kinds, own_metrics
-from tools.docs.generate import documented_values
+from tools.docs.generate import CHART
 from tools.rules import PRIVATE_PREFIX, load_alerts, load_rules
 
 # Settings.
@@ -115,8 +116,19 @@ FORMER_CHART_VALUES = {
 """The current name of each renamed value. The chart accepts both, and documents only the current name."""
 
 
+def documented_values() -> Iterator[str]:
+    """Yield the name of each value that has a comment in ``values.yaml``."""
+    path: list[str] = []
+    text = (CHART / "values.yaml").read_text()
+    for comment, indent, key in re.findall(r"((?:^ *# \S.*\n)*)^( *)(\w+):", text, re.MULTILINE):
+        depth = len(indent) // 2
+        path = [*path[:depth], key]
+        if comment:
+            yield ".".join(path)
+
+
 def chart_values() -> Iterator[str]:
-    yield from (name for name, _, _ in documented_values())
+    yield from documented_values()
     yield from FORMER_CHART_VALUES
 
 

@@ -11,7 +11,8 @@ import yaml
 
 from nomad_exporter.config.file import SEED_KEYS
 from nomad_exporter.config.settings import SETTINGS
-from tools.docs.generate import CHART, chart_values
+from tools.docs.generate import CHART
+from tools.public.declared import documented_values
 
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
 CONFIG = SCHEMA["properties"]["config"]["properties"]
@@ -49,10 +50,10 @@ def test_schema_knows_every_key_of_a_seed_but_secrets():
 
 
 def undocumented(values: dict[str, Any], documented: Collection[str], prefix: str = "") -> Iterator[str]:
-    """Yield the values that have no row of their own, unless a value that includes them has one."""
+    """Yield the values that have no comment of their own, unless a value that includes them has one."""
     for key, value in values.items():
         name = f"{prefix}{key}"
-        if f"`{name}`" in documented:
+        if name in documented:
             continue
         if value and isinstance(value, dict):
             yield from undocumented(value, documented, f"{name}.")
@@ -61,7 +62,7 @@ def undocumented(values: dict[str, Any], documented: Collection[str], prefix: st
 
 
 def test_every_value_is_documented_and_in_the_schema() -> None:
-    documented = {row.split(" | ")[0].removeprefix("| ") for row in chart_values().splitlines()}
+    documented = set(documented_values())
 
     assert list(undocumented(VALUES, documented)) == []
     assert set(SCHEMA["properties"]) == {*VALUES, "global", "enabled", "replicas"}
