@@ -15,6 +15,9 @@ eventually() {
 apt-get install --yes ./dist/nomad-exporter_*.deb
 mkdir -p "$override"
 printf '[Service]\nWatchdogSec=3s\nRestartSec=100ms\n' > "$override/drill.conf"
+# The service starts only if it can read this token, which belongs to the user that the package has created.
+install --mode=400 --owner=nomad-exporter /proc/sys/kernel/random/uuid "$override/token"
+echo "Environment=NOMAD_EXPORTER_NOMAD_TOKEN_FILE=$override/token" >> "$override/drill.conf"
 systemctl daemon-reload
 
 systemctl start nomad-exporter

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import hashlib
+
 import click
 import pytest
 import yaml
@@ -69,3 +71,10 @@ def test_packages_require_one_of_the_supported_pythons():
 
     assert overrides["deb"]["depends"][:2] == [f"python3 (>= {oldest})", f"python3 (<< {too_new})"]
     assert overrides["rpm"]["depends"] == [f"python3 >= {oldest}", f"python3 < {too_new}"]
+
+
+def test_file_with_the_users_settings_stays_as_released():
+    # If even a comment changes, dpkg stops each upgrade to ask whether it should replace the user's settings.
+    content = (ROOT / "deploy/systemd/nomad-exporter.default").read_bytes()
+
+    assert hashlib.sha256(content).hexdigest().startswith("a6a5047a5851f477")
