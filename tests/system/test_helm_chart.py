@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shlex
 import shutil
 import subprocess
 import tarfile
@@ -839,3 +840,13 @@ def test_notes_lead_to_a_script_in_the_package(tmp_path: Path) -> None:
     [script] = re.findall(r"sh (\S+) .* registry.example.org/exporter:1\n", notes)
     with tarfile.open(package) as archive:
         assert script in archive.getnames()
+
+
+def test_command_of_the_projects_readme_gets_the_exporter_scraped_and_its_rules_loaded():
+    [flags] = re.findall(r"^helm install \S+ \S+ (.*?)```", (ROOT / "README.md").read_text(), re.DOTALL | re.MULTILINE)
+    words = shlex.split(flags.replace("\\\n", "").replace("$NOMAD_ADDR", "http://10.0.0.1:4646"))
+
+    rendered = manifests(template("helm4", {}, *words).stdout)
+
+    selected = {each["kind"] for each in rendered if "release" in each["metadata"].get("labels", {})}
+    assert selected == {"ServiceMonitor", "PrometheusRule"}

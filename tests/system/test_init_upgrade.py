@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 import trustme
 
+from nomad_exporter.cli.init.outdated import review_alertmanager
+from nomad_exporter.cli.init.routes import checksum_routes
 from tests.support.agents import refusing
 from tests.support.real_tools import require_tool
 from tests.support.web_files import write_credentials
@@ -17,7 +19,7 @@ from tests.support.web_files import write_credentials
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
-COMMITS = {"0.6.0": "83cb4362", "0.7.0": "4350208d"}
+COMMITS = {"0.5.0": "5315d286", "0.6.0": "83cb4362", "0.7.0": "4350208d"}
 ALERTMANAGER = Path("setup/alertmanager/alertmanager.yml")
 EXTERNAL_URL = "--web.external-url=https://ops.example.org/nomad"
 
@@ -86,3 +88,15 @@ def test_update_loses_no_setting_and_no_receiver(releases, version, flags, is_re
     assert read_rules_and_dashboards("setup") == read_rules_and_dashboards("fresh")
     assert ALERTMANAGER.read_text() == edited
     assert "Our routes and inhibit rules have not changed" in ended.stderr
+
+
+@pytest.mark.parametrize("version", COMMITS)
+def test_merge_is_asked_for_exactly_if_our_routes_have_changed(releases, version):
+    # If this fails after a change of our routes, the comparison takes that change for one that a user has made.
+    file = releases[version] / "prometheus/alertmanager.yml"
+    shipped = (ROOT / "prometheus/alertmanager.yml").read_text()
+    has_changed = checksum_routes(file.read_text()) != checksum_routes(shipped)
+
+    review = review_alertmanager(file, shipped, "", is_running=False)
+
+    assert any(line.startswith("+") for line in review.warnings) is has_changed

@@ -2,7 +2,8 @@
 
 ``command.py`` declares the options, and ``run.py`` takes these steps:
 
-1. ``saved.py`` adds the settings of earlier runs, from ``saved_file.py``, or from the old rules with ``recovery.py``.
+1. ``choice.py`` adds the settings of earlier runs, with the rules of precedence in ``saved.py``.
+   They come from ``saved_file.py``, or else ``recovery.py`` finds them in the old rules.
    ``settings.py`` loads and checks the settings. ``endpoint.py`` works out how others reach the exporter.
    ``alerts_file.py`` reads the user's changes to the alerts.
 2. ``survey.py`` asks each cluster for its regions, and whether it has ACLs. No other module uses the network.

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -16,6 +17,7 @@ from nomad_exporter.cli.init.routes import (
     Section,
     as_section,
     checksum_routes,
+    differs_only_in_times,
     find_route,
     has_inhibit_rule,
     list_edits,
@@ -74,7 +76,10 @@ def review_alertmanager(file: Path, shipped_text: str, merged_routes: str, *, is
     try:
         kept = as_section(parse_edited_yaml(file.read_bytes()))
         edits = list(list_edits(kept, shipped))
-        risks = [*_check_inhibit_rules(kept, shipped), *_compare_templates(kept, shipped)]
+        # The routes of our releases differ in more than their times, so such a difference is the user's own.
+        is_only_tuned = not merged_routes and differs_only_in_times(kept, shipped)
+        risks = list(_check_inhibit_rules(kept, shipped))
+        risks += _check_templates(kept, shipped, file, is_running=is_running)
         risks += _check_receivers(kept, shipped, is_running=is_running)
     except OSError as error:
         warning = f"{file} could not be compared with this release ({error.strerror})."
@@ -86,10 +91,10 @@ def review_alertmanager(file: Path, shipped_text: str, merged_routes: str, *, is
     warnings = [f"{file}: {risk}" for risk in risks]
     if not edits:
         return Review(routes=routes, warnings=warnings)
-    if merged_routes == routes:
+    if merged_routes == routes or is_only_tuned:
         note = (
             f"Our routes and inhibit rules have not changed, but {file} differs from them. "
-            f"If you do not know why, delete the key routes in {SAVED_FILE}, and run this again to see the lines."
+            f"If you do not know why, set 'routes: none' in {SAVED_FILE}, and run this again to see the lines."
         )
         return Review(routes=routes, warnings=[note, *warnings])
     introduction = (
@@ -109,11 +114,15 @@ def _check_inhibit_rules(kept: Section, shipped: Section) -> Iterator[str]:
             )
 
 
-def _compare_templates(kept: Section, shipped: Section) -> Iterator[str]:
-    patterns = [Path(path).name for path in words(kept, "templates")]
+def _check_templates(kept: Section, shipped: Section, file: Path, *, is_running: bool) -> Iterator[str]:
+    patterns = [file.parent / pattern for pattern in words(kept, "templates")]
     for name in shipped["templates"]:
-        if not any(fnmatchcase(name, pattern) for pattern in patterns):
-            yield f"Add {name} to the list templates."
+        paths = [pattern.with_name(name) for pattern in patterns if fnmatchcase(name, pattern.name)]
+        # Alertmanager accepts a pattern that matches nothing, such as the one in Debian's configuration.
+        if is_running:
+            paths = [path for path in paths if os.path.isfile(path)]
+        if not paths:
+            yield f"Add {name} to the list templates, with its whole path."
 
 
 def _check_receivers(kept: Section, shipped: Section, *, is_running: bool) -> Iterator[str]:
@@ -122,6 +131,10 @@ def _check_receivers(kept: Section, shipped: Section, *, is_running: bool) -> It
     # Without a route for our alerts, any receiver can get them.
     route = find_route(subroutes(root), ours) or root
     used_names = list(_receiver_names(route))
+    defined_names = [receiver.get("name") for receiver in sections(kept, "receivers")]
+    for needed in shipped["receivers"]:
+        if is_running and needed["name"] in used_names and needed["name"] not in defined_names:
+            yield f"Add the receiver {needed['name']}, or Alertmanager refuses the file."
     for receiver in sections(kept, "receivers"):
         name = receiver.get("name")
         if name not in used_names:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import re
 import shlex
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 import click
@@ -17,7 +17,8 @@ import click
 from nomad_exporter.base.paths import is_file
 from nomad_exporter.cli.init.files import EXPORTER_IN_LINKS
 from nomad_exporter.cli.init.rules import CHANGED_MARK
-from nomad_exporter.cli.init.saved_file import KEYS, Saved, Values, to_absolute
+from nomad_exporter.cli.init.saved import to_flags
+from nomad_exporter.cli.init.saved_file import KEYS, Values
 from nomad_exporter.config import parsers
 from nomad_exporter.config.model import ServerConfig
 
@@ -31,10 +32,6 @@ _LINKS = (
     ("external_url", parsers.external_url, rf"runbook_url: ['\"]?({_URL})/runbooks#Nomad"),
 )
 """Each setting that a link can reveal, with its parser and the pattern that captures its value."""
-
-_HEADING_SINCE_0_6_0 = "nomad-exporter 0.6.0 or later"
-_ROUTES_OF_0_6_0 = "d70a042069e5"
-"""The checksum of the routes of 0.6.0 and 0.7.0."""
 
 _LOSSES = {
     "alerts_file": ("have changes from such a file", "alerts.yml"),
@@ -56,14 +53,20 @@ def read_old_rules(directory: Path, names: Iterable[Path]) -> str:
     return "\n".join(texts)
 
 
-def recover_settings(rules: str, *, has_external_url: bool) -> Saved:
-    """Return what an earlier release would have saved. An external URL of this run replaces the old links."""
-    routes = _ROUTES_OF_0_6_0 if _HEADING_SINCE_0_6_0 in rules else ""
+def recover_links(rules: str) -> Values:
+    """Return the external URL or the route prefix that the links in the ``rules`` have, if any."""
     for name, parse, pattern in _LINKS:
         link = re.search(pattern, rules)
-        if link and not has_external_url:
-            return Saved(values={name: parse(link[1])}, routes=routes)
-    return Saved(routes=routes)
+        if link:
+            return {name: parse(link[1])}
+    return {}
+
+
+def check_links(old_rules: str, new_rules: str) -> Iterator[str]:
+    """Yield a warning if the links lose a setting, for example one that only an earlier release was given."""
+    old = recover_links(old_rules)
+    if old and old != recover_links(new_rules):
+        yield f"The links in the alerts have changed. To get the old links back, add {shlex.join(to_flags(old))}"
 
 
 def refuse_losses(directory: Path, rules: str, values: Values, server: ServerConfig, flags: Sequence[str]) -> None:
@@ -93,5 +96,5 @@ def _explain_losses(directory: Path, lost: Iterable[str], flags: Sequence[str]) 
 def _suggest_path(directory: Path, name: str) -> str:
     for folder in (directory, directory / "..", Path()):
         if os.path.isfile(folder / name):
-            return str(to_absolute(folder / name))
+            return os.path.normpath(folder / name)
     return f"/path/to/{name}"

@@ -17,6 +17,9 @@ from nomad_exporter.cli.init.yaml_text import format_yaml
 
 Section = Mapping[str, Any]
 
+LINE_MARKS = ("+ ", "- ", "  ")
+"""The beginnings of the lines of YAML in ``list_edits``: to add, to remove, and to keep."""
+
 _ROUTE_TIMES = ("group_wait", "group_interval", "repeat_interval")
 _ROUTE_LISTS = ("matchers", "group_by")
 _SHOWN_KEYS = (*_ROUTE_LISTS, *_ROUTE_TIMES, "receiver", "continue")
@@ -36,17 +39,29 @@ def list_edits(kept: Section, shipped: Section) -> Iterator[str]:
     routes = subroutes(as_section(kept.get("route")))
     theirs = find_route(routes, ours)
     if not theirs:
-        yield "Add this route at the top of route.routes, in place of any old routes for our alerts:"
+        yield "Add this route at the top of route.routes, in place of our old routes, and define its receivers:"
         yield from _as_added([ours])
     elif not _has_route(theirs, ours):
-        yield 'Change the route for alert_source="nomad-exporter", but keep your receivers and your own routes:'
+        yield 'Change the route for alert_source="nomad-exporter", and delete any other old routes of ours below it:'
         yield from _compare_lines(_outline(theirs), _outline(_merge(theirs, ours)))
     if theirs and theirs is not routes[0]:
         yield 'Put the route for alert_source="nomad-exporter" at the top of route.routes.'
     missing = [rule for rule in shipped["inhibit_rules"] if not has_inhibit_rule(kept, rule)]
     if missing:
-        yield "Add these entries to inhibit_rules:"
+        yield "Add these entries to inhibit_rules, at the end:"
         yield from _as_added(missing)
+
+
+def differs_only_in_times(kept: Section, shipped: Section) -> bool:
+    """Return whether ``kept`` would need no edit if its routes had our waits and intervals."""
+    theirs = {**kept, "route": _without_times(as_section(kept.get("route")))}
+    ours = {**shipped, "route": _without_times(shipped["route"])}
+    return not any(list_edits(theirs, ours))
+
+
+def _without_times(route: Section) -> Section:
+    others = {key: value for key, value in route.items() if key not in _ROUTE_TIMES}
+    return {**others, "routes": [_without_times(each) for each in subroutes(route)]}
 
 
 def find_route(routes: Iterable[Section], wanted: Section) -> Section:
@@ -66,20 +81,38 @@ def _has_route(kept: Section, shipped: Section) -> bool:
         return False
     if any(words(kept, key) != words(shipped, key) for key in _ROUTE_LISTS):
         return False
+    if shipped.get("continue") and not kept.get("continue"):
+        return False
     # The order of routes matters, so each search continues where the previous search has ended.
     remaining = iter(subroutes(kept))
     return all(any(_has_route(route, wanted) for route in remaining) for wanted in subroutes(shipped))
 
 
 def _merge(kept: Section, shipped: Section) -> Section:
-    """Return the route ``shipped``, with the receivers of ``kept``, and with its routes that need no change."""
+    """Return the route ``shipped``, with the receivers and the added routes of ``kept``."""
     if _has_route(kept, shipped):
         return kept
-    routes = [_merge(find_route(subroutes(kept), route), route) for route in subroutes(shipped)]
-    merged = {**shipped, "routes": routes}
-    if "receiver" in kept:
-        merged["receiver"] = kept["receiver"]
-    return merged
+    their_routes = subroutes(kept)
+    our_routes = subroutes(shipped)
+    unknown = [route for route in their_routes if not find_route(our_routes, route)]
+    earlier = [find_route(their_routes, route) or _find_similar(unknown, route) for route in our_routes]
+    routes = [_merge(theirs, ours) for theirs, ours in zip(earlier, our_routes, strict=True)]
+    for index, route in enumerate(their_routes):
+        if route not in earlier:
+            routes.insert(index, route)
+    chosen = {key: kept[key] for key in ("receiver", "continue") if kept.get(key)}
+    return {**shipped, **chosen, "routes": routes}
+
+
+def _find_similar(routes: Iterable[Section], wanted: Section) -> Section:
+    """Return the route whose matchers are almost those of ``wanted``, as in an earlier release, or an empty section."""
+    by_matchers = {_join_matchers(route): route for route in routes}
+    similar = difflib.get_close_matches(_join_matchers(wanted), by_matchers, n=1, cutoff=0.8)
+    return by_matchers[similar[0]] if similar else {}
+
+
+def _join_matchers(route: Section) -> str:
+    return ",".join(sorted(words(route, "matchers")))
 
 
 def _outline(route: Section) -> Section:

@@ -10,14 +10,16 @@ from pathlib import Path
 
 import click
 
-from nomad_exporter.cli.errors import print_warnings
+from nomad_exporter.base.text import printable
+from nomad_exporter.cli.errors import print_line, print_warnings
 from nomad_exporter.cli.init import files, next_steps, saved
+from nomad_exporter.cli.init.choice import Choice, Request, choose_settings
 from nomad_exporter.cli.init.endpoint import Endpoint, find_endpoint
 from nomad_exporter.cli.init.job import Job, NoJob, plan_job
 from nomad_exporter.cli.init.outdated import Review, check_policy, review_alertmanager
-from nomad_exporter.cli.init.recovery import read_old_rules, recover_settings, refuse_losses
-from nomad_exporter.cli.init.routes import checksum_routes
-from nomad_exporter.cli.init.saved_file import SAVED_FILE, Saved, Values, format_saved, read_saved
+from nomad_exporter.cli.init.recovery import check_links, read_old_rules, refuse_losses
+from nomad_exporter.cli.init.routes import LINE_MARKS, checksum_routes
+from nomad_exporter.cli.init.saved_file import SAVED_FILE, Saved, format_saved
 from nomad_exporter.cli.init.settings import check_paths, load_without_token
 from nomad_exporter.cli.init.survey import Cluster, survey_clusters
 from nomad_exporter.cli.init.warnings import list_failures, list_warnings
@@ -28,43 +30,6 @@ from nomad_exporter.config.load import read_file
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import SETTINGS
-
-_UPDATE_OPTIONS = {"alerts_file", "alertmanager_file", "web_config_file", "external_url", "route_prefix"}
-"""The options that an update can apply without asking Nomad."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Request:
-    """What the user has passed to ``init``."""
-
-    directory: Path
-    is_update: bool
-    is_forced: bool
-    raw: RawSettings
-    parameters: Values
-    """The value of each option."""
-    flags: Sequence[str]
-    """The exporter's flags, as the user typed them."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Choice:
-    """The settings of this run, and where they come from."""
-
-    old: Saved
-    given: Values
-    given_file: File
-    remembered: Values
-    asks_nomad: bool
-    """False for a mere update, which must work without Nomad and without its TLS files."""
-
-    @property
-    def values(self) -> Values:
-        return {**self.remembered, **self.given}
-
-    @property
-    def values_to_save(self) -> Values:
-        return {**self.remembered, **saved.select_savable(self.given)}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,7 +46,7 @@ def run(request: Request) -> None:
     """Write the files, and print the next commands. Raises one of ``ERRORS``."""
     directory = request.directory
     old_rules = "" if request.is_forced else read_old_rules(directory, files.list_rule_files())
-    choice = _choose_settings(request, old_rules)
+    choice = choose_settings(request, old_rules)
     alerts_file = choice.values.get("alerts_file")
     with _naming_saved_file(directory, choice):
         exporter = _load_exporter(request, choice)
@@ -119,39 +84,14 @@ def run(request: Request) -> None:
     if warns_of_config:
         print_warnings(list_warnings(exporter.endpoint, clusters, outcomes))
     print_warnings(f"{alerts_file}: {warning}" for warning in files.check_rule_changes(changes))
-    print_warnings(review.warnings)
+    if request.is_update and not choice.given.keys() & {"external_url", "route_prefix"}:
+        print_warnings(check_links(old_rules, "".join(texts[path] for path in files.list_rule_files())))
+    _print_review(review)
     print_warnings(policy_warnings)
 
 
-def _choose_settings(request: Request, old_rules: str) -> _Choice:
-    given_file = read_file(request.raw)
-    given = saved.list_given(request.raw, given_file, request.parameters)
-    if request.is_forced:
-        old = _read_unless_damaged(request.directory)
-        return _Choice(old=old, given=given, given_file=given_file, remembered={}, asks_nomad=True)
-
-    if os.path.lexists(request.directory / SAVED_FILE):
-        old = read_saved(request.directory)
-    else:
-        old = recover_settings(old_rules, has_external_url="external_url" in {*given, *given_file.settings})
-    deliberate = saved.without_foreign_variables(given, request.raw)
-    has_config = os.path.lexists(request.directory / files.PROMETHEUS_CONFIG)
-    is_mere_update = request.is_update and has_config and deliberate.keys() <= _UPDATE_OPTIONS
-    if is_mere_update:
-        given = deliberate
-    remembered = saved.select_remembered(old.values, given, given_file)
-    return _Choice(old=old, given=given, given_file=given_file, remembered=remembered, asks_nomad=not is_mere_update)
-
-
-def _read_unless_damaged(directory: Path) -> Saved:
-    try:
-        return read_saved(directory)
-    except DocumentError:
-        return Saved()
-
-
 @contextmanager
-def _naming_saved_file(directory: Path, choice: _Choice) -> Iterator[None]:
+def _naming_saved_file(directory: Path, choice: Choice) -> Iterator[None]:
     """Add the saved file to an error, which may be about a flag that the user has not typed."""
     try:
         yield
@@ -161,7 +101,7 @@ def _naming_saved_file(directory: Path, choice: _Choice) -> Iterator[None]:
         raise DocumentError(f"{error} (init also uses the settings in {directory / SAVED_FILE})") from None
 
 
-def _load_exporter(request: Request, choice: _Choice) -> _Exporter:
+def _load_exporter(request: Request, choice: Choice) -> _Exporter:
     raw = saved.with_remembered(request.raw, choice.remembered)
     file = read_file(raw) if "file" in choice.remembered else choice.given_file
     config = load_without_token(raw, file)
@@ -174,20 +114,29 @@ def _load_exporter(request: Request, choice: _Choice) -> _Exporter:
     return _Exporter(raw=raw, file=file, config=config, endpoint=endpoint)
 
 
-def _review_alertmanager(request: Request, choice: _Choice, shipped: str) -> Review:
+def _review_alertmanager(request: Request, choice: Choice, shipped: str) -> Review:
     """Return which routes the user has merged. In an update, also warn of what their Alertmanager lacks."""
     in_directory = request.directory / files.ALERTMANAGER_CONFIG
     running = choice.values.get("alertmanager_file")
-    is_written = request.is_forced or not os.path.lexists(in_directory)
-    is_new_directory = is_written and not choice.old.text
-    current = checksum_routes(shipped)
-    routes = current if is_new_directory else choice.old.routes
+    routes = choice.old.routes
+    if choice.is_changed("alertmanager_file"):
+        routes = ""
+    if not running and (request.is_forced or not os.path.lexists(in_directory)):
+        # This run writes the file, which says nothing about what the user has merged before.
+        current = checksum_routes(shipped)
+        if routes in ("", current):
+            return Review(routes=current)
     if not request.is_update:
         return Review(routes=routes)
-    # A file that this run writes says nothing about the user's Alertmanager.
-    if is_written and not running and routes == current:
-        return Review(routes=routes)
     return review_alertmanager(running or in_directory, shipped, routes, is_running=bool(running))
+
+
+def _print_review(review: Review) -> None:
+    for line in review.warnings:
+        if line.startswith(LINE_MARKS):
+            click.echo(printable(line), err=True)
+        else:
+            print_line(line)
 
 
 def _select_replaceable(request: Request, texts: Mapping[Path, str]) -> list[Path]:
@@ -199,7 +148,7 @@ def _select_replaceable(request: Request, texts: Mapping[Path, str]) -> list[Pat
 
 
 def _format_first_steps(
-    request: Request, choice: _Choice, exporter: _Exporter, clusters: Sequence[Cluster], job: Job | NoJob
+    request: Request, choice: Choice, exporter: _Exporter, clusters: Sequence[Cluster], job: Job | NoJob
 ) -> str:
     if "alertmanager_file" in choice.values:
         return next_steps.format_steps_for_services(request.directory, choice.values["alertmanager_file"])
@@ -211,10 +160,12 @@ def _format_first_steps(
     )
 
 
-def _format_changes(directory: Path, choice: _Choice, *, is_config_written: bool) -> str:
+def _format_changes(directory: Path, choice: Choice, *, is_config_written: bool) -> str:
     """Return a comment for each saved setting that has changed. A recovered setting counts as new."""
     before = choice.old.values if choice.old.text else {}
     lines = list(saved.describe_changes(directory, before, choice.values_to_save))
-    if lines and not is_config_written:
-        lines.append("If a change concerns prometheus.yml or the Nomad job, delete that file, and run init again.")
+    about_exporter = choice.given.keys() - {"alerts_file", "alertmanager_file"}
+    if lines and not is_config_written and any(map(choice.is_changed, about_exporter)):
+        lines.append("If that concerns prometheus.yml or the Nomad job, delete the file, and run init again.")
+        lines.append(f"First check that {SAVED_FILE} has all your settings, because init saved none before 0.8.0.")
     return "".join(f"# {line}\n" for line in lines)

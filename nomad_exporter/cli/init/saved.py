@@ -72,7 +72,7 @@ def to_flags(values: Values) -> Iterator[str]:
     """Yield the words of a command line that sets these values."""
     for name, value in values.items():
         flag = f"--{KEYS[name]}"
-        plain = to_absolute(value) if isinstance(value, Path) else to_plain(name, value)
+        plain = to_plain(name, value)
         if isinstance(plain, bool):
             yield flag if plain else f"{flag}=false"
             continue
@@ -85,8 +85,8 @@ def describe_changes(directory: Path, old: Values, new: Values) -> Iterator[str]
     """Yield a sentence for each saved setting that changes."""
     file = directory / SAVED_FILE
     for name in KEYS:
-        before = _format_flag(name, old)
-        after = _format_flag(name, new)
+        before = format_flag(name, old)
+        after = format_flag(name, new)
         if before == after:
             continue
         if not before:
@@ -97,7 +97,11 @@ def describe_changes(directory: Path, old: Values, new: Values) -> Iterator[str]
             yield f"{file} now has {after} instead of {before}"
 
 
-def _format_flag(name: str, values: Values) -> str:
+def format_flag(name: str, values: Values) -> str:
+    """Return the flag that sets one of the ``values`` in any directory, or an empty text if the value is not set."""
     if name not in values:
         return ""
-    return shlex.join(to_flags({name: values[name]}))
+    value = values[name]
+    if isinstance(value, Path):
+        value = to_absolute(value)
+    return shlex.join(to_flags({name: value}))

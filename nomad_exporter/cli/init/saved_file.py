@@ -29,8 +29,10 @@ from nomad_exporter.cli.init.yaml_text import format_yaml, parse_edited_yaml
 from nomad_exporter.config import parsers, yaml
 from nomad_exporter.config.file import parse_value
 from nomad_exporter.config.parsers import AgentUrl, ExternalUrl
+from nomad_exporter.config.quoting import MASK
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.config.yaml import Node
+from nomad_exporter.nomad.agent import Secret
 
 SAVED_FILE = Path("init.yml")
 
@@ -122,10 +124,15 @@ def _to_entries(directory: Path, saved: Saved) -> dict[str, object]:
 
 
 def _from_any_directory(path: Path, directory: Path) -> Path:
-    """Return a path relative to ``directory`` if it is below it, so that both can move. Otherwise, make it absolute."""
+    """Return a path relative to ``directory`` if both belong together, as in a checkout, and else an absolute path."""
     absolute = to_absolute(path)
     base = to_absolute(directory)
-    return absolute.relative_to(base) if absolute.is_relative_to(base) else absolute
+    are_both_relative = not path.is_absolute() and not directory.is_absolute()
+    # From a linked directory, .. would lead to the parent of the link's target.
+    is_linked = base != base.resolve()
+    if absolute.is_relative_to(base) or (are_both_relative and not is_linked):
+        return Path(os.path.relpath(absolute, base))
+    return absolute
 
 
 def to_absolute(path: Path) -> Path:
@@ -136,6 +143,9 @@ def to_absolute(path: Path) -> Path:
 def to_plain(name: str, value: object) -> object:
     """Return the parsed value of an option as a text, a number, a boolean or a list, without any password."""
     match value:
+        case AgentUrl(user_info=Secret()):
+            # The mask keeps a later run from writing a Nomad job that lacks the password.
+            return str(value.address).replace("://", f"://{MASK}:{MASK}@", 1)
         case AgentUrl():
             return str(value.address)
         case ExternalUrl():

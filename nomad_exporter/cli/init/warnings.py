@@ -32,7 +32,8 @@ def list_warnings(endpoint: Endpoint, clusters: Sequence[Cluster], outcomes: Map
         yield (
             "init got no answer from Nomad, so it has guessed some settings. The top of this output says why. "
             "If you correct a setting, run init again with --force and all your flags. "
-            "That deletes your changes to the files, including the receivers in alertmanager.yml."
+            "That deletes the saved settings and your changes to the files, "
+            "including the receivers in alertmanager.yml."
         )
     for cluster in clusters:
         yield from _about_regions(cluster)

@@ -673,7 +673,7 @@ def test_update_asks_for_a_merge_until_the_running_file_has_our_changed_routes(i
     init("--alertmanager-file=running.yml")
     outdated = ALERTMANAGER.read_text().replace("group_interval: 90s", "group_interval: 20s")
     running.write_text(outdated)
-    saved.write_text(re.sub(r"routes: \w+", "routes: older", saved.read_text()))
+    saved.write_text(re.sub(r"routes: .*", "routes: older", saved.read_text()))
 
     assert "+   group_interval: 90s" in init("--update").err
     assert "+   group_interval: 90s" in init("--update").err
@@ -682,6 +682,15 @@ def test_update_asks_for_a_merge_until_the_running_file_has_our_changed_routes(i
     assert "routes" not in init("--update").err
     running.write_text(outdated)
     assert "have not changed, but" in init("--update").err
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("first_flags", [[], ["--alertmanager-file=running.yml"]])
+def test_routes_count_as_merged_only_when_the_running_file_has_shown_them(init, first_flags):
+    Path("running.yml").write_text("route: {receiver: mine}")
+    init(*first_flags)
+
+    assert "\n+ - matchers: [alert_source=" in init("--update", "--alertmanager-file=running.yml").err
 
 
 def test_update_names_a_new_rule_file(init):

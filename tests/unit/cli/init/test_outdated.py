@@ -88,10 +88,16 @@ def test_no_merge_is_asked_for_while_our_routes_stay_the_same(check, text):
 
 def test_shown_lines_leave_the_receivers_and_the_routes_of_teams_alone(check):
     text = CURRENT["route of a team"].replace("pager", "on-call").replace("group_wait: 10s", "group_wait: 1s")
+    text = text.replace("|vault|csi", "|vault")
 
-    lines = [line.split() for line in check(text) if line.startswith(("+", "-"))]
+    lines = [" ".join(line.split()) for line in check(text) if line.startswith(("+", "-"))]
 
-    assert lines == [["-", "group_wait:", "1s"], ["+", "group_wait:", "10s"]]
+    assert lines == [
+        "- group_wait: 1s",
+        "+ group_wait: 10s",
+        '- - matchers: [nomad_fault=~"servers|clients|drivers|capacity|scheduler|registry|vault"]',
+        '+ - matchers: [nomad_fault=~"servers|clients|drivers|capacity|scheduler|registry|vault|csi"]',
+    ]
 
 
 def test_missing_inhibit_rules_can_be_pasted(check):
@@ -106,12 +112,20 @@ def test_checksum_follows_the_routes_and_inhibit_rules_but_not_the_comments():
     assert checksum_routes(changed(inhibit_rules=[])) != checksum_routes(SHIPPED)
 
 
-def test_empty_receiver_of_a_running_alertmanager_is_named(check):
-    receivers = [{"name": "pager"}, {"name": "tickets", "webhook_configs": [{}]}, {"name": "nobody"}]
+def test_running_alertmanager_needs_the_template_and_filled_receivers(check):
+    receivers = [{"name": "pager"}, {"name": "tickets", "webhook_configs": [{}]}]
 
-    [warning] = check(changed(receivers=receivers), is_running=True)
+    template, missing, empty = check(changed(receivers=receivers), is_running=True)
 
-    assert "The receiver pager is empty" in warning
+    assert "Add nomad-exporter.tmpl" in template
+    assert "Add the receiver nobody" in missing
+    assert "The receiver pager is empty" in empty
+
+
+def test_complete_file_of_a_running_alertmanager_has_no_warning(check, tmp_path):
+    (tmp_path / "nomad-exporter.tmpl").touch()
+
+    assert check(CURRENT["receivers of Alerts"], is_running=True) == []
 
 
 RISKY = {

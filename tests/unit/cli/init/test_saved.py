@@ -42,9 +42,10 @@ def test_sample_of_version_1_is_read_whole():
     sample = read(SAMPLE)
 
     assert sample.routes == "d70a042069e5"
-    assert shlex.join(to_flags(sample.values)).replace(f"{Path.cwd()}/", "") == (
+    assert shlex.join(to_flags(sample.values)) == (
         "--alerts-file setup/alerts.yml --alertmanager-file setup/alertmanager/alertmanager.yml "
-        "--exporter-address monitor.example.org:9441 --config.file exporter.yml --nomad.address http://10.0.0.1:4646 "
+        "--exporter-address monitor.example.org:9441 --config.file setup/../exporter.yml "
+        "--nomad.address http://10.0.0.1:4646 "
         "--nomad.cluster 007 --nomad.token-file /etc/nomad-exporter/nomad-token --nomad.discover "
         "--nomad.discover-allow 10.0.0.0/16 --nomad.discover-allow fd00::/8 --poll.interval 1m30s --poll.jobs=false "
         "--verdict.failure-threshold 5 --web.socket-mode 0600 --web.external-url https://ops.example.org/nomad "
@@ -191,22 +192,44 @@ def test_deleted_line_ends_its_setting(init):
     init(EXTERNAL_URL)
     SAVED.write_text(re.sub(r"web.external-url.*\n", "", SAVED.read_text()))
 
-    init("--update")
+    output = init("--update")
 
     assert "old.example" not in RULES.read_text()
+    assert "To get the old links back, add --web.external-url https://old.example.org" in output.err
 
 
 @pytest.mark.ci
-def test_directory_moves_with_its_alerts_file(init):
-    Path("first").mkdir()
-    Path("first/alerts.yml").write_text("")
-    init("--alerts-file=first/alerts.yml", directory="first")
-    Path("first").rename("setup")
-    Path("setup/alerts.yml").write_text(json.dumps({"alerts": WITHOUT_SKEW}))
+@pytest.mark.parametrize("file", ["alerts.yml", "setup/alerts.yml"])
+def test_checkout_moves_with_its_alerts_file(init, file):
+    Path("first/setup").mkdir(parents=True)
+    Path("first", file).touch()
+    init(f"--alerts-file=first/{file}", directory="first/setup")
+    Path("first").rename("second")
+    Path("second", file).write_text(json.dumps({"alerts": WITHOUT_SKEW}))
 
-    init("--update")
+    init("--update", directory="second/setup")
 
-    assert "alert: NomadVersionSkew" not in RULES.read_text()
+    assert "alert: NomadVersionSkew" not in Path("second", RULES).read_text()
+
+
+@pytest.mark.ci
+def test_no_later_run_writes_a_job_that_lacks_the_password(init):
+    init(*PLAIN_SEED, f"--nomad.proxy=http://u:{TOKEN}@b:1")
+
+    assert "does not support a password in --nomad.proxy" in init().out
+    assert not JOB.exists()
+
+
+@pytest.mark.ci
+def test_update_with_the_first_flags_asks_nomad_only_for_a_missing_job(init, nomad):
+    init(*PLAIN_SEED)
+    nomad.asked.clear()
+
+    init(*PLAIN_SEED, "--update")
+    assert nomad.asked == []
+    JOB.unlink()
+    init(*PLAIN_SEED, "--update")
+    assert JOB.exists()
 
 
 @pytest.mark.ci

@@ -1,0 +1,90 @@
+"""The choice of the settings for one run, among those that the user gives and those that the directory has."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from nomad_exporter.cli.init import files, saved
+from nomad_exporter.cli.init.recovery import recover_links
+from nomad_exporter.cli.init.saved_file import SAVED_FILE, Saved, Values, read_saved
+from nomad_exporter.config.errors import DocumentError
+from nomad_exporter.config.file import File
+from nomad_exporter.config.load import read_file
+from nomad_exporter.config.raw import RawSettings
+
+_UPDATE_OPTIONS = {"alerts_file", "alertmanager_file", "web_config_file", "external_url", "route_prefix"}
+"""The options that an update can apply without asking Nomad."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Request:
+    """What the user has passed to ``init``."""
+
+    directory: Path
+    is_update: bool
+    is_forced: bool
+    raw: RawSettings
+    parameters: Values
+    """The value of each option."""
+    flags: Sequence[str]
+    """The exporter's flags, as the user typed them."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Choice:
+    """The settings of this run, and where they come from."""
+
+    old: Saved
+    given: Values
+    given_file: File
+    remembered: Values
+    asks_nomad: bool
+    """False for a mere update, which must work without Nomad and without its TLS files."""
+
+    @property
+    def values(self) -> Values:
+        """The values that this run uses."""
+        return {**self.remembered, **self.given}
+
+    @property
+    def values_to_save(self) -> Values:
+        """The values that the next run remembers."""
+        return {**self.remembered, **saved.select_savable(self.given)}
+
+    def is_changed(self, name: str) -> bool:
+        """Return whether an option has another value than the directory had."""
+        return saved.format_flag(name, self.values) != saved.format_flag(name, self.old.values)
+
+
+def choose_settings(request: Request, old_rules: str) -> Choice:
+    """Return the settings for a directory whose rule files have the text ``old_rules``. Raises one of ``ERRORS``."""
+    given_file = read_file(request.raw)
+    given = saved.list_given(request.raw, given_file, request.parameters)
+    if request.is_forced:
+        old = _read_unless_damaged(request.directory)
+        return Choice(old=old, given=given, given_file=given_file, remembered={}, asks_nomad=True)
+
+    if os.path.lexists(request.directory / SAVED_FILE):
+        old = read_saved(request.directory)
+    elif "external_url" in {*given, *given_file.settings}:
+        old = Saved()
+    else:
+        old = Saved(values=recover_links(old_rules))
+    keeps_config = request.is_update and os.path.lexists(request.directory / files.PROMETHEUS_CONFIG)
+    if keeps_config:
+        given = saved.without_foreign_variables(given, request.raw)
+    remembered = saved.select_remembered(old.values, given, given_file)
+    choice = Choice(old=old, given=given, given_file=given_file, remembered=remembered, asks_nomad=True)
+    wants_job = "discover" in given and not os.path.lexists(request.directory / files.JOB)
+    has_new_settings = any(map(choice.is_changed, given.keys() - _UPDATE_OPTIONS))
+    return replace(choice, asks_nomad=not keeps_config or wants_job or has_new_settings)
+
+
+def _read_unless_damaged(directory: Path) -> Saved:
+    try:
+        return read_saved(directory)
+    except DocumentError:
+        return Saved()
