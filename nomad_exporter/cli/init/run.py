@@ -166,6 +166,8 @@ def _format_changes(directory: Path, choice: Choice, *, is_config_written: bool)
     lines = list(saved.describe_changes(directory, before, choice.values_to_save))
     about_exporter = choice.given.keys() - {"alerts_file", "alertmanager_file"}
     if lines and not is_config_written and any(map(choice.is_changed, about_exporter)):
-        lines.append("If that concerns prometheus.yml or the Nomad job, delete the file, and run init again.")
+        lines.append(
+            f"If that concerns prometheus.yml or the job in {directory}, delete that file, and run init again."
+        )
         lines.append(f"First check that {SAVED_FILE} has all your settings, because init saved none before 0.8.0.")
     return "".join(f"# {line}\n" for line in lines)
