@@ -42,8 +42,27 @@ class _Exporter:
     endpoint: Endpoint
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Plan:
+    """What a run has found out before it writes anything."""
+
+    choice: Choice
+    exporter: _Exporter
+    clusters: Sequence[Cluster]
+    job: Job | NoJob
+    texts: Mapping[Path, str]
+    has_old_rules: bool
+    warnings: Sequence[str]
+
+
 def run(request: Request) -> None:
     """Write the files, and print the next commands. Raises one of ``ERRORS``."""
+    plan = _plan(request)
+    outcomes = write_files(request.directory, plan.texts, replaceable=_select_replaceable(request, plan.texts))
+    _report(request, plan, outcomes)
+
+
+def _plan(request: Request) -> _Plan:
     directory = request.directory
     old_rules = "" if request.is_forced else read_old_rules(directory, files.list_rule_files())
     choice = choose_settings(request, old_rules)
@@ -64,30 +83,48 @@ def run(request: Request) -> None:
         texts |= files.build_cluster_files(exporter.endpoint, clusters, job)
     review = _review_alertmanager(request, choice, texts[files.ALERTMANAGER_CONFIG])
     texts[SAVED_FILE] = format_saved(directory, choice.old, Saved(values=choice.values_to_save, routes=review.routes))
-    # The policy is checked first, because --force replaces the file, but not the policy that Nomad has.
-    policy_warnings = list(check_policy(directory / files.POLICY))
-    outcomes = write_files(directory, texts, replaceable=_select_replaceable(request, texts))
 
+    warnings = [f"{alerts_file}: {warning}" for warning in files.check_rule_changes(changes)]
+    if request.is_update and not choice.given.keys() & {"external_url", "route_prefix"}:
+        new_rules = "".join(texts[path] for path in files.list_rule_files())
+        warnings += check_links(old_rules, new_rules)
+    warnings += review.warnings
+    # The old file is checked, because --force replaces the file, but not the policy that Nomad has.
+    warnings += check_policy(directory / files.POLICY)
+    return _Plan(
+        choice=choice,
+        exporter=exporter,
+        clusters=clusters,
+        job=job,
+        texts=texts,
+        has_old_rules=bool(old_rules),
+        warnings=warnings,
+    )
+
+
+def _report(request: Request, plan: _Plan, outcomes: Mapping[Path, Outcome]) -> None:
+    directory = request.directory
     is_config_written = outcomes.get(files.PROMETHEUS_CONFIG) in (Outcome.CREATED, Outcome.REPLACED)
     warns_of_config = is_config_written or not request.is_update
     if warns_of_config:
-        print_warnings(list_failures(clusters))
+        print_warnings(list_failures(plan.clusters))
     click.echo(format_outcomes(directory, outcomes))
     if request.is_update:
         click.echo(next_steps.format_steps_after_update(directory, outcomes))
     else:
-        click.echo(_format_first_steps(request, choice, exporter, clusters, job))
+        click.echo(_format_first_steps(request, plan))
     # The rest comes last, so that it has not scrolled out of sight.
-    if old_rules or outcomes[SAVED_FILE] is Outcome.REPLACED:
-        click.echo(_format_changes(directory, choice, is_config_written=is_config_written), nl=False)
-    print_warnings(exporter.config.warnings)
+    if plan.has_old_rules or outcomes[SAVED_FILE] is Outcome.REPLACED:
+        click.echo(_format_changes(directory, plan.choice, is_config_written=is_config_written), nl=False)
+    print_warnings(plan.exporter.config.warnings)
     if warns_of_config:
-        print_warnings(list_warnings(exporter.endpoint, clusters, outcomes))
-    print_warnings(f"{alerts_file}: {warning}" for warning in files.check_rule_changes(changes))
-    if request.is_update and not choice.given.keys() & {"external_url", "route_prefix"}:
-        print_warnings(check_links(old_rules, "".join(texts[path] for path in files.list_rule_files())))
-    _print_review(review)
-    print_warnings(policy_warnings)
+        print_warnings(list_warnings(plan.exporter.endpoint, plan.clusters, outcomes))
+    for line in plan.warnings:
+        # Lines of YAML get no prefix, so that they are easy to copy.
+        if line.startswith(LINE_MARKS):
+            click.echo(printable(line), err=True)
+        else:
+            print_line(line)
 
 
 @contextmanager
@@ -131,14 +168,6 @@ def _review_alertmanager(request: Request, choice: Choice, shipped: str) -> Revi
     return review_alertmanager(running or in_directory, shipped, routes, is_running=bool(running))
 
 
-def _print_review(review: Review) -> None:
-    for line in review.warnings:
-        if line.startswith(LINE_MARKS):
-            click.echo(printable(line), err=True)
-        else:
-            print_line(line)
-
-
 def _select_replaceable(request: Request, texts: Mapping[Path, str]) -> list[Path]:
     if request.is_forced:
         return list(texts)
@@ -147,16 +176,16 @@ def _select_replaceable(request: Request, texts: Mapping[Path, str]) -> list[Pat
     return [SAVED_FILE]
 
 
-def _format_first_steps(
-    request: Request, choice: Choice, exporter: _Exporter, clusters: Sequence[Cluster], job: Job | NoJob
-) -> str:
+def _format_first_steps(request: Request, plan: _Plan) -> str:
+    choice = plan.choice
+    exporter = plan.exporter
     if "alertmanager_file" in choice.values:
         return next_steps.format_steps_for_services(request.directory, choice.values["alertmanager_file"])
     remembered = {name: value for name, value in choice.remembered.items() if name in (*SETTINGS, "file")}
     flags = [*saved.to_flags(remembered), *request.flags]
     is_listed_in_file = bool(exporter.file.agents or exporter.file.seeds)
     return next_steps.format_next_steps(
-        request.directory, exporter.endpoint, clusters, job, flags, is_listed_in_file=is_listed_in_file
+        request.directory, exporter.endpoint, plan.clusters, plan.job, flags, is_listed_in_file=is_listed_in_file
     )
 
 
