@@ -15,12 +15,12 @@ eventually() {
 apt-get install --yes ./dist/nomad-exporter_*.deb
 mkdir -p "$override"
 printf '[Service]\nWatchdogSec=3s\nRestartSec=100ms\n' > "$override/drill.conf"
-# The service starts only if it can read this token, which belongs to the user that the package has created.
-install --mode=400 --owner=nomad-exporter /proc/sys/kernel/random/uuid "$override/token"
-echo "Environment=NOMAD_EXPORTER_NOMAD_TOKEN_FILE=$override/token" >> "$override/drill.conf"
 systemctl daemon-reload
 
+# The service runs as the user that the package has created, who owns the credentials.
+user=$(id -u nomad-exporter)
 systemctl start nomad-exporter
+[ "$(show UID)" = "$user" ]
 curl --fail --silent --show-error localhost:9441/-/ready
 systemctl reload nomad-exporter
 eventually 'journalctl --unit nomad-exporter --since=-1min --grep msg=reloaded'
