@@ -54,6 +54,13 @@ class Choice:
         """The values that the next run remembers."""
         return {**self.remembered, **saved.select_savable(self.given)}
 
+    @property
+    def remembered_in_use(self) -> Values:
+        """The remembered values that have an effect on this run."""
+        if self.asks_nomad:
+            return self.remembered
+        return {name: value for name, value in self.remembered.items() if name in (*_UPDATE_OPTIONS, "file")}
+
     def is_changed(self, name: str) -> bool:
         """Return whether an option has another value than the directory had."""
         return saved.format_flag(name, self.values) != saved.format_flag(name, self.old.values)
@@ -77,10 +84,22 @@ def choose_settings(request: Request, old_rules: str) -> Choice:
     if keeps_config:
         given = saved.without_foreign_variables(given, request.raw)
     remembered = saved.select_remembered(old.values, given, given_file)
+    if "address" in request.raw.flags and _lists_agents(request.raw, remembered):
+        # The agents of the file would take precedence over the flag.
+        remembered = {name: value for name, value in remembered.items() if name != "file"}
     choice = Choice(old=old, given=given, given_file=given_file, remembered=remembered, asks_nomad=True)
     wants_job = "discover" in given and not os.path.lexists(request.directory / files.JOB)
     has_new_settings = any(map(choice.is_changed, given.keys() - _UPDATE_OPTIONS))
     return replace(choice, asks_nomad=not keeps_config or wants_job or has_new_settings)
+
+
+def _lists_agents(raw: RawSettings, remembered: Values) -> bool:
+    """Return whether a remembered configuration file lists agents or seeds. A later step reports a broken file."""
+    try:
+        file = read_file(replace(raw, file=remembered.get("file")))
+    except DocumentError:
+        return False
+    return bool(file.agents or file.seeds)
 
 
 def _read_unless_damaged(directory: Path) -> Saved:

@@ -114,8 +114,11 @@ def _report(request: Request, plan: _Plan, outcomes: Mapping[Path, Outcome]) -> 
     else:
         click.echo(_format_first_steps(request, plan))
     # The rest comes last, so that it has not scrolled out of sight.
+    comments = list(_describe_remembered(request, plan))
     if plan.has_old_rules or outcomes[SAVED_FILE] is Outcome.REPLACED:
-        click.echo(_format_changes(directory, plan.choice, is_config_written=is_config_written), nl=False)
+        comments += _describe_changes(directory, plan.choice, is_config_written=is_config_written)
+    for comment in comments:
+        click.echo(f"# {printable(comment)}")
     print_warnings(plan.exporter.config.warnings)
     if warns_of_config:
         print_warnings(list_warnings(plan.exporter.endpoint, plan.clusters, outcomes))
@@ -135,7 +138,8 @@ def _naming_saved_file(directory: Path, choice: Choice) -> Iterator[None]:
     except (ConfigError, DocumentError) as error:
         if not choice.remembered or not choice.old.text:
             raise
-        raise DocumentError(f"{error} (init also uses the settings in {directory / SAVED_FILE})") from None
+        hint = f"init also uses the settings in {directory / SAVED_FILE}. To remove a setting, delete its line there."
+        raise DocumentError(f"{error} ({hint})") from None
 
 
 def _load_exporter(request: Request, choice: Choice) -> _Exporter:
@@ -189,14 +193,25 @@ def _format_first_steps(request: Request, plan: _Plan) -> str:
     )
 
 
-def _format_changes(directory: Path, choice: Choice, *, is_config_written: bool) -> str:
-    """Return a comment for each saved setting that has changed. A recovered setting counts as new."""
+def _describe_remembered(request: Request, plan: _Plan) -> Iterator[str]:
+    """Yield a sentence about the settings that the user has not given in this run."""
+    choice = plan.choice
+    file = request.directory / SAVED_FILE
+    if choice.old.text and choice.remembered_in_use:
+        flags = [saved.format_flag(name, choice.remembered) for name in choice.remembered_in_use]
+        yield f"These settings are from {file}: {' '.join(flags)}"
+    if not choice.old.text and plan.has_old_rules and request.is_update:
+        yield f"{file} was missing. Before you renew prometheus.yml or the job, pass all your settings once."
+
+
+def _describe_changes(directory: Path, choice: Choice, *, is_config_written: bool) -> Iterator[str]:
+    """Yield a sentence for each saved setting that has changed. A recovered setting counts as new."""
     before = choice.old.values if choice.old.text else {}
-    lines = list(saved.describe_changes(directory, before, choice.values_to_save))
+    changes = list(saved.describe_changes(directory, before, choice.values_to_save))
+    yield from changes
     about_exporter = choice.given.keys() - {"alerts_file", "alertmanager_file"}
-    if lines and not is_config_written and any(map(choice.is_changed, about_exporter)):
-        lines.append(
-            f"If that concerns prometheus.yml or the job in {directory}, delete that file, and run init again."
+    if changes and not is_config_written and any(map(choice.is_changed, about_exporter)):
+        yield (
+            f"If that concerns prometheus.yml or the job in {directory}, check that {SAVED_FILE} has all your "
+            "settings. Then delete the outdated file, and run init again."
         )
-        lines.append(f"First check that {SAVED_FILE} has all your settings, because init saved none before 0.8.0.")
-    return "".join(f"# {line}\n" for line in lines)

@@ -20,6 +20,16 @@ _STREAMS = ("/dev/null", "/dev/stdin", "/dev/fd/", "/proc/")
 
 _CREATED_LATER = ("token_file", "jobs_token_file", "consul_token_file", "alertmanager_file")
 
+_DEPENDS_ON = {
+    "allow": ("discover",),
+    "filter": ("discover",),
+    "servers_only": ("discover",),
+    "route_prefix": ("external_url",),
+    "skip_verify": ("address", "ca_file", "ca_path"),
+    "consul_skip_verify": ("consul_address", "consul_ca_file", "consul_ca_path"),
+}
+"""The saved settings that are dropped when a run changes one of the listed settings, which they would defeat."""
+
 
 def list_given(raw: RawSettings, file: File, parameters: Values) -> Values:
     """Return the values that a flag or a variable sets in this run. ``parameters`` has the values of all options."""
@@ -39,6 +49,8 @@ def select_remembered(saved: Values, given: Values, given_file: File) -> Values:
     replaced = {*given, *given_file.settings}
     if given_file.agents or given_file.seeds:
         replaced |= {name for name, setting in SETTINGS.items() if setting.section in (AGENT, DISCOVER)}
+    changed = {name for name in given if format_flag(name, given) != format_flag(name, saved)}
+    replaced |= {name for name, others in _DEPENDS_ON.items() if changed.intersection(others)}
     return {name: value for name, value in saved.items() if name not in replaced}
 
 

@@ -57,6 +57,7 @@ Values = Mapping[str, Any]
 _ABOUT_FILE = """\
 The settings of nomad-exporter init for this directory. They contain no token and no password.
 After an edit or an upgrade, run: nomad-exporter init THIS_DIRECTORY --update
+That renews the rules and the dashboards. To renew prometheus.yml or the Nomad job as well, first delete that file.
 The key version is the format of this file. The key routes says which of our Alertmanager routes you have merged.
 Each other key is a flag of init. Relative paths start at this directory. The exporter does not read this file."""
 

@@ -255,6 +255,58 @@ def test_new_configuration_file_replaces_the_settings_that_it_has(init):
 
 
 @pytest.mark.ci
+@pytest.mark.parametrize(
+    ("first", "second", "dropped"),
+    [
+        ("--nomad.discover-allow=10.0.0.0/16", "--nomad.discover=false", "nomad.discover-allow"),
+        ("--nomad.skip-verify", "--nomad.address=https://10.0.0.2:4646", "nomad.skip-verify"),
+        ("--web.route-prefix=/old", EXTERNAL_URL, "web.route-prefix"),
+    ],
+)
+def test_saved_setting_does_not_defeat_a_new_flag(init, first, second, dropped):
+    init(*TLS_SEED, first)
+    init(*TLS_SEED)
+    assert dropped in saved()
+
+    output = init(second)
+
+    assert dropped not in saved()
+    assert f"no longer has --{dropped}" in output.out
+
+
+@pytest.mark.ci
+def test_address_as_a_flag_replaces_only_a_configuration_file_that_lists_agents(init, nomad, monkeypatch):
+    init(config_file(web={"external_url": "https://example.org"}))
+    init("--nomad.address=http://flag:1")
+    assert "config.file" in saved()
+    init(config_file(agents=[{"address": "http://file:1"}]))
+    monkeypatch.setenv("NOMAD_ADDR", "http://shell:1")
+    init()
+    assert str(nomad.asked[-1].address) == "http://file:1"
+
+    output = init("--nomad.address=http://flag:1")
+
+    assert str(nomad.asked[-1].address) == "http://flag:1"
+    assert "no longer has --config.file" in output.out
+
+
+@pytest.mark.ci
+def test_each_run_names_the_saved_settings_that_it_uses(init):
+    init(EXTERNAL_URL, "--nomad.cluster=a")
+
+    assert f"from {SAVED}: --web.external-url https://old.example.org\n" in init("--update").out
+    assert f"from {SAVED}: --nomad.cluster a\n" in init(EXTERNAL_URL).out
+
+
+@pytest.mark.ci
+def test_update_of_an_old_directory_says_that_settings_are_missing(init):
+    init(*PLAIN_SEED)
+    SAVED.unlink()
+
+    assert "pass all your settings once" in init("--update").out
+
+
+@pytest.mark.ci
 def test_force_names_the_settings_that_it_deletes(init):
     init(EXTERNAL_URL)
 
