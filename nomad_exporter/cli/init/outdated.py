@@ -96,6 +96,8 @@ def review_alertmanager(file: Path, shipped_text: str, merged_routes: str, *, is
             f"Our routes and inhibit rules have not changed, but {file} differs from them. "
             f"If you do not know why, set 'routes: none' in {SAVED_FILE}, and run this again to see the lines."
         )
+        if not _find_our_route(kept, shipped):
+            note += " The file has no route for our alerts, so notifications can repeat or be missing."
         return Review(routes=routes, warnings=[note, *warnings])
     introduction = (
         f"{file} lacks routes or inhibit rules of this release, so notifications can repeat or be missing. "
@@ -103,6 +105,11 @@ def review_alertmanager(file: Path, shipped_text: str, merged_routes: str, *, is
         f"If that is another file, or if you skip a change, then set 'routes: {routes}' in {SAVED_FILE}."
     )
     return Review(routes=merged_routes, warnings=[introduction, *edits, *warnings])
+
+
+def _find_our_route(kept: Section, shipped: Section) -> Section:
+    [ours] = shipped["route"]["routes"]
+    return find_route(subroutes(as_section(kept.get("route"))), ours)
 
 
 def _check_inhibit_rules(kept: Section, shipped: Section) -> Iterator[str]:
@@ -126,10 +133,8 @@ def _check_templates(kept: Section, shipped: Section, file: Path, *, is_running:
 
 
 def _check_receivers(kept: Section, shipped: Section, *, is_running: bool) -> Iterator[str]:
-    [ours] = shipped["route"]["routes"]
-    root = as_section(kept.get("route"))
     # Without a route for our alerts, any receiver can get them.
-    route = find_route(subroutes(root), ours) or root
+    route = _find_our_route(kept, shipped) or as_section(kept.get("route"))
     used_names = list(_receiver_names(route))
     defined_names = [receiver.get("name") for receiver in sections(kept, "receivers")]
     for needed in shipped["receivers"]:

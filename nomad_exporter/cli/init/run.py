@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import click
@@ -51,6 +51,7 @@ class _Plan:
     clusters: Sequence[Cluster]
     job: Job | NoJob
     texts: Mapping[Path, str]
+    saved_text: str
     has_old_rules: bool
     warnings: Sequence[str]
 
@@ -58,8 +59,21 @@ class _Plan:
 def run(request: Request) -> None:
     """Write the files, and print the next commands. Raises one of ``ERRORS``."""
     plan = _plan(request)
-    outcomes = write_files(request.directory, plan.texts, replaceable=_select_replaceable(request, plan.texts))
+    outcomes = write_files(request.directory, plan.texts, replaceable=_select_replaceable(request, plan))
+    try:
+        outcomes |= _save_settings(request.directory, plan.saved_text)
+    except click.ClickException as error:
+        # A run that only compares the files, or prints the steps again, needs no permission to write.
+        if {Outcome.CREATED, Outcome.REPLACED}.intersection(outcomes.values()):
+            raise
+        plan = replace(plan, warnings=[*plan.warnings, f"{error.message}. The settings of this run are not saved."])
     _report(request, plan, outcomes)
+
+
+def _save_settings(directory: Path, text: str) -> dict[Path, Outcome]:
+    # After one run with sudo or a strict umask, the owner of the other files must still be able to run init.
+    model = directory / files.list_rule_files()[0]
+    return write_files(directory, {SAVED_FILE: text}, replaceable=[SAVED_FILE], model=model)
 
 
 def _plan(request: Request) -> _Plan:
@@ -82,7 +96,7 @@ def _plan(request: Request) -> _Plan:
         job = plan_job(exporter.config.settings, exporter.raw, exporter.file, exporter.endpoint, clusters)
         texts |= files.build_cluster_files(exporter.endpoint, clusters, job)
     review = _review_alertmanager(request, choice, texts[files.ALERTMANAGER_CONFIG])
-    texts[SAVED_FILE] = format_saved(directory, choice.old, Saved(values=choice.values_to_save, routes=review.routes))
+    saved_text = format_saved(directory, choice.old, Saved(values=choice.values_to_save, routes=review.routes))
 
     warnings = [f"{alerts_file}: {warning}" for warning in files.check_rule_changes(changes)]
     if request.is_update and not choice.given.keys() & {"external_url", "route_prefix"}:
@@ -97,6 +111,7 @@ def _plan(request: Request) -> _Plan:
         clusters=clusters,
         job=job,
         texts=texts,
+        saved_text=saved_text,
         has_old_rules=bool(old_rules),
         warnings=warnings,
     )
@@ -115,7 +130,8 @@ def _report(request: Request, plan: _Plan, outcomes: Mapping[Path, Outcome]) -> 
         click.echo(_format_first_steps(request, plan))
     # The rest comes last, so that it has not scrolled out of sight.
     comments = list(_describe_remembered(request, plan))
-    if plan.has_old_rules or outcomes[SAVED_FILE] is Outcome.REPLACED:
+    saving = outcomes.get(SAVED_FILE)
+    if saving is Outcome.REPLACED or (saving is Outcome.CREATED and plan.has_old_rules):
         comments += _describe_changes(directory, plan.choice, is_config_written=is_config_written)
     for comment in comments:
         click.echo(f"# {printable(comment)}")
@@ -172,12 +188,20 @@ def _review_alertmanager(request: Request, choice: Choice, shipped: str) -> Revi
     return review_alertmanager(running or in_directory, shipped, routes, is_running=bool(running))
 
 
-def _select_replaceable(request: Request, texts: Mapping[Path, str]) -> list[Path]:
+def _select_replaceable(request: Request, plan: _Plan) -> list[Path]:
     if request.is_forced:
-        return list(texts)
+        return [path for path in plan.texts if not _is_running_file(request.directory / path, plan.choice)]
     if request.is_update:
-        return [SAVED_FILE, *files.select_updated(texts)]
-    return [SAVED_FILE]
+        return files.select_updated(plan.texts)
+    return []
+
+
+def _is_running_file(path: Path, choice: Choice) -> bool:
+    """Return whether the user has named ``path`` as the configuration of their running Alertmanager."""
+    running = choice.values.get("alertmanager_file") or choice.old.values.get("alertmanager_file")
+    if not running:
+        return False
+    return os.path.realpath(running) == os.path.realpath(path)
 
 
 def _format_first_steps(request: Request, plan: _Plan) -> str:

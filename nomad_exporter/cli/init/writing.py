@@ -24,16 +24,19 @@ class Outcome(StrEnum):
     REPLACED = "replaced"
 
 
-def write_files(directory: Path, files: Mapping[Path, str], *, replaceable: Collection[Path]) -> dict[Path, Outcome]:
+def write_files(
+    directory: Path, files: Mapping[Path, str], *, replaceable: Collection[Path], model: Path | None = None
+) -> dict[Path, Outcome]:
     """Write ``files`` below ``directory``, but keep each existing file that is not ``replaceable``.
 
+    A new file gets the permissions of the file ``model``, if that exists.
     Raises ClickException for the first file that cannot be written.
     """
     outcomes = {}
     for name, text in sorted(files.items()):
         path = directory / name
         try:
-            outcomes[name] = _write(path, text.encode(), can_replace=name in replaceable)
+            outcomes[name] = _write(path, text.encode(), model, can_replace=name in replaceable)
         except OSError as error:
             raise click.ClickException(f"cannot write {path}: {error.strerror}") from None
     return outcomes
@@ -44,15 +47,15 @@ def format_outcomes(directory: Path, outcomes: Mapping[Path, Outcome]) -> str:
     return "".join(f"{outcome:9} {directory / name}\n" for name, outcome in outcomes.items())
 
 
-def _write(path: Path, content: bytes, *, can_replace: bool) -> Outcome:
+def _write(path: Path, content: bytes, model: Path | None, *, can_replace: bool) -> Outcome:
     if not os.path.lexists(path):
-        _write_atomically(path, content)
+        _write_atomically(path, content, model)
         return Outcome.CREATED
     if _has_content(path, content):
         return Outcome.UNCHANGED
     if not can_replace:
         return Outcome.KEPT
-    _write_atomically(path, content)
+    _write_atomically(path, content, model=path)
     return Outcome.REPLACED
 
 
@@ -60,15 +63,15 @@ def _has_content(path: Path, content: bytes) -> bool:
     return os.path.isfile(path) and path.stat().st_size == len(content) and path.read_bytes() == content
 
 
-def _write_atomically(path: Path, content: bytes) -> None:
-    """Put a whole file at ``path``. Keep the permissions of a replaced file. Replace a link, and not its target."""
+def _write_atomically(path: Path, content: bytes, model: Path | None) -> None:
+    """Put a whole file at ``path``, with the permissions of ``model``. Replace a link, and not its target."""
     path.parent.mkdir(parents=True, exist_ok=True)
     # Unlike a temporary file, a file in a temporary directory gets the usual mode, so that Prometheus can read it.
     with TemporaryDirectory(prefix=".", dir=path.parent) as temporary:
         draft = Path(temporary, "draft")
         draft.write_bytes(content)
-        if os.path.isfile(path):
-            _copy_permissions(path, draft)
+        if model and os.path.isfile(model):
+            _copy_permissions(model, draft)
         draft.replace(path)
 
 

@@ -589,6 +589,15 @@ def test_force_replaces_a_file_and_keeps_its_mode(init):
     assert ALERTMANAGER.stat().st_mode & 0o777 == 0o600
 
 
+@pytest.mark.ci
+def test_force_keeps_the_file_of_a_running_alertmanager(init):
+    init(f"--alertmanager-file={ALERTMANAGER}")
+    ALERTMANAGER.write_text("mine")
+
+    assert f"kept      {ALERTMANAGER}" in init("--force").out
+    assert ALERTMANAGER.read_text() == "mine"
+
+
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
 def test_update_keeps_the_owner_and_the_group_through_which_prometheus_reads(init):
     rules = Path("setup/prometheus/nomad.rules.yml")

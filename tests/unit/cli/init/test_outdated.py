@@ -86,6 +86,14 @@ def test_no_merge_is_asked_for_while_our_routes_stay_the_same(check, text):
     assert note.startswith("Our routes and inhibit rules have not changed, but")
 
 
+@pytest.mark.ci
+@pytest.mark.parametrize(("case", "is_named"), [("Add this route at the top", True), ("Change the route for", False)])
+def test_missing_route_is_named_even_if_it_counts_as_merged(check, case, is_named):
+    [note] = check(OUTDATED[case], checksum_routes(SHIPPED))
+
+    assert ("has no route for our alerts" in note) is is_named
+
+
 def test_shown_lines_leave_the_receivers_and_the_routes_of_teams_alone(check):
     text = CURRENT["route of a team"].replace("pager", "on-call").replace("group_wait: 10s", "group_wait: 1s")
     text = text.replace("|vault|csi", "|vault")

@@ -1,5 +1,6 @@
 """The settings that ``init`` saves. tests/system/test_init_upgrade.py updates the directories of earlier releases."""
 
+import errno
 import json
 import os
 import re
@@ -304,6 +305,35 @@ def test_update_of_an_old_directory_says_that_settings_are_missing(init):
     SAVED.unlink()
 
     assert "pass all your settings once" in init("--update").out
+
+
+@pytest.mark.ci
+def test_file_that_is_new_in_an_old_directory_gets_the_mode_of_the_rules(init):
+    init()
+    SAVED.unlink()
+    for rules in RULES.parent.glob("*.rules.yml"):
+        rules.chmod(0o660)
+
+    init("--update")
+
+    assert SAVED.stat().st_mode & 0o777 == 0o660
+
+
+@pytest.mark.ci
+def test_unsaved_settings_fail_only_a_run_that_has_changed_another_file(init, monkeypatch):
+    def refuse_saved_file(draft, target):
+        if target == SAVED:
+            raise PermissionError(errno.EACCES, "Permission denied")
+        draft.rename(target)
+
+    init()
+    monkeypatch.setattr(Path, "replace", refuse_saved_file)
+
+    output = init("--log.level=debug")
+    assert "Permission denied. The settings of this run are not saved." in output.err
+    assert "now has" not in output.out
+    with pytest.raises(ERRORS, match=f"cannot write {SAVED}"):
+        init("--update", EXTERNAL_URL)
 
 
 @pytest.mark.ci
