@@ -11,7 +11,7 @@ Add the exporter's IMAGE and three probes to a StatefulSet of Nomad servers. Kub
 
   -n  Namespace of the StatefulSet (default: that of kubectl's context).
   -c  Name of Nomad's container (default: nomad).
-  -p  Print the patch instead of applying it.
+  -p  Print the patch instead of applying it. The script still reads the StatefulSet.
 END
   exit 2
 }

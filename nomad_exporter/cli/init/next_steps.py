@@ -223,7 +223,7 @@ def _start_alertmanager(directory: Path) -> Iterator[str]:
     yield f"# Fill in the receivers in {_quote(config)}, or nobody is notified."
     yield "# If you already run Alertmanager, merge that file into yours by the steps at its top."
     yield "# Do not skip the step about your own inhibit rules, because even the stock rule hides alerts about jobs."
-    yield "# Otherwise, start Alertmanager, and send a test alert:"
+    yield "# Otherwise, start Alertmanager, which Debian calls prometheus-alertmanager, and send a test alert:"
     yield f"amtool check-config {_quote(config)}"
     yield _in_background(start, "alertmanager.log")
     yield "sleep 5"
