@@ -72,7 +72,10 @@ def choose_settings(request: Request, old_rules: str) -> Choice:
     given = saved.list_given(request.raw, given_file, request.parameters)
     if request.is_forced:
         old = _read_unless_damaged(request.directory)
-        return Choice(old=old, given=given, given_file=given_file, remembered={}, asks_nomad=True)
+        # The path of the running Alertmanager's file stays, because it protects the receivers in that file.
+        protected = {name: value for name, value in old.values.items() if name == "alertmanager_file"}
+        remembered = saved.select_remembered(protected, given, given_file)
+        return Choice(old=old, given=given, given_file=given_file, remembered=remembered, asks_nomad=True)
 
     if os.path.lexists(request.directory / SAVED_FILE):
         old = read_saved(request.directory)

@@ -198,7 +198,7 @@ def _select_replaceable(request: Request, plan: _Plan) -> list[Path]:
 
 def _is_running_file(path: Path, choice: Choice) -> bool:
     """Return whether the user has named ``path`` as the configuration of their running Alertmanager."""
-    running = choice.values.get("alertmanager_file") or choice.old.values.get("alertmanager_file")
+    running: Path | None = choice.values.get("alertmanager_file")
     if not running:
         return False
     return os.path.realpath(running) == os.path.realpath(path)
