@@ -1,0 +1,133 @@
+"""What a run of ``init`` finds out before it writes anything."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from nomad_exporter.cli.init import files, saved
+from nomad_exporter.cli.init.choice import Choice, Request, choose_settings
+from nomad_exporter.cli.init.endpoint import Endpoint, find_endpoint
+from nomad_exporter.cli.init.job import Job, NoJob, plan_job
+from nomad_exporter.cli.init.outdated import Review, check_policy, review_alertmanager
+from nomad_exporter.cli.init.recovery import check_links, read_old_rules, refuse_losses
+from nomad_exporter.cli.init.routes import checksum_routes
+from nomad_exporter.cli.init.saved_file import SAVED_FILE, Saved, format_saved
+from nomad_exporter.cli.init.settings import check_paths, load_without_token
+from nomad_exporter.cli.init.survey import Cluster, survey_clusters
+from nomad_exporter.config.errors import ConfigError, DocumentError
+from nomad_exporter.config.file import File
+from nomad_exporter.config.load import read_file
+from nomad_exporter.config.model import Config
+from nomad_exporter.config.raw import RawSettings, locate
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Exporter:
+    """The exporter that the settings describe."""
+
+    raw: RawSettings
+    file: File
+    config: Config
+    endpoint: Endpoint
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Plan:
+    """The texts to write, and the facts that the report needs."""
+
+    choice: Choice
+    exporter: Exporter
+    clusters: Sequence[Cluster]
+    job: Job | NoJob
+    texts: Mapping[Path, str]
+    saved_text: str
+    has_old_rules: bool
+    warnings: Sequence[str]
+
+
+def make_plan(request: Request) -> Plan:
+    """Choose the settings, ask Nomad if necessary, and build the files. Raises one of ``ERRORS``."""
+    directory = request.directory
+    old_rules = "" if request.is_forced else read_old_rules(directory, files.list_rule_files())
+    choice = choose_settings(request, old_rules)
+    alerts_file = choice.values.get("alerts_file")
+    with _naming_saved_file(directory, choice):
+        exporter = _load_exporter(request, choice)
+        changes = files.read_rule_changes(alerts_file)
+    if request.is_update:
+        flags = list(saved.to_flags(saved.select_savable(choice.given)))
+        refuse_losses(directory, old_rules, choice.values, exporter.config.server, flags)
+
+    texts = files.build_release_files(directory, exporter.endpoint, changes)
+    clusters: Sequence[Cluster] = ()
+    job: Job | NoJob = NoJob("Nomad was not asked")
+    if choice.asks_nomad:
+        clusters = survey_clusters(exporter.config)
+        job = plan_job(exporter.config.settings, exporter.raw, exporter.file, exporter.endpoint, clusters)
+        texts |= files.build_cluster_files(exporter.endpoint, clusters, job)
+    review = _review_alertmanager(request, choice, texts[files.ALERTMANAGER_CONFIG])
+    saved_text = format_saved(directory, choice.old, Saved(values=choice.values_to_save, routes=review.routes))
+
+    warnings = [f"{alerts_file}: {warning}" for warning in files.check_rule_changes(changes)]
+    if request.is_update and not choice.given.keys() & {"external_url", "route_prefix"}:
+        new_rules = "".join(texts[path] for path in files.list_rule_files())
+        warnings += check_links(old_rules, new_rules)
+    warnings += review.warnings
+    # The old file is checked, because --force replaces the file, but not the policy that Nomad has.
+    warnings += check_policy(directory / files.POLICY)
+    return Plan(
+        choice=choice,
+        exporter=exporter,
+        clusters=clusters,
+        job=job,
+        texts=texts,
+        saved_text=saved_text,
+        has_old_rules=bool(old_rules),
+        warnings=warnings,
+    )
+
+
+@contextmanager
+def _naming_saved_file(directory: Path, choice: Choice) -> Iterator[None]:
+    """Add the saved file to an error, which may be about a flag that the user has not typed."""
+    try:
+        yield
+    except (ConfigError, DocumentError) as error:
+        if not choice.remembered or not choice.old.text:
+            raise
+        hint = f"init also uses the settings in {directory / SAVED_FILE}. To remove a setting, delete its line there."
+        raise DocumentError(f"{error} ({hint})") from None
+
+
+def _load_exporter(request: Request, choice: Choice) -> Exporter:
+    raw = saved.with_remembered(request.raw, choice.remembered)
+    file = read_file(raw) if "file" in choice.remembered else choice.given_file
+    config = load_without_token(raw, file)
+    try:
+        if choice.asks_nomad:
+            check_paths(config, file)
+        endpoint = find_endpoint(config.server, choice.values.get("exporter_address"))
+    except ConfigError as error:
+        raise locate(error, raw, file) from None
+    return Exporter(raw=raw, file=file, config=config, endpoint=endpoint)
+
+
+def _review_alertmanager(request: Request, choice: Choice, shipped: str) -> Review:
+    """Return which routes the user has merged. In an update, also warn of what their Alertmanager lacks."""
+    in_directory = request.directory / files.ALERTMANAGER_CONFIG
+    running = choice.values.get("alertmanager_file")
+    routes = choice.old.routes
+    if choice.is_changed("alertmanager_file"):
+        routes = ""
+    if not running and (request.is_forced or not os.path.lexists(in_directory)):
+        # This run writes the file, which says nothing about what the user has merged before.
+        current = checksum_routes(shipped)
+        if routes in ("", current):
+            return Review(routes=current)
+    if not request.is_update:
+        return Review(routes=routes)
+    return review_alertmanager(running or in_directory, shipped, routes, is_running=bool(running))
