@@ -82,13 +82,18 @@ class File:
     """Warnings about keys that have a former name."""
 
     @property
+    def has_agents_or_seeds(self) -> bool:
+        """Whether the file says what to monitor, so that it replaces the flags about agents and discovery."""
+        return bool(self.agents or self.seeds)
+
+    @property
     def keys(self) -> frozenset[str]:
         """The top-level keys that the file sets, which a reload compares with the keys of the previous file.
 
         The key ``discover`` counts as ``agents``, so that a reload can replace listed agents with seeds.
         """
         keys = {SETTINGS[field].section for field in self.settings}
-        if self.agents or self.seeds:
+        if self.has_agents_or_seeds:
             keys.add("agents")
         return frozenset(keys)
 

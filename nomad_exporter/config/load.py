@@ -139,7 +139,7 @@ def _build_monitored(
     # is not safe, because the user would believe that the token is sent only to these networks.
     if file.seeds and settings.allow:
         raise ConfigError("allow", "does not apply to the configuration file; set allow in its entries of discover")
-    if file.agents or file.seeds:
+    if file.has_agents_or_seeds:
         return _monitor_listed(raw, file, settings, host_name)
     if settings.discover:
         return _monitor_region(raw, file, settings, host_name)

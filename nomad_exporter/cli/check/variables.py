@@ -17,7 +17,7 @@ def without_unused_discovery(raw: RawSettings, file: File) -> RawSettings:
 
     Such a check discovers nothing, so these variables have no effect. Flags are kept, so that they are still refused.
     """
-    if raw.values["discover"] or file.agents or file.seeds:
+    if raw.values["discover"] or file.has_agents_or_seeds:
         return raw
     unset = {field: value for field, value in _UNSET.items() if field not in raw.flags}
     variables = {variable for field in unset for variable in SETTINGS[field].variables}

@@ -102,7 +102,7 @@ def _lists_agents(raw: RawSettings, remembered: Values) -> bool:
         file = read_file(replace(raw, file=remembered.get("file")))
     except DocumentError:
         return False
-    return bool(file.agents or file.seeds)
+    return file.has_agents_or_seeds
 
 
 def _read_unless_damaged(directory: Path) -> Saved:

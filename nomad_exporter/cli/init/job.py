@@ -75,7 +75,7 @@ def plan_job(
     settings: Settings, raw: RawSettings, file: File, endpoint: Endpoint, clusters: Sequence[Cluster]
 ) -> Job | NoJob:
     """Return the job that runs an exporter with these settings. Return no job rather than one that lacks a setting."""
-    if file.agents or file.seeds:
+    if file.has_agents_or_seeds:
         return NoJob("the configuration file lists the agents")
     if not settings.discover:
         return NoJob(f"the job needs {SETTINGS['discover'].flag}")

@@ -56,7 +56,7 @@ def _format_first_steps(request: Request, plan: Plan) -> str:
         return next_steps.format_steps_for_services(request.directory, choice.values["alertmanager_file"])
     remembered = {name: value for name, value in choice.remembered.items() if name in (*SETTINGS, "file")}
     flags = [*saved.to_flags(remembered), *request.flags]
-    is_listed_in_file = bool(exporter.file.agents or exporter.file.seeds)
+    is_listed_in_file = exporter.file.has_agents_or_seeds
     return next_steps.format_next_steps(
         request.directory, exporter.endpoint, plan.clusters, plan.job, flags, is_listed_in_file=is_listed_in_file
     )

@@ -47,7 +47,7 @@ def without_foreign_variables(given: Values, raw: RawSettings) -> Values:
 def select_remembered(saved: Values, given: Values, given_file: File) -> Values:
     """Return the saved values that this run does not replace, neither directly nor with its configuration file."""
     replaced = {*given, *given_file.settings}
-    if given_file.agents or given_file.seeds:
+    if given_file.has_agents_or_seeds:
         replaced |= {name for name, setting in SETTINGS.items() if setting.section in (AGENT, DISCOVER)}
     changed = {name for name in given if format_flag(name, given) != format_flag(name, saved)}
     replaced |= {name for name, others in _DEPENDS_ON.items() if changed.intersection(others)}
