@@ -1,7 +1,7 @@
 """The command ``nomad-exporter init``, which writes the files that users need around the exporter.
 
-``command.py`` declares the options, and ``run.py`` takes these steps.
-``plan.py`` joins the first three, and ``report.py`` prints the last:
+``command.py`` declares the options, and ``run.py`` takes the steps below.
+``plan.py`` runs steps 1 to 3, and ``report.py`` prints the results of step 5.
 
 1. ``choice.py`` adds the settings of earlier runs, with the rules of precedence in ``saved.py``.
    They come from ``saved_file.py``, or else ``recovery.py`` finds them in the old rules.

@@ -28,7 +28,11 @@ _DEPENDS_ON = {
     "skip_verify": ("address", "ca_file", "ca_path"),
     "consul_skip_verify": ("consul_address", "consul_ca_file", "consul_ca_path"),
 }
-"""The saved settings that are dropped when a run changes one of the listed settings, which they would defeat."""
+"""For each saved setting, the settings for which it was chosen.
+
+A run that changes one of the listed settings drops the saved setting.
+For example, a skipped TLS verification must not carry over to a new address.
+"""
 
 
 def list_given(raw: RawSettings, file: File, parameters: Values) -> Values:
