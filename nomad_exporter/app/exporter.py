@@ -52,7 +52,7 @@ from nomad_exporter.output.events.log import EventLog
 from nomad_exporter.problems.metrics import ProblemsText
 from nomad_exporter.problems.record.recorder import Recorder
 from nomad_exporter.problems.situation.region_checks import region_checks
-from nomad_exporter.problems.situation.watch import CALM_CHECK_SECONDS, CHECK_SECONDS, Watch
+from nomad_exporter.problems.watch.watch import CALM_CHECK_SECONDS, CHECK_SECONDS, Watch
 from nomad_exporter.schedule.schedule import Schedule
 from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable
 from nomad_exporter.web.self_metrics import SelfMetrics

@@ -22,7 +22,7 @@ from nomad_exporter.config.web_current import WEB_WATCH_SECONDS, CurrentWebConfi
 from nomad_exporter.http_server.guard import WebConfig
 from nomad_exporter.http_server.server import CallSoon, Listener, serve
 from nomad_exporter.http_server.systemd import alive_interval, notifier
-from nomad_exporter.problems.record.alert_speed import SPEED_VARIABLE
+from nomad_exporter.problems.alerts.speed import SPEED_VARIABLE
 
 _log = logs.get_logger(__name__)
 

@@ -1,4 +1,4 @@
-"""The kinds of problems, a closed list. A kind needs its row here, a finder, and an alert in ``alert_table.py``."""
+"""The kinds of problems, a closed list. A kind needs its row here, a finder, and an alert in ``alerts/table.py``."""
 
 from __future__ import annotations
 

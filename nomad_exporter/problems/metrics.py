@@ -18,9 +18,9 @@ from nomad_exporter.output.metrics.formats import (
     render_family,
     render_sections,
 )
-from nomad_exporter.problems.record.alert import Labels
-from nomad_exporter.problems.record.alert_judgements import Judgement
-from nomad_exporter.problems.record.alerts import Alerts
+from nomad_exporter.problems.alerts.alert import Labels
+from nomad_exporter.problems.alerts.judgements import Judgement
+from nomad_exporter.problems.alerts.lifecycle import Alerts
 from nomad_exporter.problems.record.findings import Finding, cause_label
 
 MAX_TEXT_LENGTH = 1000

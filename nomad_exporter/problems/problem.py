@@ -17,7 +17,7 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.timeline import Timeline
-from nomad_exporter.problems.traits import Area, Severity, SymptomGroup
+from nomad_exporter.problems.traits import Area, Fault, Severity, SymptomGroup
 
 MAX_NAME_LENGTH = 100
 """The maximum length of a name in a notification."""
@@ -232,6 +232,21 @@ class Problem:
         while problem:
             yield problem
             problem = problem.cause
+
+
+class PendingAllClear(NamedTuple):
+    """A problem of which somebody may have been notified, and whose all-clear is not due yet."""
+
+    problem: Problem
+    """The problem as it was last listed."""
+
+    fault: Fault
+    """The fault at the time of the confirmation. An alert stays in that group even if its cause changes."""
+
+    is_listed: bool = True
+
+    repaired_at: Instant | None = None
+    """None while the subject has this problem, or another symptom that may be a part of the recovery."""
 
 
 def with_causes_from(causes: Mapping[ProblemKey, Problem], problems: Iterable[Problem]) -> list[Problem]:

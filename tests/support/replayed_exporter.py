@@ -7,10 +7,10 @@ from typing import Any
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.problems.alerts.context import Context
+from nomad_exporter.problems.alerts.lifecycle import Alerts, next_alerts
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.metrics import problem_lines, render_alerts
-from nomad_exporter.problems.record.alert_context import Context
-from nomad_exporter.problems.record.alerts import Alerts, next_alerts
 from nomad_exporter.problems.record.record import first_record, next_step
 from tests.simulation.scrapes import Scrape, Scrapes
 from tests.support.fleets import cluster

@@ -11,7 +11,7 @@ from nomad_exporter.cluster.jobs.judge.region import RegionJobs
 from nomad_exporter.cluster.nodes.differences import KnownNodes
 from nomad_exporter.output.events.limits import BURST_SECONDS
 from nomad_exporter.output.events.log import EventLog
-from nomad_exporter.problems.situation.watch import Watch
+from nomad_exporter.problems.watch.watch import Watch
 from tests.support.fleets import AT, THRESHOLDS
 
 

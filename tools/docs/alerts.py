@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from nomad_exporter.base import durations
+from nomad_exporter.problems.alerts import conditions
+from nomad_exporter.problems.alerts.table import ALL_ROWS, OTHER_PROBLEM, AlertRow, RuleRow
 from nomad_exporter.problems.finders.nodes import REBOOT_SECONDS
-from nomad_exporter.problems.record import alert_conditions
-from nomad_exporter.problems.record.alert_table import ALL_ROWS, OTHER_PROBLEM, AlertRow, RuleRow
 from nomad_exporter.problems.record.all_clear import SETTLE
 from tools.docs.markdown import format_table
 from tools.docs.waits import EVIDENCE
@@ -47,11 +47,11 @@ def _find_row(rule: Rule) -> RuleRow:
     for row in ALL_ROWS:
         if row.name == rule["alert"] and severity in row.severities:
             return row
-    raise ValueError(f"alert_table.py must have a row for {rule['alert']} with the severity {severity}")
+    raise ValueError(f"alerts/table.py must have a row for {rule['alert']} with the severity {severity}")
 
 
 def _awaits_all_clear(row: RuleRow) -> bool:
-    return isinstance(row, AlertRow) and row is not OTHER_PROBLEM and row.lasts is not alert_conditions.never
+    return isinstance(row, AlertRow) and row is not OTHER_PROBLEM and row.lasts is not conditions.never
 
 
 def _resolves_after(rule: Rule) -> str:
@@ -76,8 +76,8 @@ def _possible_waits(row: RuleRow) -> list[float]:
         return [row.fires_after]
     if not isinstance(row, AlertRow):
         raise TypeError(f"{row.name} must have a wait, because Prometheus judges it")
-    if row.begins is alert_conditions.are_most_losses_confirmed:
-        return [REBOOT_SECONDS, alert_conditions.MOST_CLIENTS_SECONDS]
+    if row.begins is conditions.are_most_losses_confirmed:
+        return [REBOOT_SECONDS, conditions.MOST_CLIENTS_SECONDS]
     by_evidence = [each.seconds for each in EVIDENCE if set(each.kinds) & set(row.kinds)]
     by_kind = [kind.value.wait for kind in row.kinds if kind.value.wait is not None]
     return by_evidence + by_kind

@@ -46,8 +46,8 @@ from nomad_exporter.output.events.limits import TRUNCATED
 from nomad_exporter.output.reports.report import CheckState
 from nomad_exporter.problems.record.events import ProblemChange
 from nomad_exporter.problems.report import LEAST_SEVERITIES, ProblemsReason
-from nomad_exporter.problems.situation.events import CLUSTER_EVENT, VERDICT_KINDS
 from nomad_exporter.problems.traits import Fault
+from nomad_exporter.problems.watch.events import CLUSTER_EVENT, VERDICT_KINDS
 from nomad_exporter.web.routes import ROUTES
 from tests.support.answers import AGENT as AN_AGENT
 from tools.catalogue import ALL_SOURCES, FAMILIES, all_labels

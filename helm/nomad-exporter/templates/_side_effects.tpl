@@ -1,7 +1,7 @@
 {{/*
 One line for each change in prometheusRule that can lose an alert, or send it to the wrong receiver.
 nomad_exporter/cli/init/side_effects.py has the same warnings for `nomad-exporter init`, and explains the tables.
-The lifetimes are a copy of LOOK_BACKS in nomad_exporter/problems/record/alert_table.py.
+The lifetimes are a copy of LOOK_BACKS in nomad_exporter/problems/alerts/table.py.
 */}}
 {{- define "nomad-exporter.sideEffects" -}}
 {{- $identifying := list "alertname" "cluster" "job" "instance" "nomad_cluster" "nomad_region" "agent" "member" "nomad_namespace" "nomad_job" "task_group" "task" "driver" "disk" "cause" "reason" "source" "filter" "kind" }}

@@ -103,7 +103,7 @@ def _about_wait(alert: _Alert) -> Iterator[str]:
     if not alert.change.wait:
         return
     # The table imports all finders of problems, which init needs nowhere else.
-    from nomad_exporter.problems.record.alert_table import LOOK_BACKS
+    from nomad_exporter.problems.alerts.table import LOOK_BACKS
 
     look_back = LOOK_BACKS.get(alert.name)
     if look_back and _to_seconds(alert.change.wait) >= _to_seconds(look_back):

@@ -3,7 +3,4 @@
 ``recorder.py`` runs the finders on a schedule, and ``record.py`` makes the next record from their result.
 ``recurrence.py`` and ``confirmation.py`` decide which problems are more than normal work, and ``all_clear.py`` decides
 when the alert about an ended problem may end. ``findings.py`` and ``events.py`` word the record for alerts and the log.
-
-``alert_table.py`` says which alert each problem raises, and ``alerts.py`` follows these alerts over time.
-``alert_judgements.py`` decides when the exporter may end the alerts of its predecessor or partner.
 """

@@ -10,14 +10,13 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import printable
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import OUTAGES, Kind
-from nomad_exporter.problems.problem import Problem, ProblemKey, SymptomGroupKey
+from nomad_exporter.problems.problem import PendingAllClear, Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.record.findings import Finding, title_of
 from nomad_exporter.problems.traits import Fault, Severity
 
@@ -29,21 +28,6 @@ PARTIAL = 120.0
 
 LONGEST = 300.0
 """The longest time for which a repaired problem keeps its series. In a large fleet, repairs never pause."""
-
-
-class PendingAllClear(NamedTuple):
-    """A problem of which somebody may have been notified, and whose all-clear is not due yet."""
-
-    problem: Problem
-    """The problem as it was last listed."""
-
-    fault: Fault
-    """The fault at the time of the confirmation. An alert stays in that group even if its cause changes."""
-
-    is_listed: bool = True
-
-    repaired_at: Instant | None = None
-    """None while the subject has this problem, or another symptom that may be a part of the recovery."""
 
 
 _Group = tuple[RegionKey, Fault, str]

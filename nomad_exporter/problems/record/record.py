@@ -12,11 +12,11 @@ from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.read.troubles import Cause
+from nomad_exporter.problems.alerts.lifecycle import Alerts
 from nomad_exporter.problems.finders.all_problems import worst_first
 from nomad_exporter.problems.kinds import BLIND, REBOOT, Kind
-from nomad_exporter.problems.problem import Problem, ProblemKey, SymptomGroupKey
-from nomad_exporter.problems.record.alerts import Alerts
-from nomad_exporter.problems.record.all_clear import PendingAllClear, ended_findings, next_all_clears
+from nomad_exporter.problems.problem import PendingAllClear, Problem, ProblemKey, SymptomGroupKey
+from nomad_exporter.problems.record.all_clear import ended_findings, next_all_clears
 from nomad_exporter.problems.record.confirmation import confirm
 from nomad_exporter.problems.record.findings import Finding, to_findings
 from nomad_exporter.problems.record.recurrence import ProblemHistories, follow, with_histories

@@ -9,12 +9,12 @@ from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.output.events.event import Event
 from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.problems.alerts.context import Context
+from nomad_exporter.problems.alerts.lifecycle import Alerts, next_alerts
+from nomad_exporter.problems.alerts.speed import speed_up
 from nomad_exporter.problems.finders.all_problems import find_problems, worst_first
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, as_last_seen, since_instant, with_causes_from
-from nomad_exporter.problems.record.alert_context import Context
-from nomad_exporter.problems.record.alert_speed import speed_up
-from nomad_exporter.problems.record.alerts import Alerts, next_alerts
 from nomad_exporter.problems.record.events import step_events
 from nomad_exporter.problems.record.record import Record, Step, exported, first_record, next_step
 from nomad_exporter.problems.record.steady_state import SteadyState, find_steady_state

@@ -2,5 +2,4 @@
 
 ``knowledge.py`` holds the stores, and ``situation.py`` evaluates them at one instant.
 Probes, ``check`` and the status page take their advice from the same functions.
-``watch.py`` compares one instant with the previous one, for the log and the timelines.
 """

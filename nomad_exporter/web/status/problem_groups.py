@@ -11,9 +11,9 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.tone import Tone, worst_tone
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.problems.alerts.lifecycle import Alerts
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, ProblemKey
-from nomad_exporter.problems.record.alerts import Alerts
 from nomad_exporter.problems.traits import NEVER, Severity
 from nomad_exporter.web.status.headline import title
 from nomad_exporter.web.status.runbooks import runbook_of

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from nomad_exporter.agents.judge.reasons import REASONS_OF_OUTSIDERS, VerdictReason
+from nomad_exporter.problems.alerts.table import ALERTS, OTHER_PROBLEM
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.alert_table import ALERTS, OTHER_PROBLEM
 
 NOTICES = "Notices"
 """The section of the runbooks about the kinds that never raise an alert."""

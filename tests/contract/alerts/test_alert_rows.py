@@ -1,4 +1,4 @@
-"""The rows of ``alert_table.py`` agree with the files that cannot import them: the rules and the Helm chart."""
+"""The rows of ``alerts/table.py`` agree with the files that cannot import them: the rules and the Helm chart."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from nomad_exporter.base import durations
-from nomad_exporter.problems.record.alert_table import ALL_ROWS, LOOK_BACKS, RuleRow
+from nomad_exporter.problems.alerts.table import ALL_ROWS, LOOK_BACKS, RuleRow
 from tools.rules import Rule, load_alerts, load_rules
 
 CHART_WARNINGS = Path(__file__).parents[3] / "helm/nomad-exporter/templates/_side_effects.tpl"
@@ -22,7 +22,7 @@ def test_each_rule_agrees_with_its_row() -> None:
 
     differences = [difference for name in sorted(names) for difference in compare(name, all_rules)]
 
-    assert not differences, "\n".join(["The rules in prometheus/ differ from alert_table.py:", *differences])
+    assert not differences, "\n".join(["The rules in prometheus/ differ from alerts/table.py:", *differences])
 
 
 def compare(name: str, all_rules: Sequence[Rule]) -> Iterator[str]:

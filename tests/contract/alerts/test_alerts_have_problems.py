@@ -1,7 +1,7 @@
 """Each alert has a problem, so that the status page is not ok while the alert fires. The exceptions have a reason."""
 
+from nomad_exporter.problems.alerts.table import ALERTS, OTHER_PROBLEM
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.record.alert_table import ALERTS, OTHER_PROBLEM
 from nomad_exporter.problems.traits import NEVER
 from tools.rules import WORKLOAD_RULES, load_alerts
 

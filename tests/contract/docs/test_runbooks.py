@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.problems.alerts.table import ALL_ROWS, OTHER_PROBLEM
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.record.alert_table import ALL_ROWS, OTHER_PROBLEM
 from nomad_exporter.problems.traits import NEVER
 from nomad_exporter.web.routes import ROUTES
 from nomad_exporter.web.self_metrics import SelfMetrics

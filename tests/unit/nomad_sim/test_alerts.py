@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from nomad_exporter.problems.record.alert_table import ALL_ROWS
+from nomad_exporter.problems.alerts.table import ALL_ROWS
 from nomad_sim.alerts import MAX_SECONDS, MAX_SPEED, RULE_FILES, production_rules, speed, speed_up
 from nomad_sim.incidents.catalogue import INCIDENTS
 from tools.rules import load_alerts

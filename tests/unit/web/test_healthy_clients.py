@@ -9,7 +9,7 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.events.log import EventLog
-from nomad_exporter.problems.situation.watch import Watch
+from nomad_exporter.problems.watch.watch import Watch
 from nomad_exporter.web.routes import ROUTES
 from nomad_exporter.web.status import overview, page
 from tests.support.clusters import calm_cluster

@@ -20,7 +20,7 @@ from nomad_exporter.nomad.sources import MEMBERS, SELF
 from nomad_exporter.output.events.event import DatedEvent, Event, EventKind
 from nomad_exporter.output.events.limits import BURST_SECONDS, MAX_EQUAL_LINES, TRUNCATED, BurstCombiner
 from nomad_exporter.output.events.log import EventLog
-from nomad_exporter.problems.situation.events import about_cluster, cluster_kind, verdict_event
+from nomad_exporter.problems.watch.events import about_cluster, cluster_kind, verdict_event
 from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.recent_changes import MAX_CHANGES, ChangeRow, recent_changes
 from tests.support import fleets

@@ -14,12 +14,12 @@ from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
 from nomad_exporter.cluster.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH
+from nomad_exporter.problems.alerts.context import Context
+from nomad_exporter.problems.alerts.subjects import find_in_gossip
 from nomad_exporter.problems.finders.agents import ELECTION_SECONDS
 from nomad_exporter.problems.finders.nodes import MAINTENANCE_SHARE, OUTAGE_SHARE, count_nodes
 from nomad_exporter.problems.kinds import MISSING_NODES, OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.alert_context import Context
-from nomad_exporter.problems.record.alert_subjects import find_in_gossip
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.problems.situation.silent_clients import NOTICE_SECONDS
 from nomad_exporter.problems.traits import Severity

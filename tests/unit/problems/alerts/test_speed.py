@@ -5,10 +5,10 @@ from types import SimpleNamespace
 import pytest
 
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.alerts.context import Context
+from nomad_exporter.problems.alerts.speed import speed_up
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, Since
-from nomad_exporter.problems.record.alert_context import Context
-from nomad_exporter.problems.record.alert_speed import speed_up
 from tests.support.fleets import AT
 
 

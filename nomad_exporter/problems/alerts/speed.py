@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.finders.nodes import MAINTENANCE_SECONDS, REBOOT_SECONDS
 from nomad_exporter.problems.kinds import MISSING_NODES, Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.alert_context import Context
 
 SPEED_VARIABLE = "NOMAD_SIM_ALERT_SPEED"
 """The variable in which the demo passes the speed to its exporter. It is not a public name."""

@@ -16,8 +16,7 @@ from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey
 from nomad_exporter.problems.finders.failed_polls import find_unreadable_regions
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import Problem, ProblemKey, SymptomGroupKey
-from nomad_exporter.problems.record.all_clear import PendingAllClear
+from nomad_exporter.problems.problem import PendingAllClear, Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.situation.region_nodes import last_known_nodes
 from nomad_exporter.problems.situation.situation import Situation
 

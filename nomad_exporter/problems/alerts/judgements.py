@@ -20,11 +20,9 @@ from typing import NamedTuple
 from nomad_exporter.cluster.discovery.metrics import filter_label
 from nomad_exporter.cluster.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_OFF
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
-from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.alert import Alert, AlertKey, Labels
-from nomad_exporter.problems.record.alert_context import Context
-from nomad_exporter.problems.record.alert_table import (
+from nomad_exporter.problems.alerts.alert import Alert, AlertKey, Labels
+from nomad_exporter.problems.alerts.context import Context
+from nomad_exporter.problems.alerts.table import (
     AGENT_NOT_LIVE,
     ALERTS,
     JOB_ALERTS,
@@ -32,6 +30,8 @@ from nomad_exporter.problems.record.alert_table import (
     AlertRow,
     Topic,
 )
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import NEVER, Severity
 
 EVERYTHING = "all"

@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.alerts.table import AlertRow
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.alert_table import AlertRow
 
 Labels = tuple[tuple[str, str], ...]
 

@@ -12,13 +12,13 @@ from enum import StrEnum, auto
 from typing import Literal
 
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.alerts import conditions as when
+from nomad_exporter.problems.alerts import subjects as about
+from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.finders.failed_polls import UNREADABLE_SECONDS
 from nomad_exporter.problems.finders.nodes import MAINTENANCE_SECONDS
 from nomad_exporter.problems.kinds import DEPENDENCIES, MISSING_NODES, OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record import alert_conditions as when
-from nomad_exporter.problems.record import alert_subjects as about
-from nomad_exporter.problems.record.alert_context import Context
 from nomad_exporter.problems.situation.silent_clients import NOTICE_SECONDS
 from nomad_exporter.problems.traits import Severity
 

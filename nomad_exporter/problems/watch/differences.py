@@ -11,7 +11,6 @@ from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.output.events.event import Event
-from nomad_exporter.problems.situation.events import cluster_event, verdict_event
 from nomad_exporter.problems.situation.fleet_state import (
     FleetState,
     KnownAgents,
@@ -19,6 +18,7 @@ from nomad_exporter.problems.situation.fleet_state import (
     KnownClusters,
     known_about,
 )
+from nomad_exporter.problems.watch.events import cluster_event, verdict_event
 
 _QUIET_FIRST_REASONS = (VerdictReason.OK, VerdictReason.EXPORTER_STALLED)
 """A first verdict with one of these reasons is no event, because it shows no problem of the agent."""

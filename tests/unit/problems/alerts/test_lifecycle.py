@@ -7,12 +7,12 @@ import pytest
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.problems.alerts.context import Context
+from nomad_exporter.problems.alerts.lifecycle import ENDED_SECONDS, SETTLE_SECONDS, Alerts, next_alerts
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.metrics import render_alerts
 from nomad_exporter.problems.problem import About, Problem
-from nomad_exporter.problems.record.alert_context import Context
-from nomad_exporter.problems.record.alerts import ENDED_SECONDS, SETTLE_SECONDS, Alerts, next_alerts
 from nomad_exporter.problems.record.all_clear import SETTLE
 from nomad_exporter.problems.record.record import first_record, next_step
 from tests.support.situations import situation_of, with_dead

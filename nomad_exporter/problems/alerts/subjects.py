@@ -14,10 +14,10 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.job_meta import meta_label
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources import MEMBERS
+from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.alert_context import Context
 from nomad_exporter.problems.traits import Fault, Severity
 
 NO_NODES = "nodes_unknown"

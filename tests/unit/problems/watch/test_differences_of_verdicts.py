@@ -17,8 +17,6 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.events.event import Event
-from nomad_exporter.problems.situation.differences import find_differences, verdict_events
-from nomad_exporter.problems.situation.events import VERDICT_KINDS
 from nomad_exporter.problems.situation.fleet_state import (
     LOGGED_QUESTIONS,
     FleetState,
@@ -26,6 +24,8 @@ from nomad_exporter.problems.situation.fleet_state import (
     KnownAgents,
     next_state,
 )
+from nomad_exporter.problems.watch.differences import find_differences, verdict_events
+from nomad_exporter.problems.watch.events import VERDICT_KINDS
 from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead, leaderless, without
 from tests.support.sentences import unhealthy_server
 

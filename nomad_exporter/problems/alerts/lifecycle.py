@@ -6,14 +6,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import ProblemKey
-from nomad_exporter.problems.record import alert_subjects
-from nomad_exporter.problems.record.alert import Alert, AlertKey, Labels
-from nomad_exporter.problems.record.alert_candidates import Candidate, find_candidates, find_paging
-from nomad_exporter.problems.record.alert_conditions import Age
-from nomad_exporter.problems.record.alert_context import Context
-from nomad_exporter.problems.record.alert_judgements import (
+from nomad_exporter.problems.alerts.alert import Alert, AlertKey, Labels
+from nomad_exporter.problems.alerts.candidates import Candidate, find_candidates, find_paging
+from nomad_exporter.problems.alerts.conditions import Age
+from nomad_exporter.problems.alerts.context import Context
+from nomad_exporter.problems.alerts.judgements import (
     Judgement,
     Place,
     find_judgements,
@@ -23,7 +20,10 @@ from nomad_exporter.problems.record.alert_judgements import (
     places_of,
     scope_of,
 )
-from nomad_exporter.problems.record.alert_table import JOB_ALERTS
+from nomad_exporter.problems.alerts.subjects import Subject
+from nomad_exporter.problems.alerts.table import JOB_ALERTS
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import ProblemKey
 
 SETTLE_SECONDS = 105.0
 """How long a new exporter needs to find the faults that are older than itself. A hanging leader takes 90 seconds."""
@@ -154,7 +154,7 @@ def _without_problem(key: AlertKey, alert: Alert, context: Context) -> Alert | N
     return alert._replace(first_seen=first_seen, due_at=now.wall, pending_at=None)
 
 
-def _labels_of(key: AlertKey, subject: alert_subjects.Subject, context: Context) -> Labels:
+def _labels_of(key: AlertKey, subject: Subject, context: Context) -> Labels:
     labels = {
         "alert": key.row.name,
         "topic": key.row.topic,

@@ -6,12 +6,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.problems.alerts import subjects
+from nomad_exporter.problems.alerts.alert import Alert, AlertKey
+from nomad_exporter.problems.alerts.context import Context
+from nomad_exporter.problems.alerts.table import ALERTS, OTHER_PROBLEM, VAGUE_KINDS, AlertRow
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, ProblemKey
-from nomad_exporter.problems.record import alert_subjects
-from nomad_exporter.problems.record.alert import Alert, AlertKey
-from nomad_exporter.problems.record.alert_context import Context
-from nomad_exporter.problems.record.alert_table import ALERTS, OTHER_PROBLEM, VAGUE_KINDS, AlertRow
 from nomad_exporter.problems.traits import NEVER, Area, Severity
 
 _ROWS_BY_KIND = {kind: [row for row in ALERTS if kind in row.kinds] for kind in Kind}
@@ -21,7 +21,7 @@ class Candidate(NamedTuple):
     """A problem that calls for an alert about a subject."""
 
     problem: Problem
-    subject: alert_subjects.Subject
+    subject: subjects.Subject
 
 
 def find_candidates(context: Context, before: Mapping[AlertKey, Alert]) -> list[tuple[AlertKey, Candidate]]:
@@ -38,7 +38,7 @@ def find_paging(candidates: Iterable[tuple[AlertKey, Candidate]]) -> frozenset[P
     paging: set[ProblemKey] = set()
     for key, (problem, _) in candidates:
         # The row about most clients takes all problems of agents as its occasion, even those of servers.
-        is_bystander = key.row.subjects is alert_subjects.clients and Area.CLIENTS not in problem.areas
+        is_bystander = key.row.subjects is subjects.clients and Area.CLIENTS not in problem.areas
         if key.severity == Severity.CRITICAL and not is_bystander:
             reporters = problem.with_causes() if problem.is_implied else [problem]
             paging.update(each.key for each in reporters)

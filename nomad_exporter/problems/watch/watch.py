@@ -10,10 +10,10 @@ from nomad_exporter.cluster.jobs.differences import KnownRegions, compare_jobs
 from nomad_exporter.cluster.nodes.differences import KnownNodes, compare_nodes
 from nomad_exporter.output.events.event import Event
 from nomad_exporter.output.events.log import EventLog
-from nomad_exporter.problems.situation.differences import find_differences
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.region_timelines import next_timelines
+from nomad_exporter.problems.watch.differences import find_differences
 
 CHECK_SECONDS = 5.0
 """How often the watch checks if no finished poll requests an earlier check."""
