@@ -21,7 +21,7 @@ from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
 from nomad_exporter.cluster.nodes.read.source import NODE_LIST
 from nomad_exporter.cluster.nodes.subject import NODES
 from nomad_exporter.config.model import build_config
-from nomad_exporter.nomad.session import Request
+from nomad_exporter.nomad.session import NomadRequest
 from nomad_exporter.nomad.sources import SOURCES, Source
 from nomad_exporter.output.metrics.family import Family
 from nomad_exporter.problems.metrics import DUE, JUDGED, PROBLEMS
@@ -35,7 +35,7 @@ _SUBJECT_METRICS = [subject.metrics for subject in _SUBJECTS]
 ALL_SOURCES: tuple[Source[Any], ...] = (*SOURCES, *(subject.source for subject in _SUBJECTS))
 """The sources about an agent, followed by the sources about a region."""
 
-MAIN_REQUESTS: Mapping[Source[Any], Request[Any]] = {
+MAIN_REQUESTS: Mapping[Source[Any], NomadRequest[Any]] = {
     **{source: source for source in SOURCES},
     NODES: NODE_LIST,
     JOBS: replace(job_list.job_list_request((), now(), None), path=job_list.PATH),

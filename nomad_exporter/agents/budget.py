@@ -12,7 +12,7 @@ K = TypeVar("K")
 
 
 @dataclass(frozen=True, slots=True)
-class Budget(Generic[K]):
+class ValueBudget(Generic[K]):
     """The different values that were ``admitted`` since the period ``began``.
 
     A period lasts ``seconds``, and admits at most ``limit`` values. A value that returns within a period counts once.
@@ -27,7 +27,7 @@ class Budget(Generic[K]):
         """Return whether the next value begins a new period."""
         return self.began is None or now.since(self.began) >= self.seconds
 
-    def admit(self, values: Collection[K], now: Instant) -> Budget[K]:
+    def admit(self, values: Collection[K], now: Instant) -> ValueBudget[K]:
         """Return the budget with ``values`` admitted in their order, until the limit is reached."""
         budget = self
         if self.is_over(now):

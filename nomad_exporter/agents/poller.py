@@ -161,7 +161,7 @@ class Poller:
     on_changes: Callable[[Sequence[Event]], None]
     """Receives the changes of a reading, which may be none.
 
-    It is not called if a reading has no changes, and can wait for the next regular check of all verdicts.
+    It is not called if a reading has no changes, and can wait for the watch's next regular tick.
     """
     on_behind: Callable[[Agent], None] = _ignore
     """Called for each server that seems behind its leader, or may still be catching up."""
@@ -260,10 +260,10 @@ class Poller:
 
 
 def _is_routine(before: Snapshot, reading: Reading[Any]) -> bool:
-    """Return whether a reading can wait for the next regular check of all verdicts.
+    """Return whether a reading can wait for the watch's next regular tick.
 
-    The clients of a fleet report new statistics all the time. If each of these readings requested an early check, the
-    exporter would check the whole fleet every second.
+    The clients of a fleet report new statistics all the time. If each of these readings requested an early tick, the
+    exporter would judge the whole fleet every second.
     """
     previous_answer = before[reading.source].answer
     if reading.rest or reading.outcome == previous_answer:

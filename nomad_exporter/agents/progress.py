@@ -19,7 +19,7 @@ MAX_GAP_SECONDS = 30.0
 """How much of the time between two answers counts. During a longer gap, the server may have been paused."""
 
 
-class Progress(NamedTuple):
+class CommitProgress(NamedTuple):
     """The movement of a server's commit index under one leader."""
 
     term: Number | None = None
@@ -32,7 +32,7 @@ class Progress(NamedTuple):
     was_late: bool = False
     """Whether the index had stood still before it last moved. A very slow disk lets an entry pass now and then."""
 
-    def after(self, answer: AgentSelf, at: Instant, *, is_waiting: bool) -> Progress:
+    def after(self, answer: AgentSelf, at: Instant, *, is_waiting: bool) -> CommitProgress:
         """Return the progress after an answer that arrived at this instant.
 
         ``is_waiting`` says that this leader has stored an entry and waits for its followers. The time since the
@@ -41,11 +41,11 @@ class Progress(NamedTuple):
         term = answer.numbers.get("raft.term")
         commit_index = answer.numbers.get("raft.commit_index")
         if commit_index is None or not answer.leader_address:
-            return Progress()
+            return CommitProgress()
         if self.answered_at is None or term != self.term:
-            return Progress(term, commit_index, at)
+            return CommitProgress(term, commit_index, at)
         if commit_index != self.commit_index:
-            return Progress(term, commit_index, at, moved_after=self.answered_at, was_late=self.is_still)
+            return CommitProgress(term, commit_index, at, moved_after=self.answered_at, was_late=self.is_still)
         gap = 0.0 if is_waiting else min(at.since(self.answered_at), MAX_GAP_SECONDS)
         return self._replace(answered_at=at, still_seconds=self.still_seconds + gap)
 

@@ -29,7 +29,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from nomad_exporter.agents.progress import Progress
+from nomad_exporter.agents.progress import CommitProgress
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.stats import Number
@@ -61,7 +61,7 @@ class SeenIndex(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Queue:
+class ApplyQueue:
     """The queue of committed entries that wait for a server's state machine."""
 
     pending: Number = 0
@@ -73,7 +73,7 @@ class Queue:
     full_since: Instant | None = None
     """Since when every answer has shown a queue that is full and has taken no further entry."""
 
-    def after(self, answer: AgentSelf, at: Instant) -> Queue:
+    def after(self, answer: AgentSelf, at: Instant) -> ApplyQueue:
         """Return the queue after an answer that arrived at this instant."""
         pending = answer.numbers.get("raft.fsm_pending", 0)
         applied = answer.numbers.get("raft.applied_index")
@@ -92,7 +92,7 @@ class Queue:
         else:
             full_since = self.full_since or at
 
-        return Queue(pending=pending, applied=applied, waiting_since=waiting_since, full_since=full_since)
+        return ApplyQueue(pending=pending, applied=applied, waiting_since=waiting_since, full_since=full_since)
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,8 +109,8 @@ class Replication:
     """Whether the newest answer could be compared with what the leader had committed ``REPLICATION_SECONDS`` before."""
     lagging_answers: int = 0
     """The number of answers in a row for which that comparison showed missing entries."""
-    queue: Queue = Queue()
-    progress: Progress = field(default_factory=Progress)
+    queue: ApplyQueue = ApplyQueue()
+    progress: CommitProgress = field(default_factory=CommitProgress)
     is_leader: bool = False
     uncommitted: SeenIndex | None = None
     """An entry that this leader has stored but not committed. The leader has committed nothing since it was seen."""

@@ -15,7 +15,7 @@ from typing import Any, Generic
 from msgspec import Struct
 from msgspec.structs import replace
 
-from nomad_exporter.agents.budget import Budget
+from nomad_exporter.agents.budget import ValueBudget
 from nomad_exporter.agents.contacts import Contacts, update_contacts
 from nomad_exporter.agents.history import History
 from nomad_exporter.agents.identity import Identity
@@ -27,7 +27,7 @@ from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Autopilot, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES, A, Source
-from nomad_exporter.nomad.stats import Kind, Number
+from nomad_exporter.nomad.stats import Number, StatKind
 from nomad_exporter.nomad.token_excess import Excess
 from nomad_exporter.nomad.token_validity import Validity
 
@@ -43,7 +43,7 @@ _NO_CERTIFICATES = Certificates()
 _NO_HISTORY = History()
 _NO_IDENTITY = Identity()
 _NO_REPLICATION = Replication()
-_NEW_REGION_BUDGET: Budget[str] = Budget(REGIONS_PER_HOUR, 3600.0)
+_NEW_REGION_BUDGET: ValueBudget[str] = ValueBudget(REGIONS_PER_HOUR, 3600.0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,7 +168,7 @@ class Snapshot(Struct, frozen=True):
     agent: Agent
     states: Mapping[Source[Any], SourceState[Any]] = {}
     """The states of the sources that were polled."""
-    kinds: Mapping[str, Kind] = {}
+    kinds: Mapping[str, StatKind] = {}
     """The kinds of unknown stats, as inferred from their values."""
     certificates: Certificates = _NO_CERTIFICATES
     last_poll_ended: Instant | None = None
@@ -189,7 +189,7 @@ class Snapshot(Struct, frozen=True):
     """When the newest poll began that showed a change, such as another leader, or that the server has begun to lag."""
     region: str = ""
     """The region that the agent has reported."""
-    region_budget: Budget[str] = _NEW_REGION_BUDGET
+    region_budget: ValueBudget[str] = _NEW_REGION_BUDGET
     """The regions that the agent has reported in this hour."""
     node_name: NodeName | None = None
     token: Validity | None = None

@@ -52,7 +52,7 @@ from nomad_exporter.output.events.log import EventLog
 from nomad_exporter.problems.metrics import ProblemsText
 from nomad_exporter.problems.record.recorder import Recorder
 from nomad_exporter.problems.situation.region_checks import region_checks
-from nomad_exporter.problems.watch.watch import CALM_CHECK_SECONDS, CHECK_SECONDS, Watch
+from nomad_exporter.problems.watch.watch import CALM_TICK_SECONDS, TICK_SECONDS, Watch
 from nomad_exporter.schedule.schedule import Schedule
 from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable
 from nomad_exporter.web.self_metrics import SelfMetrics
@@ -171,9 +171,9 @@ class Exporter:
     def start(self) -> None:
         """Start polling."""
         self._agents.record_activity(self._clock())
-        self.add_chore(_VERDICTS_CHORE, CALM_CHECK_SECONDS, self._check)
+        self.add_chore(_VERDICTS_CHORE, CALM_TICK_SECONDS, self._tick)
         self._schedule.start()
-        self._watch.request_check()
+        self._watch.request_tick()
         self._schedule.hasten_chore(SYSTEMD_CHORE, READY_SECONDS)
 
     def stop(self) -> bool:
@@ -264,7 +264,7 @@ class Exporter:
             with self._polls_lock:
                 self._schedule.replace(self._scheduled_polls())
             self.site = self._build_site(config)
-        self._watch.request_check()
+        self._watch.request_tick()
 
     def _update_discoveries(self, config: Config) -> None:
         """Take over the newest results of discovery, without the agents that ``config`` lists, and log what is new."""
@@ -369,13 +369,13 @@ class Exporter:
             are_jobs_switched_off=config.jobs.is_switched_off,
         )
 
-    def _check(self) -> None:
+    def _tick(self) -> None:
         try:
-            self._watch.check()
+            self._watch.tick()
             self._recorder.step()
         finally:
             if self._agents.size != 1 or not self._recorder.is_calm:
-                self._schedule.hasten_chore(_VERDICTS_CHORE, CHECK_SECONDS)
+                self._schedule.hasten_chore(_VERDICTS_CHORE, TICK_SECONDS)
 
     def _hasten_verdicts(self) -> None:
         self._schedule.hasten_chore(_VERDICTS_CHORE, BURST_SECONDS)
@@ -384,7 +384,7 @@ class Exporter:
         self._schedule.hasten(poll_name(agent, source), seconds, ends_backoff)
 
     def _follow_listing(self, listing: Listing[Any, Any]) -> None:
-        self._watch.request_check()
+        self._watch.request_tick()
         if listing.subject.source is NODES and self._fleet_config.has_large_fleet:
             self._pacer.follow_nodes(listing.region, listing.answer.listed)
 

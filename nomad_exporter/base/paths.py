@@ -26,7 +26,7 @@ def is_file(path: Path) -> bool:
         raise
 
 
-class Listing(NamedTuple):
+class DirectoryContent(NamedTuple):
     """What is below a directory."""
 
     files: list[Path]
@@ -35,7 +35,7 @@ class Listing(NamedTuple):
     """An error for each entry that may not be looked at, such as ``lost+found``."""
 
 
-def list_below(directory: Path) -> Listing:
+def list_below(directory: Path) -> DirectoryContent:
     """List ``directory`` and its subdirectories. Raise OSError for any error other than a denied permission."""
     files = []
     denials = []
@@ -53,4 +53,4 @@ def list_below(directory: Path) -> Listing:
                     files.append(path)
             except PermissionError as error:
                 denials.append(error)
-    return Listing(sorted(files), denials)
+    return DirectoryContent(sorted(files), denials)

@@ -21,7 +21,7 @@ MAX_CAUSES = 3
 """How many of the earlier exceptions that led to an exception are shown."""
 
 
-class Frame(NamedTuple):
+class StackFrame(NamedTuple):
     """A place in the source code."""
 
     file: str
@@ -38,10 +38,10 @@ class Frame(NamedTuple):
         return self.file.startswith("nomad_exporter/")
 
 
-def list_frames(error: BaseException) -> list[Frame]:
+def list_frames(error: BaseException) -> list[StackFrame]:
     """Return the frames that ``error`` has passed, beginning with the frame that raised it."""
     frames = [
-        Frame(_relative_path(frame), line, frame.f_code.co_name)
+        StackFrame(_relative_path(frame), line, frame.f_code.co_name)
         for frame, line in traceback.walk_tb(error.__traceback__)
     ]
     frames.reverse()

@@ -30,7 +30,7 @@ from nomad_exporter.http_server.listen import Listen
 from nomad_exporter.nomad.models import Role
 
 if TYPE_CHECKING:
-    from nomad_exporter.config.yaml import Node
+    from nomad_exporter.config.yaml import YamlNode
 
 RESERVED_LABELS = {
     *("agent", "address", "nomad_cluster", "nomad_region"),
@@ -41,7 +41,7 @@ RESERVED_LABELS = {
 ROLES = {"server": {Role.SERVER}, "client": {Role.CLIENT}, "both": set(Role)}
 """The values of the key ``role``."""
 
-AgentEntries = Mapping[str, "Node"]
+AgentEntries = Mapping[str, "YamlNode"]
 """The entries of one agent by key, including the defaults that apply to the agent."""
 
 _SETTING_SECTIONS = [section for section in SECTIONS if section not in (AGENT, DISCOVER)]
@@ -72,7 +72,7 @@ class File:
 
     settings: Mapping[str, Any] = field(default_factory=dict)
     """The value of each setting, by field of ``Settings``."""
-    nodes: Mapping[str, Node] = field(default_factory=dict)
+    nodes: Mapping[str, YamlNode] = field(default_factory=dict)
     """The YAML node of each of the ``settings``, so that an error can name its line."""
     agents: tuple[AgentEntries, ...] | None = None
     """The entries of each agent, or None if the file lists no agents."""
@@ -120,10 +120,10 @@ def read(path: Path | None) -> File:
     return File(settings=settings, nodes=nodes, agents=agents or None, seeds=seeds or None, warnings=warnings)
 
 
-def _find_settings(top: Mapping[str, Node]) -> tuple[Mapping[str, Node], tuple[str, ...]]:
+def _find_settings(top: Mapping[str, YamlNode]) -> tuple[Mapping[str, YamlNode], tuple[str, ...]]:
     """Return the node of each setting by field, and a warning for each key that has a former name."""
-    current: dict[str, Node] = {}
-    former: dict[str, Node] = {}
+    current: dict[str, YamlNode] = {}
+    former: dict[str, YamlNode] = {}
     for section in _SETTING_SECTIONS:
         if section not in top:
             continue
@@ -139,9 +139,9 @@ def _find_settings(top: Mapping[str, Node]) -> tuple[Mapping[str, Node], tuple[s
     return former | current, warnings
 
 
-def _read_list(top: Mapping[str, Node], list_key: str, known_keys: Set[str]) -> tuple[AgentEntries, ...]:
+def _read_list(top: Mapping[str, YamlNode], list_key: str, known_keys: Set[str]) -> tuple[AgentEntries, ...]:
     """Return the entries of each item of ``agents`` or ``discover``, with the defaults added."""
-    defaults: Mapping[str, Node] = {}
+    defaults: Mapping[str, YamlNode] = {}
     if "defaults" in top:
         defaults = top["defaults"].entries(DEFAULTS_KEYS)
     if list_key not in top:
@@ -149,7 +149,7 @@ def _read_list(top: Mapping[str, Node], list_key: str, known_keys: Set[str]) -> 
     return tuple(_read_item(item, defaults, known_keys) for item in top[list_key].items())
 
 
-def _read_item(item: Node, defaults: Mapping[str, Node], known_keys: Set[str]) -> AgentEntries:
+def _read_item(item: YamlNode, defaults: Mapping[str, YamlNode], known_keys: Set[str]) -> AgentEntries:
     entries = item.entries(known_keys)
     if "address" not in entries:
         item.fail("must have an address")
@@ -165,7 +165,7 @@ def _has_token(entries: AgentEntries) -> bool:
     return "token" in entries or "token_file" in entries
 
 
-def parse_value(field: str, node: Node) -> Any:
+def parse_value(field: str, node: YamlNode) -> Any:
     """Return the value that ``node`` gives to the setting ``field``. Raises DocumentError."""
     setting = SETTINGS[field]
     if setting.is_repeatable:
@@ -175,14 +175,14 @@ def parse_value(field: str, node: Node) -> Any:
     return _parse_text(setting, node)
 
 
-def _parse_switch(node: Node) -> bool:
+def _parse_switch(node: YamlNode) -> bool:
     text = node.text()
     if text.lower() not in ("true", "false"):
         node.fail(f"must be true or false (got {text!r})")
     return text.lower() == "true"
 
 
-def _parse_text(setting: Setting, node: Node) -> Any:
+def _parse_text(setting: Setting, node: YamlNode) -> Any:
     text = node.text()
     try:
         value = parsers.parse_setting(setting.parse, text, setting.can_hold_secret)
@@ -196,7 +196,7 @@ def _parse_text(setting: Setting, node: Node) -> Any:
     return value
 
 
-def _parse_labels(labels: Node) -> tuple[tuple[str, str], ...]:
+def _parse_labels(labels: YamlNode) -> tuple[tuple[str, str], ...]:
     entries = labels.entries()
     for label, node in entries.items():
         if not _LABEL_NAME.fullmatch(label) or label.startswith("__"):
@@ -206,16 +206,16 @@ def _parse_labels(labels: Node) -> tuple[tuple[str, str], ...]:
     return tuple(sorted((label, _parse_name(node)) for label, node in entries.items()))
 
 
-def _parse_name(node: Node) -> str:
+def _parse_name(node: YamlNode) -> str:
     return node.parse(parsers.name)
 
 
-def _parse_role(node: Node) -> frozenset[Role]:
+def _parse_role(node: YamlNode) -> frozenset[Role]:
     role = node.parse(parsers.one_of(tuple(ROLES)))
     return frozenset(ROLES[role])
 
 
-FILE_ONLY_KEYS: Mapping[str, tuple[str, Callable[[Node], Any]]] = {
+FILE_ONLY_KEYS: Mapping[str, tuple[str, Callable[[YamlNode], Any]]] = {
     "labels": ("labels", _parse_labels),
     "region": ("region", _parse_name),
     "role": ("roles", _parse_role),

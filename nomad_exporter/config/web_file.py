@@ -20,10 +20,10 @@ from nomad_exporter.base.fingerprints import fingerprint
 from nomad_exporter.base.text import is_printable
 from nomad_exporter.config import parsers, web_tls, yaml
 from nomad_exporter.config.errors import ConfigError, UnreadableFile
-from nomad_exporter.config.yaml import Node
+from nomad_exporter.config.yaml import YamlNode
 from nomad_exporter.http_server.guard import RateLimit, WebConfig
 
-Entries = Mapping[str, Node]
+Entries = Mapping[str, YamlNode]
 
 SECTIONS: Mapping[str, Collection[str]] = {
     "tls_server_config": web_tls.KEYS,
@@ -101,7 +101,7 @@ def _read_section(top: Entries, section: str) -> Entries:
     return _entries_with_values(top.get(section), SECTIONS[section])
 
 
-def _entries_with_values(mapping: Node | None, known: Collection[str]) -> Entries:
+def _entries_with_values(mapping: YamlNode | None, known: Collection[str]) -> Entries:
     """Return the entries of a mapping that have a value.
 
     A key without a value counts as missing. If the key restricts access, raise DocumentError instead, because the user
@@ -116,12 +116,12 @@ def _entries_with_values(mapping: Node | None, known: Collection[str]) -> Entrie
     return {key: node for key, node in entries.items() if not node.is_empty}
 
 
-def _read_headers(headers: Node | None) -> Mapping[str, str]:
+def _read_headers(headers: YamlNode | None) -> Mapping[str, str]:
     entries = _entries_with_values(headers, HEADERS)
     return {name: _parse_header(name, node) for name, node in entries.items()}
 
 
-def _parse_header(name: str, node: Node) -> str:
+def _parse_header(name: str, node: YamlNode) -> str:
     allowed = HEADERS[name]
     if allowed:
         return node.parse(parsers.key_of({value: value for value in allowed}))
@@ -131,7 +131,7 @@ def _parse_header(name: str, node: Node) -> str:
     return value
 
 
-def _read_users(section: Node | None) -> Mapping[str, str]:
+def _read_users(section: YamlNode | None) -> Mapping[str, str]:
     """Return the password hash of each user."""
     if section is None:
         return {}
@@ -143,7 +143,7 @@ def _read_users(section: Node | None) -> Mapping[str, str]:
     return {user: _parse_hash(node) for user, node in users.items()}
 
 
-def _parse_hash(node: Node) -> str:
+def _parse_hash(node: YamlNode) -> str:
     match = _BCRYPT_HASH.fullmatch(node.text())
     if not match:
         # The error does not quote the value, which may be the password itself.
@@ -154,7 +154,7 @@ def _parse_hash(node: Node) -> str:
     return node.text()
 
 
-def _read_rate_limit(section: Node | None, entries: Entries) -> RateLimit | None:
+def _read_rate_limit(section: YamlNode | None, entries: Entries) -> RateLimit | None:
     """Return the limit that the ``entries`` of the ``section`` describe. An interval of 0 means no limit."""
     if section is None:
         return None

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from nomad_exporter.config import parsers
-from nomad_exporter.config.yaml import Node
+from nomad_exporter.config.yaml import YamlNode
 from nomad_exporter.http_server.tls import (
     CIPHERS,
     CURVES,
@@ -36,7 +36,7 @@ _CLIENT_NAME = re.compile(r"(?!(DNS|IP|IP Address|URI|email):)[!-~]+")
 """Visible ASCII, without a prefix such as ``DNS:`` that OpenSSL prints before a name."""
 
 
-def read_context(section: Node, entries: Mapping[str, Node]) -> ServerContext:
+def read_context(section: YamlNode, entries: Mapping[str, YamlNode]) -> ServerContext:
     """Return the TLS context that the ``entries`` of the ``section`` describe. Raises DocumentError."""
     credentials = {name: _read_credential(entries, name) for name in _CREDENTIALS}
     for name in ("cert", "key"):
@@ -50,12 +50,12 @@ def read_context(section: Node, entries: Mapping[str, Node]) -> ServerContext:
         return wrong_node.fail(error.problem)
 
 
-def credential_files(entries: Mapping[str, Node]) -> list[Path]:
+def credential_files(entries: Mapping[str, YamlNode]) -> list[Path]:
     """Return the paths of the certificates and the key that the ``entries`` name. Raises DocumentError."""
     return [_parse_path(node) for key, node in entries.items() if key.endswith("_file")]
 
 
-def _read_credential(entries: Mapping[str, Node], name: str) -> Any:
+def _read_credential(entries: Mapping[str, YamlNode], name: str) -> Any:
     """Return the path of a certificate or key if a file is named, otherwise its text, or None if neither is set."""
     if f"{name}_file" in entries:
         return _parse_path(entries[f"{name}_file"])
@@ -64,7 +64,7 @@ def _read_credential(entries: Mapping[str, Node], name: str) -> Any:
     return None
 
 
-def _parse_path(node: Node) -> Path:
+def _parse_path(node: YamlNode) -> Path:
     return node.file.parent / node.parse(parsers.path, can_hold_secret=True)
 
 
@@ -78,14 +78,14 @@ def _parse_client_name(text: str) -> str:
         return text
 
 
-def _parse_curve(node: Node) -> str:
+def _parse_curve(node: YamlNode) -> str:
     curves = [item.parse(parsers.key_of(CURVES)) for item in node.items()]
     if len(curves) != 1:
         node.fail("must have one curve; an order of preference is not supported")
     return curves[0]
 
 
-_PARSERS: Mapping[str, Callable[[Node], Any]] = {
+_PARSERS: Mapping[str, Callable[[YamlNode], Any]] = {
     "client_auth_type": lambda node: node.parse(parsers.key_of(CLIENT_AUTH_TYPES)),
     "client_allowed_sans": lambda node: frozenset(item.parse(_parse_client_name) for item in node.items()),
     "min_version": lambda node: node.parse(parsers.key_of(VERSIONS)),

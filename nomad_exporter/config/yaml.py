@@ -26,7 +26,7 @@ MAX_BYTES = 8 * 1024 * 1024
 
 
 @dataclass(frozen=True, slots=True)
-class Node:
+class YamlNode:
     """A node of a document. ``key`` is the path of the node, such as ``agents[1].address``."""
 
     node: yaml.Node
@@ -67,19 +67,19 @@ class Node:
             self.fail("must be a single value")
         return str(self.node.value)
 
-    def items(self) -> list[Node]:
+    def items(self) -> list[YamlNode]:
         """Return the items of a list."""
         if not isinstance(self.node, yaml.SequenceNode):
             self.fail("must be a list")
-        return [Node(node, self.file, f"{self.key}[{index}]") for index, node in enumerate(self.node.value)]
+        return [YamlNode(node, self.file, f"{self.key}[{index}]") for index, node in enumerate(self.node.value)]
 
-    def one_or_more(self) -> list[Node]:
+    def one_or_more(self) -> list[YamlNode]:
         """Return the items of a list, or a single value as the only item."""
         if isinstance(self.node, yaml.ScalarNode) and not self.is_empty:
             return [self]
         return self.items()
 
-    def entries(self, known: Collection[str] | None = None, hidden: Collection[str] = ()) -> dict[str, Node]:
+    def entries(self, known: Collection[str] | None = None, hidden: Collection[str] = ()) -> dict[str, YamlNode]:
         """Return the values of a mapping by key.
 
         If ``known`` is set, reject every key that is neither ``known`` nor ``hidden``. The error lists only the
@@ -87,7 +87,7 @@ class Node:
         """
         if not isinstance(self.node, yaml.MappingNode):
             self.fail("must be a mapping of keys to values")
-        entries: dict[str, Node] = {}
+        entries: dict[str, YamlNode] = {}
         for key, value in self.node.value:
             name = str(key.value) if isinstance(key, yaml.ScalarNode) else "?"
             is_known = known is not None and name in known
@@ -95,10 +95,10 @@ class Node:
             shown_name = name if is_known else mask_unless_word(name)
             path = f"{self.key}.{shown_name}" if self.key else shown_name
             if name in entries:
-                Node(key, self.file, path).fail("duplicate key")
+                YamlNode(key, self.file, path).fail("duplicate key")
             if known is not None and not is_known and name not in hidden:
-                Node(key, self.file, path).fail(_explain_unknown(name, known))
-            entries[name] = Node(value, self.file, path)
+                YamlNode(key, self.file, path).fail(_explain_unknown(name, known))
+            entries[name] = YamlNode(value, self.file, path)
         return entries
 
 
@@ -109,7 +109,7 @@ def _explain_unknown(key: str, known: Collection[str]) -> str:
     return f"unknown key{hint}; known: {', '.join(sorted(known))}"
 
 
-def read(file: Path) -> Node:
+def read(file: Path) -> YamlNode:
     """Return the document in ``file``. An empty file counts as an empty mapping. Raises DocumentError."""
     try:
         root = compose(_read_text(file))
@@ -118,7 +118,7 @@ def read(file: Path) -> Node:
     if root is None:
         first_line = yaml.Mark("", 0, 0, 0, None, 0)
         root = yaml.MappingNode("", [], first_line)
-    return Node(root, file)
+    return YamlNode(root, file)
 
 
 def _read_text(file: Path) -> str:

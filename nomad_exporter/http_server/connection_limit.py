@@ -13,7 +13,7 @@ MAX_SHARE = 2 / 3
 """The share of the connections that one client may have. All clients of a Unix socket count as one client."""
 
 
-class Connection(Protocol):
+class CountedConnection(Protocol):
     """A connection of a client."""
 
     @property
@@ -29,7 +29,7 @@ class Connection(Protocol):
         """Whether no request is waiting for its response."""
 
 
-C = TypeVar("C", bound=Connection)
+C = TypeVar("C", bound=CountedConnection)
 
 
 def find_surplus(connections: Collection[C], new: C, limit: int = MAX_CONNECTIONS) -> C | None:

@@ -29,7 +29,7 @@ class NoLeader(Exception):
 
 
 @dataclass(frozen=True, eq=False)
-class Request(Generic[T]):
+class NomadRequest(Generic[T]):
     """A GET request, and the decoding of its reply."""
 
     path: str
@@ -88,7 +88,7 @@ class Session:
         """Return a session that sends its requests elsewhere. It begins now, and cannot outlast this session."""
         return Session(send, self._clock, max(0.0, min(timeout, self.seconds_left)))
 
-    def get(self, request: Request[T], *, with_jobs_token: bool = False) -> T | Failure:
+    def get(self, request: NomadRequest[T], *, with_jobs_token: bool = False) -> T | Failure:
         """Send a request unless the deadline has passed, and return its decoded reply."""
         # The first request gets the exact timeout, so that its failure names the duration that the user has set.
         seconds = self.seconds_left if self._has_sent else self.timeout

@@ -27,7 +27,7 @@ KINDS_LIMIT = 100
 _NUMBER = re.compile(r"-?[0-9]{1,20}(\.[0-9]{1,20})?")
 
 
-class Kind(StrEnum):
+class StatKind(StrEnum):
     """The type of a stat. The documentation shows these values."""
 
     NUMBER = "number"
@@ -43,7 +43,7 @@ class Stat:
 
     group: str
     key: str
-    kind: Kind
+    kind: StatKind
     help: str = ""
     null_values: frozenset[str] = frozenset()
 
@@ -53,118 +53,123 @@ class Stat:
 
 
 STATS = (
-    Stat("nomad", "server", Kind.TEXT),
-    Stat("nomad", "leader", Kind.BOOL, "Whether this server is the leader of its region."),
-    Stat("nomad", "leader_addr", Kind.TEXT, null_values=frozenset({""})),
-    Stat("nomad", "bootstrap", Kind.BOOL, "Whether this server is configured as a cluster of one."),
+    Stat("nomad", "server", StatKind.TEXT),
+    Stat("nomad", "leader", StatKind.BOOL, "Whether this server is the leader of its region."),
+    Stat("nomad", "leader_addr", StatKind.TEXT, null_values=frozenset({""})),
+    Stat("nomad", "bootstrap", StatKind.BOOL, "Whether this server is configured as a cluster of one."),
     Stat(
-        "nomad", "known_regions", Kind.NUMBER, "Regions with at least one alive server, including this server's region."
+        "nomad",
+        "known_regions",
+        StatKind.NUMBER,
+        "Regions with at least one alive server, including this server's region.",
     ),
-    Stat("raft", "state", Kind.TEXT),
-    Stat("raft", "term", Kind.NUMBER, "Current Raft election term."),
-    Stat("raft", "last_log_index", Kind.NUMBER, "Index of the newest entry in the Raft log."),
-    Stat("raft", "last_log_term", Kind.NUMBER, "Term of the newest entry in the Raft log."),
-    Stat("raft", "commit_index", Kind.NUMBER, "Index of the newest Raft log entry known to be committed."),
+    Stat("raft", "state", StatKind.TEXT),
+    Stat("raft", "term", StatKind.NUMBER, "Current Raft election term."),
+    Stat("raft", "last_log_index", StatKind.NUMBER, "Index of the newest entry in the Raft log."),
+    Stat("raft", "last_log_term", StatKind.NUMBER, "Term of the newest entry in the Raft log."),
+    Stat("raft", "commit_index", StatKind.NUMBER, "Index of the newest Raft log entry known to be committed."),
     Stat(
         "raft",
         "applied_index",
-        Kind.NUMBER,
+        StatKind.NUMBER,
         "Index of the newest Raft log entry handed to the state machine, applied or not.",
     ),
     Stat(
         "raft",
         "fsm_pending",
-        Kind.NUMBER,
+        StatKind.NUMBER,
         "Batches of Raft entries that wait for the state machine (at most 128, then it is full).",
     ),
     Stat(
         "raft",
         "last_snapshot_index",
-        Kind.NUMBER,
+        StatKind.NUMBER,
         "Index of the newest entry in the newest Raft snapshot (0 without a snapshot).",
     ),
     Stat(
         "raft",
         "last_snapshot_term",
-        Kind.NUMBER,
+        StatKind.NUMBER,
         "Term of the newest entry in the newest Raft snapshot (0 without a snapshot).",
     ),
-    Stat("raft", "protocol_version", Kind.NUMBER, "Raft protocol version in use."),
-    Stat("raft", "protocol_version_min", Kind.NUMBER, "Lowest supported Raft protocol version."),
-    Stat("raft", "protocol_version_max", Kind.NUMBER, "Highest supported Raft protocol version."),
-    Stat("raft", "snapshot_version_min", Kind.NUMBER, "Lowest supported Raft snapshot version."),
-    Stat("raft", "snapshot_version_max", Kind.NUMBER, "Highest supported Raft snapshot version."),
-    Stat("raft", "latest_configuration", Kind.TEXT),
+    Stat("raft", "protocol_version", StatKind.NUMBER, "Raft protocol version in use."),
+    Stat("raft", "protocol_version_min", StatKind.NUMBER, "Lowest supported Raft protocol version."),
+    Stat("raft", "protocol_version_max", StatKind.NUMBER, "Highest supported Raft protocol version."),
+    Stat("raft", "snapshot_version_min", StatKind.NUMBER, "Lowest supported Raft snapshot version."),
+    Stat("raft", "snapshot_version_max", StatKind.NUMBER, "Highest supported Raft snapshot version."),
+    Stat("raft", "latest_configuration", StatKind.TEXT),
     Stat(
         "raft",
         "latest_configuration_index",
-        Kind.NUMBER,
+        StatKind.NUMBER,
         "Always 0 since Nomad 0.11; before, index of the Raft configuration in use.",
     ),
-    Stat("raft", "raft_peers", Kind.TEXT, null_values=frozenset({""})),
-    Stat("raft", "num_peers", Kind.NUMBER, "Other voters in the Raft configuration (also 0 on a nonvoter)."),
+    Stat("raft", "raft_peers", StatKind.TEXT, null_values=frozenset({""})),
+    Stat("raft", "num_peers", StatKind.NUMBER, "Other voters in the Raft configuration (also 0 on a nonvoter)."),
     Stat(
         "raft",
         "last_contact",
-        Kind.DURATION,
+        StatKind.DURATION,
         "Time since this server last heard from the leader (0 on the leader).",
         frozenset({"never"}),
     ),
-    Stat("raft", "logstore_backend", Kind.TEXT, null_values=frozenset({""})),
-    Stat("serf", "members", Kind.NUMBER, "Servers of all regions known to gossip, including failed and left ones."),
-    Stat("serf", "failed", Kind.NUMBER, 'Servers with gossip status "failed".'),
-    Stat("serf", "left", Kind.NUMBER, 'Servers with gossip status "left".'),
-    Stat("serf", "health_score", Kind.NUMBER, "Gossip health score of this server (0 is healthy, higher is slower)."),
-    Stat("serf", "member_time", Kind.NUMBER, "Lamport clock of gossip membership changes."),
-    Stat("serf", "event_time", Kind.NUMBER, "Lamport clock of gossip events."),
-    Stat("serf", "query_time", Kind.NUMBER, "Lamport clock of gossip queries."),
-    Stat("serf", "intent_queue", Kind.NUMBER, "Gossip membership messages waiting to be sent."),
-    Stat("serf", "event_queue", Kind.NUMBER, "Gossip event messages waiting to be sent."),
-    Stat("serf", "query_queue", Kind.NUMBER, "Gossip query messages waiting to be sent."),
-    Stat("serf", "encrypted", Kind.BOOL, "Whether gossip is encrypted."),
-    Stat("serf", "coordinate_resets", Kind.NUMBER, "Resets of the gossip network coordinates."),
-    Stat("client", "node_id", Kind.TEXT, null_values=frozenset({""})),
-    Stat("client", "known_servers", Kind.TEXT),
+    Stat("raft", "logstore_backend", StatKind.TEXT, null_values=frozenset({""})),
+    Stat("serf", "members", StatKind.NUMBER, "Servers of all regions known to gossip, including failed and left ones."),
+    Stat("serf", "failed", StatKind.NUMBER, 'Servers with gossip status "failed".'),
+    Stat("serf", "left", StatKind.NUMBER, 'Servers with gossip status "left".'),
+    Stat(
+        "serf", "health_score", StatKind.NUMBER, "Gossip health score of this server (0 is healthy, higher is slower)."
+    ),
+    Stat("serf", "member_time", StatKind.NUMBER, "Lamport clock of gossip membership changes."),
+    Stat("serf", "event_time", StatKind.NUMBER, "Lamport clock of gossip events."),
+    Stat("serf", "query_time", StatKind.NUMBER, "Lamport clock of gossip queries."),
+    Stat("serf", "intent_queue", StatKind.NUMBER, "Gossip membership messages waiting to be sent."),
+    Stat("serf", "event_queue", StatKind.NUMBER, "Gossip event messages waiting to be sent."),
+    Stat("serf", "query_queue", StatKind.NUMBER, "Gossip query messages waiting to be sent."),
+    Stat("serf", "encrypted", StatKind.BOOL, "Whether gossip is encrypted."),
+    Stat("serf", "coordinate_resets", StatKind.NUMBER, "Resets of the gossip network coordinates."),
+    Stat("client", "node_id", StatKind.TEXT, null_values=frozenset({""})),
+    Stat("client", "known_servers", StatKind.TEXT),
     Stat(
         "client",
         "num_allocations",
-        Kind.NUMBER,
+        StatKind.NUMBER,
         "Allocations on this client, including terminal ones not yet garbage-collected.",
     ),
     Stat(
         "client",
         "last_heartbeat",
-        Kind.DURATION,
+        StatKind.DURATION,
         "Time since the last answered heartbeat (before the first: since the agent started).",
         frozenset({_NO_HEARTBEAT}),
     ),
     Stat(
         "client",
         "heartbeat_ttl",
-        Kind.DURATION,
+        StatKind.DURATION,
         "Heartbeat TTL set by the servers (absent until the client is registered).",
         frozenset({"0s"}),
     ),
-    Stat("runtime", "kernel.name", Kind.TEXT),
-    Stat("runtime", "arch", Kind.TEXT),
-    Stat("runtime", "version", Kind.TEXT),
-    Stat("runtime", "max_procs", Kind.NUMBER, "Threads that can run Go code at the same time (GOMAXPROCS)."),
-    Stat("runtime", "goroutines", Kind.NUMBER, "Goroutines in the agent."),
-    Stat("runtime", "cpu_count", Kind.NUMBER, "CPUs available to the agent."),
-    Stat("vault", "tracked_for_revoked", Kind.NUMBER, "Vault tokens waiting to be revoked."),
-    Stat("vault", "token_ttl", Kind.DURATION, "Remaining TTL of the server's Vault token.", frozenset({"0s"})),
-    Stat("vault", "token_expire_time", Kind.TIME, "Expiry time of the server's Vault token.", frozenset({""})),
+    Stat("runtime", "kernel.name", StatKind.TEXT),
+    Stat("runtime", "arch", StatKind.TEXT),
+    Stat("runtime", "version", StatKind.TEXT),
+    Stat("runtime", "max_procs", StatKind.NUMBER, "Threads that can run Go code at the same time (GOMAXPROCS)."),
+    Stat("runtime", "goroutines", StatKind.NUMBER, "Goroutines in the agent."),
+    Stat("runtime", "cpu_count", StatKind.NUMBER, "CPUs available to the agent."),
+    Stat("vault", "tracked_for_revoked", StatKind.NUMBER, "Vault tokens waiting to be revoked."),
+    Stat("vault", "token_ttl", StatKind.DURATION, "Remaining TTL of the server's Vault token.", frozenset({"0s"})),
+    Stat("vault", "token_expire_time", StatKind.TIME, "Expiry time of the server's Vault token.", frozenset({""})),
     Stat(
         "vault",
         "token_last_renewal_time",
-        Kind.TIME,
+        StatKind.TIME,
         "Time of the last renewal of the server's Vault token.",
         frozenset({""}),
     ),
     Stat(
         "vault",
         "token_next_renewal_time",
-        Kind.TIME,
+        StatKind.TIME,
         "Time of the next renewal of the server's Vault token.",
         frozenset({""}),
     ),
@@ -193,14 +198,14 @@ def _parse_time(text: str) -> Number:
 
 
 _PARSERS = {
-    Kind.NUMBER: _parse_number,
-    Kind.BOOL: _parse_bool,
-    Kind.DURATION: durations.seconds,
-    Kind.TIME: _parse_time,
+    StatKind.NUMBER: _parse_number,
+    StatKind.BOOL: _parse_bool,
+    StatKind.DURATION: durations.seconds,
+    StatKind.TIME: _parse_time,
 }
 
 
-def read(kind: Kind, text: str) -> Number:
+def read(kind: StatKind, text: str) -> Number:
     """Parse ``text`` as a number: a duration in seconds, a time as Unix time, a boolean as 0 or 1.
 
     Raises ValueError if the text is not of this kind.
@@ -208,11 +213,11 @@ def read(kind: Kind, text: str) -> Number:
     return _PARSERS[kind](text)
 
 
-def infer_kind(text: str) -> Kind | None:
+def infer_kind(text: str) -> StatKind | None:
     """Return the kind of an unknown stat with this value, or None if the value does not determine the kind."""
     if text == "0":  # Go formats a duration of zero like this, too.
         return None
-    for kind in (Kind.NUMBER, Kind.BOOL, Kind.DURATION):
+    for kind in (StatKind.NUMBER, StatKind.BOOL, StatKind.DURATION):
         try:
             read(kind, text)
         except ValueError:
@@ -221,7 +226,7 @@ def infer_kind(text: str) -> Kind | None:
     return None
 
 
-def learn(kinds: Mapping[str, Kind], unknown: Mapping[str, str]) -> Mapping[str, Kind]:
+def learn(kinds: Mapping[str, StatKind], unknown: Mapping[str, str]) -> Mapping[str, StatKind]:
     """Return the ``kinds`` learned so far, extended by the kinds of the ``unknown`` stats (path to text).
 
     A learned kind never changes. Nothing more is learned once there are ``KINDS_LIMIT`` kinds.

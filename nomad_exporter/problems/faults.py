@@ -7,34 +7,34 @@ from collections.abc import Mapping
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
 from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import Fault
+from nomad_exporter.problems.traits import FaultyPart
 
-_OF_CAUSES: Mapping[Cause, Fault] = {
-    Cause.NODE_LOST: Fault.CLIENTS,
-    Cause.NODE_DISCONNECTED: Fault.CLIENTS,
-    Cause.NO_DRIVER: Fault.DRIVERS,
-    Cause.NO_CPU: Fault.CAPACITY,
-    Cause.NO_MEMORY: Fault.CAPACITY,
-    Cause.NO_DISK: Fault.CAPACITY,
-    Cause.MAX_ALLOCS: Fault.CAPACITY,
-    Cause.PREEMPTED: Fault.CAPACITY,
+_OF_CAUSES: Mapping[Cause, FaultyPart] = {
+    Cause.NODE_LOST: FaultyPart.CLIENTS,
+    Cause.NODE_DISCONNECTED: FaultyPart.CLIENTS,
+    Cause.NO_DRIVER: FaultyPart.DRIVERS,
+    Cause.NO_CPU: FaultyPart.CAPACITY,
+    Cause.NO_MEMORY: FaultyPart.CAPACITY,
+    Cause.NO_DISK: FaultyPart.CAPACITY,
+    Cause.MAX_ALLOCS: FaultyPart.CAPACITY,
+    Cause.PREEMPTED: FaultyPart.CAPACITY,
 }
 """The causes of broken jobs that lie outside the job."""
 
 
-def fault_of(problem: Problem) -> Fault:
+def fault_of(problem: Problem) -> FaultyPart:
     """Return the part that is at fault. For an effect, that is the part of its cause."""
     if problem.cause:
         return fault_of(problem.cause)
     usual = problem.kind.value.fault
-    if usual is Fault.SERVERS and problem.about.is_only_client:
-        return Fault.CLIENTS
-    if usual is Fault.JOB and problem.about.job:
+    if usual is FaultyPart.SERVERS and problem.about.is_only_client:
+        return FaultyPart.CLIENTS
+    if usual is FaultyPart.JOB and problem.about.job:
         return _of_job(problem.about.job)
     return usual
 
 
-def _of_job(judged: JudgedJob) -> Fault:
+def _of_job(judged: JudgedJob) -> FaultyPart:
     """Return what the job's own evidence shows. That holds even if the nodes are not monitored."""
     trouble = judged.verdict.trouble
-    return _OF_CAUSES.get(trouble.to_repair.cause, Fault.JOB) if trouble else Fault.JOB
+    return _OF_CAUSES.get(trouble.to_repair.cause, FaultyPart.JOB) if trouble else FaultyPart.JOB

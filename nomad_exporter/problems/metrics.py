@@ -19,9 +19,9 @@ from nomad_exporter.output.metrics.formats import (
     render_sections,
 )
 from nomad_exporter.problems.alerts.alert import Labels
-from nomad_exporter.problems.alerts.judgements import Judgement
+from nomad_exporter.problems.alerts.judgements import AlertJudgement
 from nomad_exporter.problems.alerts.lifecycle import Alerts
-from nomad_exporter.problems.record.findings import Finding, cause_label
+from nomad_exporter.problems.record.exported import ExportedProblem, cause_label
 
 MAX_TEXT_LENGTH = 1000
 """The maximum length of a summary or a remedy. By default, Mimir accepts label values of up to 2,048 bytes."""
@@ -33,8 +33,8 @@ _LABELS = (
 )
 
 
-def _label_values(finding: Finding) -> tuple[str, ...]:
-    problem = finding.problem
+def _label_values(exported_problem: ExportedProblem) -> tuple[str, ...]:
+    problem = exported_problem.problem
     about = problem.about
     node = about.node
     job_key = about.job_key
@@ -43,7 +43,7 @@ def _label_values(finding: Finding) -> tuple[str, ...]:
         problem.kind.label,
         problem.alert_severity,
         "true" if problem.is_confirmed else "false",
-        finding.fault,
+        exported_problem.fault,
         cause_label(problem),
         "" if job_key else problem.name,
         about.member,
@@ -52,18 +52,18 @@ def _label_values(finding: Finding) -> tuple[str, ...]:
         node.node_class if node else "",
         job_key.namespace if job_key else "",
         job_key.id if job_key else "",
-        truncate(finding.summary, MAX_TEXT_LENGTH),
-        truncate(str(finding.remedy or ""), MAX_TEXT_LENGTH),
+        truncate(exported_problem.summary, MAX_TEXT_LENGTH),
+        truncate(str(exported_problem.remedy or ""), MAX_TEXT_LENGTH),
     )
 
 
-def _start(finding: Finding) -> Samples:
-    since = finding.problem.since
+def _start(exported_problem: ExportedProblem) -> Samples:
+    since = exported_problem.problem.since
     # A start that is derived from a monotonic clock would otherwise differ a little in each scrape.
-    return [(_label_values(finding), round(since.time))] if since else ()
+    return [(_label_values(exported_problem), round(since.time))] if since else ()
 
 
-PROBLEMS: Family[Finding] = Family(
+PROBLEMS: Family[ExportedProblem] = Family(
     "nomad_problem_start_timestamp_seconds",
     "When a problem began; one series for each thing that is wrong.",
     "problems",
@@ -73,32 +73,32 @@ PROBLEMS: Family[Finding] = Family(
 """A problem of a job also has the labels of ``nomad_job_meta``."""
 
 
-def problem_lines(findings: Sequence[Finding]) -> bytes:
+def problem_lines(exported: Sequence[ExportedProblem]) -> bytes:
     """Return the sample lines of ``PROBLEMS``. Unlike ``render_family``, this adds the labels of a job's meta."""
     # Prometheus rejects the whole scrape if a series is duplicated.
-    values_by_labels = dict(line for finding in findings for line in _lines(finding))
+    values_by_labels = dict(line for exported_problem in exported for line in _lines(exported_problem))
     return "".join(f"{PROBLEMS.name}{{{labels}}} {value}\n" for labels, value in values_by_labels.items()).encode()
 
 
-def _lines(finding: Finding) -> Iterator[tuple[str, str]]:
-    judged = finding.problem.about.job
+def _lines(exported_problem: ExportedProblem) -> Iterator[tuple[str, str]]:
+    judged = exported_problem.problem.about.job
     meta = [format_label(meta_label(key), value) for key, value in judged.job.meta] if judged else []
-    for values, start in PROBLEMS.samples(finding):
+    for values, start in PROBLEMS.samples(exported_problem):
         yield ",".join([*map(format_label, _LABELS, values), *meta]), format_value(start)
 
 
 class ProblemsText:
-    """Renders the series of the problems, once for each new list of findings. Safe for threads."""
+    """Renders the series of the problems, once for each new list of exported problems. Safe for threads."""
 
     def __init__(self) -> None:
-        self._newest: tuple[Sequence[Finding], SharedText] = ((), SharedText(()))
+        self._newest: tuple[Sequence[ExportedProblem], SharedText] = ((), SharedText(()))
 
-    def render(self, findings: Sequence[Finding], format: Format) -> list[Part]:
-        """Return the header and the lines, or nothing if there are no ``findings``."""
-        rendered_findings, text = self._newest
-        if findings is not rendered_findings:
-            text = SharedText((problem_lines(findings),))
-            self._newest = (findings, text)
+    def render(self, exported: Sequence[ExportedProblem], format: Format) -> list[Part]:
+        """Return the header and the lines, or nothing if there are no ``exported``."""
+        rendered, text = self._newest
+        if exported is not rendered:
+            text = SharedText((problem_lines(exported),))
+            self._newest = (exported, text)
         return [format_header(PROBLEMS.header, format), text] if text else []
 
 
@@ -113,7 +113,7 @@ def _due_times(alerts: Alerts) -> Mapping[Labels, int]:
     return {labels: math.ceil(time) for labels, time in times.items()}
 
 
-def _judged(alerts: Alerts) -> list[tuple[Judgement, int]]:
+def _judged(alerts: Alerts) -> list[tuple[AlertJudgement, int]]:
     times = {**dict.fromkeys(alerts.judgements, alerts.at.wall), **alerts.last_clear}
     return [(judgement, math.ceil(time)) for judgement, time in times.items()]
 
@@ -137,7 +137,7 @@ JUDGED: Family[Alerts] = Family(
     "When the exporter last judged the alerts of a name or a job; absent while it cannot tell.",
     "problems",
     _judged,
-    Judgement._fields,
+    AlertJudgement._fields,
 )
 
 

@@ -17,7 +17,7 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.timeline import Timeline
-from nomad_exporter.problems.traits import Area, Fault, Severity, SymptomGroup
+from nomad_exporter.problems.traits import Area, FaultyPart, Severity, SymptomGroup
 
 MAX_NAME_LENGTH = 100
 """The maximum length of a name in a notification."""
@@ -240,7 +240,7 @@ class PendingAllClear(NamedTuple):
     problem: Problem
     """The problem as it was last listed."""
 
-    fault: Fault
+    fault: FaultyPart
     """The fault at the time of the confirmation. An alert stays in that group even if its cause changes."""
 
     is_listed: bool = True

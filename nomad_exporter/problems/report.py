@@ -13,7 +13,7 @@ from nomad_exporter.output.reports.report import CheckState, Report
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import BLIND, NOT_MONITORED
 from nomad_exporter.problems.problem import Problem, ProblemKey
-from nomad_exporter.problems.record.findings import cause_label, remedy_of, title_of
+from nomad_exporter.problems.record.exported import cause_label, remedy_of, title_of
 from nomad_exporter.problems.record.record import Record
 from nomad_exporter.problems.selection import IsSelected, with_causes_and_effects
 from nomad_exporter.problems.traits import Severity

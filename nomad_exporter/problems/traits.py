@@ -22,7 +22,7 @@ class Severity(StrEnum):
     """Nothing is impaired, but somebody may have to act. A notice that is confirmed becomes a warning."""
 
 
-class Fault(StrEnum):
+class FaultyPart(StrEnum):
     """The part that is at fault. The value is the label ``nomad_fault``."""
 
     SERVERS = auto()
@@ -76,7 +76,7 @@ class KindRow(NamedTuple):
     """
 
     severity: Severity
-    fault: Fault
+    fault: FaultyPart
     """``faults.py`` corrects this part if the evidence points to another one."""
 
     areas: Sequence[Area]

@@ -7,9 +7,9 @@ from typing import Any
 
 import msgspec
 
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.cluster import cluster_verdict
 from nomad_exporter.agents.judge.details import verdict_age
-from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.report import (
     build_cluster_report,
@@ -23,7 +23,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.http_server.http import JSON, Request, Response
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.output.reports.report import to_dict
-from nomad_exporter.problems.situation.evaluations import evaluate_agents, evaluate_clusters
+from nomad_exporter.problems.situation.verdicts import judge_clusters, judge_with_advice
 from nomad_exporter.web.resting_clients import without_outdated
 from nomad_exporter.web.selection import find_name_gap, find_selection_gap, require_clusters, select_agents
 from nomad_exporter.web.site import Site
@@ -43,16 +43,16 @@ def verdict(question: Question, site: Site, request: Request, now: Instant) -> R
     if clusters and "agent" not in request.query_params:
         require_clusters(site, clusters)
         entries = tuple(entry for entry in entries if entry.snapshot.agent.cluster in clusters)
-    evaluations = evaluate_agents(site, entries, now, [question])
+    judged_agents = judge_with_advice(site, entries, now, [question])
     if site.pacer and question is not Question.QUORUM and "agent" in request.query_params:
-        evaluations = without_outdated(evaluations, site.pacer)
-    if evaluations:
-        report = _report(evaluations, question, now, site.store.shared_names)
+        judged_agents = without_outdated(judged_agents, site.pacer)
+    if judged_agents:
+        report = _report(judged_agents, question, now, site.store.shared_names)
     elif gap:
         report = to_dict(build_gap_report(gap))
     else:
         report = to_dict(NO_AGENT)
-    return _response(question, report, evaluations, now)
+    return _response(question, report, judged_agents, now)
 
 
 def quorum(site: Site, request: Request, now: Instant) -> Response:
@@ -65,19 +65,19 @@ def quorum(site: Site, request: Request, now: Instant) -> Response:
     if request.query_params.get("agent") or is_about_only_agent or find_selection_gap(Question.QUORUM, site, request):
         return verdict(Question.QUORUM, site, request, now)
     require_clusters(site, cluster_names)
-    evaluations = evaluate_agents(site, site.store.entries(), now, [Question.QUORUM])
+    judged_agents = judge_with_advice(site, site.store.entries(), now, [Question.QUORUM])
     if cluster_names:
-        evaluations = [evaluation for evaluation in evaluations if evaluation.snapshot.agent.cluster in cluster_names]
-    clusters = clusters_with_quorum(evaluate_clusters(site, evaluations, now))
+        judged_agents = [judged for judged in judged_agents if judged.snapshot.agent.cluster in cluster_names]
+    clusters = clusters_with_quorum(judge_clusters(site, judged_agents, now))
     reports = [build_cluster_report(cluster, cluster_verdict(cluster), cluster.status) for cluster in clusters]
-    return _response(Question.QUORUM, clusters_to_dict(reports), evaluations, now)
+    return _response(Question.QUORUM, clusters_to_dict(reports), judged_agents, now)
 
 
 def _response(
-    question: Question, report: Mapping[str, Any], evaluations: Iterable[Evaluation], now: Instant
+    question: Question, report: Mapping[str, Any], judged_agents: Iterable[JudgedAgent], now: Instant
 ) -> Response:
     """Return the response with a report. Its header ``Age`` is the highest age of the verdicts it covers."""
-    ages = [verdict_age(evaluation, question, now) for evaluation in evaluations]
+    ages = [verdict_age(judged, question, now) for judged in judged_agents]
     highest_age = max((age for age in ages if age is not None), default=None)
     return json_response(200 if report["ok"] else 503, {"verdict": question, **report}, highest_age)
 
@@ -92,18 +92,18 @@ def json_response(status: int, document: Mapping[str, Any], age: float | None) -
 
 
 def _report(
-    evaluations: Sequence[Evaluation], question: Question, now: Instant, shared_names: Container[str]
+    judged_agents: Sequence[JudgedAgent], question: Question, now: Instant, shared_names: Container[str]
 ) -> Mapping[str, Any]:
     """Return the report on a single agent. For several agents, return a summary and the first failing agents."""
-    if len(evaluations) == 1:
-        return to_dict(build_report(evaluations[0], question, now, shared=shared_names))
-    failing = [evaluation for evaluation in evaluations if not evaluation.verdicts[question].ok]
-    reports = [build_report(evaluation, question, now, shared=shared_names) for evaluation in failing[:MAX_FAILING]]
-    summary = summarize(question, len(evaluations), len(evaluations) - len(failing), reports)
+    if len(judged_agents) == 1:
+        return to_dict(build_report(judged_agents[0], question, now, shared=shared_names))
+    failing = [judged for judged in judged_agents if not judged.verdicts[question].ok]
+    reports = [build_report(judged, question, now, shared=shared_names) for judged in failing[:MAX_FAILING]]
+    summary = summarize(question, len(judged_agents), len(judged_agents) - len(failing), reports)
     partly_checked = [
-        unique_name(evaluation.snapshot.agent.key, shared_names)
-        for evaluation in evaluations
-        if evaluation.verdicts[question].not_checked
+        unique_name(judged.snapshot.agent.key, shared_names)
+        for judged in judged_agents
+        if judged.verdicts[question].not_checked
     ]
     if partly_checked:
         summary["message"] += f" Known by Nomad's own health check only: {format_list(partly_checked)}."

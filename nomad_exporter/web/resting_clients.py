@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.base.clock import Instant
@@ -31,11 +31,11 @@ async def end_rests(pacer: Pacer, site: Site, request: Request, now: Instant) ->
         await asyncio.sleep(_CHECK_SECONDS)
 
 
-def without_outdated(evaluations: list[Evaluation], pacer: Pacer) -> list[Evaluation]:
-    """Return the evaluations, but with the reason ``starting`` for each client whose new polls have not ended."""
-    return [_as_starting(each) if pacer.is_outdated(each.snapshot) else each for each in evaluations]
+def without_outdated(judged_agents: list[JudgedAgent], pacer: Pacer) -> list[JudgedAgent]:
+    """Return the judged agents, but with the reason ``starting`` for each client whose new polls have not ended."""
+    return [_as_starting(each) if pacer.is_outdated(each.snapshot) else each for each in judged_agents]
 
 
-def _as_starting(evaluation: Evaluation) -> Evaluation:
-    verdicts = {question: Verdict(question, VerdictReason.STARTING, OUTDATED) for question in evaluation.verdicts}
-    return evaluation._replace(verdicts=verdicts)
+def _as_starting(judged: JudgedAgent) -> JudgedAgent:
+    verdicts = {question: Verdict(question, VerdictReason.STARTING, OUTDATED) for question in judged.verdicts}
+    return judged._replace(verdicts=verdicts)

@@ -16,7 +16,7 @@ from nomad_exporter.http_server.http import Request, Response
 from nomad_exporter.output.metrics.compression import Part, compress, join
 from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.problems.metrics import render_alerts
-from nomad_exporter.problems.situation.evaluations import evaluate_alike, evaluate_clusters
+from nomad_exporter.problems.situation.verdicts import judge_alike, judge_clusters
 from nomad_exporter.web.selection import select_agents
 from nomad_exporter.web.site import Site
 
@@ -41,14 +41,14 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
 def _render(site: Site, request: Request, now: Instant) -> Response:
     exposition_format = preferred_format(request.headers.get("accept", ""))
     entries = select_agents(site, request, now)
-    groups = evaluate_alike(site, entries, now)
+    groups = judge_alike(site, entries, now)
     max_age = site.thresholds.max_age
     parts: Iterable[Part]
     if request.query_params.get("agent"):
         parts = render_page(groups, [], now, max_age, exposition_format)
     else:
-        evaluations = [evaluation for evaluation, members in groups for _ in members]
-        clusters = [cluster for cluster in evaluate_clusters(site, evaluations, now) if cluster.is_polled]
+        judged_agents = [judged for judged, members in groups for _ in members]
+        clusters = [cluster for cluster in judge_clusters(site, judged_agents, now) if cluster.is_polled]
         if site.pacer and site.store.pending:
             # Some clients of a large fleet have not been polled yet, so the numbers of clients would be too low.
             clusters = [replace(cluster, clients=None) for cluster in clusters]
@@ -56,7 +56,7 @@ def _render(site: Site, request: Request, now: Instant) -> Response:
         other_parts = [
             *render_regions(_listings_of(site, clusters, now), exposition_format),
             render_discovery(site.discoveries, [entry.snapshot for entry in entries], exposition_format),
-            *site.problems_text.render(record.findings, exposition_format),
+            *site.problems_text.render(record.exported, exposition_format),
             render_alerts(record.alerts, exposition_format),
             site.self_metrics.recent_page(exposition_format, now),
         ]

@@ -11,7 +11,7 @@ from typing import Any
 
 from msgspec import structs
 
-from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
+from nomad_exporter.agents.judge.all_agents import JudgedAgent, judge_agents
 from nomad_exporter.agents.judge.quorum.view import View, build_view
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
@@ -37,7 +37,7 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Sourc
 from tests.support.answers import HEALTHY, REFUSED, START, agent, health
 
 AT = START
-"""The instant of the evaluation."""
+"""The instant at which the agents are judged."""
 
 THRESHOLDS = Thresholds()
 WITH_AUTOPILOT = Thresholds(autopilot=True)
@@ -96,7 +96,7 @@ def self_answer(number: int, configuration: tuple[RaftServer, ...], leader: int 
 
 
 def reading(source: Source[Any], outcome: Any, ago: float = 0.0, seconds: float = 0.0) -> Reading[Any]:
-    """Return a reading of a poll that ended ``ago`` seconds before the evaluation and took ``seconds``."""
+    """Return a reading of a poll that ended ``ago`` seconds before ``AT`` and took ``seconds``."""
     return Reading(source, outcome, AT + (-ago - seconds), seconds)
 
 
@@ -213,27 +213,27 @@ def with_autopilot(fleet: Fleet, outcome: Autopilot | Failure, leader: str = "s1
     return {**fleet, leader: after_poll(fleet[leader], AUTOPILOT, outcome, 1)}
 
 
-def evaluate_fleet(fleet: Fleet, thresholds: Thresholds = THRESHOLDS, at: Instant = AT) -> dict[str, Evaluation]:
-    """Evaluate all verdicts about all agents of the fleet, by agent name."""
+def judge_fleet(fleet: Fleet, thresholds: Thresholds = THRESHOLDS, at: Instant = AT) -> dict[str, JudgedAgent]:
+    """Return all verdicts about all agents of the fleet, by agent name."""
     snapshots = list(fleet.values())
-    evaluations = evaluate(snapshots, snapshots, at, thresholds)
-    return {evaluation.snapshot.agent.name: evaluation for evaluation in evaluations}
+    judged_agents = judge_agents(snapshots, snapshots, at, thresholds)
+    return {judged.snapshot.agent.name: judged for judged in judged_agents}
 
 
 def quorum(fleet: Fleet, name: str, thresholds: Thresholds = THRESHOLDS, at: Instant = AT) -> Verdict:
-    return evaluate_fleet(fleet, thresholds, at)[name].verdicts[Question.QUORUM]
+    return judge_fleet(fleet, thresholds, at)[name].verdicts[Question.QUORUM]
 
 
 def reasons(fleet: Fleet, thresholds: Thresholds = THRESHOLDS, at: Instant = AT) -> dict[str, VerdictReason]:
     """Return the reason of each agent's quorum verdict."""
-    evaluations = evaluate_fleet(fleet, thresholds, at)
-    return {name: evaluation.verdicts[Question.QUORUM].reason for name, evaluation in evaluations.items()}
+    judged_agents = judge_fleet(fleet, thresholds, at)
+    return {name: judged.verdicts[Question.QUORUM].reason for name, judged in judged_agents.items()}
 
 
 def safe(fleet: Fleet, thresholds: Thresholds = THRESHOLDS, at: Instant = AT) -> set[str]:
     """Return the agents that are safe to stop."""
-    evaluations = evaluate_fleet(fleet, thresholds, at)
-    return {name for name, evaluation in evaluations.items() if evaluation.verdicts[Question.QUORUM].ok}
+    judged_agents = judge_fleet(fleet, thresholds, at)
+    return {name for name, judged in judged_agents.items() if judged.verdicts[Question.QUORUM].ok}
 
 
 def view_of(snapshot: Snapshot) -> View:
@@ -285,18 +285,18 @@ class Timeline:
         self._store.record(self._agents[number], Reading(source, outcome, START + at, 0.0))
         self._at = max(self._at, at)
 
-    def evaluations(self, thresholds: Thresholds = THRESHOLDS) -> dict[str, Evaluation]:
+    def judged_agents(self, thresholds: Thresholds = THRESHOLDS) -> dict[str, JudgedAgent]:
         """Return the verdicts after the newest poll, by the name of the server."""
         fleet = [entry.snapshot for entry in self._store.entries()]
-        return {each.snapshot.agent.name: each for each in evaluate(fleet, fleet, START + self._at, thresholds)}
+        return {each.snapshot.agent.name: each for each in judge_agents(fleet, fleet, START + self._at, thresholds)}
 
     def reasons(self, question: Question, thresholds: Thresholds = THRESHOLDS) -> dict[str, VerdictReason]:
         """Return the reason of one verdict about each server."""
-        return {name: each.verdicts[question].reason for name, each in self.evaluations(thresholds).items()}
+        return {name: each.verdicts[question].reason for name, each in self.judged_agents(thresholds).items()}
 
     def safe(self, thresholds: Thresholds = THRESHOLDS) -> set[str]:
         """Return the servers that may be stopped."""
-        return {name for name, each in self.evaluations(thresholds).items() if each.verdicts[Question.QUORUM].ok}
+        return {name for name, each in self.judged_agents(thresholds).items() if each.verdicts[Question.QUORUM].ok}
 
     def behind(self, number: int) -> list[str]:
         """Return the servers that seem behind their leader since the newest answer of a server."""

@@ -11,8 +11,8 @@ from nomad_exporter.cluster.jobs.read.model import (
     Job,
     JobKey,
     JobKind,
+    PeriodicSchedule,
     Runs,
-    Schedule,
 )
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, Phase, Trouble
 
@@ -67,7 +67,7 @@ def periodic(runs, *groups, **changed):
 
 
 def hourly(**changed):
-    return Schedule(crons=("@hourly",), **changed)
+    return PeriodicSchedule(crons=("@hourly",), **changed)
 
 
 def runs(idle_since=NOON, **launches):

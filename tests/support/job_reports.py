@@ -20,8 +20,8 @@ from nomad_exporter.cluster.jobs.read.model import (
     JobKey,
     JobKind,
     Jobs,
+    PeriodicSchedule,
     Runs,
-    Schedule,
 )
 from nomad_exporter.http_server.http import Response
 from nomad_exporter.nomad.agent import RegionKey
@@ -60,7 +60,7 @@ def periodic(name: str, *, is_enabled: bool = True, has_details: bool = True) ->
         status="running",
         has_details=has_details,
         runs=runs,
-        schedule=Schedule(crons=("0 0 * * *",), is_enabled=is_enabled) if has_details else None,
+        schedule=PeriodicSchedule(crons=("0 0 * * *",), is_enabled=is_enabled) if has_details else None,
     )
 
 

@@ -1,10 +1,10 @@
-"""Polling and evaluation of a simulated cluster in process, on the schedule of the exporter."""
+"""Polling and judging of a simulated cluster in process, on the schedule of the exporter."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
-from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
+from nomad_exporter.agents.judge.all_agents import JudgedAgent, judge_agents
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
@@ -57,7 +57,7 @@ class ModelTransport:
 
 
 class ModelPoller:
-    """Polls some agents of a cluster and evaluates their verdicts."""
+    """Polls some agents of a cluster and judges them."""
 
     def __init__(self, cluster: Cluster, names: Iterable[str], thresholds: Thresholds) -> None:
         self.cluster, self._thresholds, self._intervals = cluster, thresholds, 0
@@ -97,7 +97,7 @@ class ModelPoller:
         for each in behind:
             self._poller.poll(each, SELF)
 
-    def evaluations(self) -> dict[str, Evaluation]:
-        """Return the current evaluation of each polled agent, by name."""
+    def judged_agents(self) -> dict[str, JudgedAgent]:
+        """Return the current verdicts about each polled agent, by name."""
         fleet = [entry.snapshot for entry in self._store.entries()]
-        return {each.snapshot.agent.name: each for each in evaluate(fleet, fleet, self.now(), self._thresholds)}
+        return {each.snapshot.agent.name: each for each in judge_agents(fleet, fleet, self.now(), self._thresholds)}

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from nomad_exporter.agents.judge.evaluate import evaluate
+from nomad_exporter.agents.judge.all_agents import judge_agents
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.metrics.page import render_page
 from nomad_exporter.agents.metrics.render import Rendered, render_agent
@@ -105,10 +105,10 @@ def get(target: str, **headers: str) -> Request:
 
 
 def page_of(entries: Sequence[Entry[Rendered]], at: Instant, max_age: float, format: Format) -> bytes:
-    """Return the page of a fleet of exactly these agents, without clusters, evaluated with the default thresholds."""
+    """Return the page of a fleet of exactly these agents, without clusters, judged with the default thresholds."""
     fleet = [entry.snapshot for entry in entries]
-    evaluations = evaluate(fleet, fleet, at, Thresholds(max_age=max_age))
-    groups = [(evaluation, [entry]) for evaluation, entry in zip(evaluations, entries, strict=True)]
+    judged_agents = judge_agents(fleet, fleet, at, Thresholds(max_age=max_age))
+    groups = [(judged, [entry]) for judged, entry in zip(judged_agents, entries, strict=True)]
     return b"".join(render_page(groups, [], at, max_age, format))
 
 

@@ -37,5 +37,5 @@ class ReplayedExporter:
             context = Context(situation, [*record.problems, *record.implied], record.all_clears)
             self._record = record
             self._alerts = next_alerts(self._alerts, context)
-            body = problem_lines(record.findings) + render_alerts(self._alerts, Format.TEXT)
+            body = problem_lines(record.exported) + render_alerts(self._alerts, Format.TEXT)
             self.scrapes += [Scrape(self._minute, {"job": "nomad", "instance": "e1:9441"}, body.decode())]

@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.judge.all_agents import judge_agents
 from nomad_exporter.agents.judge.cluster import ClusterState, cluster_states, cluster_verdict
-from nomad_exporter.agents.judge.evaluate import evaluate
 from nomad_exporter.agents.judge.live import live
 from nomad_exporter.agents.judge.ready import ready
 from nomad_exporter.base.credential_files import CredentialError
@@ -86,7 +86,7 @@ _SERVERS = cluster(3)
 
 def _state_of(fleet: Fleet) -> ClusterState:
     snapshots = [*fleet.values()]
-    [state] = cluster_states(evaluate(snapshots, snapshots, AT, THRESHOLDS), {"default"}, AT, THRESHOLDS)
+    [state] = cluster_states(judge_agents(snapshots, snapshots, AT, THRESHOLDS), {"default"}, AT, THRESHOLDS)
     return state
 
 

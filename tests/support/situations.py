@@ -10,12 +10,12 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from nomad_exporter.agents.judge.all_agents import judge_agents
 from nomad_exporter.agents.judge.cluster import cluster_states
-from nomad_exporter.agents.judge.evaluate import evaluate
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.findings import Finding
+from nomad_exporter.problems.record.exported import ExportedProblem
 from nomad_exporter.problems.situation.cut_off_servers import advise_servers
 from nomad_exporter.problems.situation.healthy_clients import profile_of, select_agents_to_inspect
 from nomad_exporter.problems.situation.situation import Situation
@@ -39,7 +39,7 @@ def with_dead(*names: str, voters: int = 3) -> Fleet:
 def situation_of(fleet: Fleet | None = None, **fields: Any) -> Situation:
     """Return the situation of a fleet in the region ``global``. By default, the fleet is healthy."""
     snapshots = [replace(snapshot, region="global") for snapshot in (fleet or with_dead()).values()]
-    agents = advise_servers(evaluate(snapshots, snapshots, AT, THRESHOLDS), lambda _: snapshots, AT, THRESHOLDS)
+    agents = advise_servers(judge_agents(snapshots, snapshots, AT, THRESHOLDS), lambda _: snapshots, AT, THRESHOLDS)
     listed = {"default"} - {discovery.cluster for discovery in fields.get("discoveries", ())}
     clusters = cluster_states(agents, {"default"}, AT, THRESHOLDS, listed=listed)
     # Fleets are polled at AT, and nodes and jobs are read before NOW.
@@ -56,12 +56,12 @@ def problems_of(fleet: Fleet | None = None, **fields: Any) -> list[Problem]:
 
 def _assert_selection_hides_nothing(situation: Situation, fields: Mapping[str, Any]) -> None:
     by_profile = defaultdict(list)
-    for evaluation in situation.agents:
-        profile = profile_of(evaluation, situation.now)
-        by_profile[profile].append(evaluation.snapshot)
+    for judged in situation.agents:
+        profile = profile_of(judged, situation.now)
+        by_profile[profile].append(judged.snapshot)
         if profile:
             # The selection never skips a client that is alone, and most tests have only one.
-            by_profile[profile].append(_twin_of(evaluation.snapshot))
+            by_profile[profile].append(_twin_of(judged.snapshot))
     selected = select_agents_to_inspect(by_profile)
 
     of_all = _find_among(chain.from_iterable(by_profile.values()), fields)
@@ -86,11 +86,11 @@ def _find_among(snapshots: Iterable[Snapshot], fields: Mapping[str, Any]) -> set
     return {(problem.kind.label, problem.name, repr(problem)) for problem in problems}
 
 
-def findings_of(fleet: Fleet | None = None, *, at: float | None = None, **fields: Any) -> list[Finding]:
+def exported_of(fleet: Fleet | None = None, *, at: float | None = None, **fields: Any) -> list[ExportedProblem]:
     """Return what a first scrape exports, by default at the time of the situation, and otherwise at a Unix time."""
     situation = situation_of(fleet, **fields)
     now = situation.now if at is None else situation.now + (at - situation.now.wall)
-    return list(record_of(dataclasses.replace(situation, now=now)).findings)
+    return list(record_of(dataclasses.replace(situation, now=now)).exported)
 
 
 def overview_of(fleet: Fleet | None = None, **fields: Any) -> Overview:

@@ -94,6 +94,6 @@ class Stack:
             if not cause.about.job_key
         }
 
-    def finding(self, kind):
-        [found] = [each for each in self.record.findings if each.problem.kind is kind]
+    def exported(self, kind):
+        [found] = [each for each in self.record.exported if each.problem.kind is kind]
         return found

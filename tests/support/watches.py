@@ -18,18 +18,18 @@ from tests.support.fleets import AT, THRESHOLDS
 class Watched:
     """Agents, nodes, jobs and an instant, with a watch of them and its log."""
 
-    def __init__(self, request_check: Callable[[], None] = lambda: None) -> None:
+    def __init__(self, request_tick: Callable[[], None] = lambda: None) -> None:
         self.snapshots: list[Snapshot] = []
         self.nodes: KnownNodes = {}
         self.jobs: list[RegionJobs] = []
         self.now = AT
         self.log = EventLog(lambda: self.now)
-        self.watch = Watch(self.log, self._knowledge, lambda: self.now, request_check)
+        self.watch = Watch(self.log, self._knowledge, lambda: self.now, request_tick)
 
     def end_bursts(self) -> None:
-        """Make the check that the watch requests at the end of a burst."""
+        """Make the tick that the watch requests at the end of a burst."""
         self.now += BURST_SECONDS
-        self.watch.check()
+        self.watch.tick()
 
     def _knowledge(self) -> Any:
         entries = [SimpleNamespace(snapshot=snapshot) for snapshot in self.snapshots]

@@ -24,7 +24,7 @@ from nomad_exporter.http_server import connection_limit, protocol, request_limit
 from nomad_exporter.nomad import raft_configuration
 from nomad_exporter.nomad.client import exchange, sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
-from nomad_exporter.nomad.session import Request
+from nomad_exporter.nomad.session import NomadRequest
 from nomad_exporter.nomad.sources import agent_self, format_size, members
 from nomad_exporter.problems.record import record
 from nomad_exporter.web import management, responder
@@ -45,7 +45,7 @@ _OMITTED = "the rest is left out, and counted in `nomad_exporter_poll_omitted_va
 _TOO_LARGE = "the poll fails with `too_large`"
 
 
-def _body_limit(request: Request[Any]) -> Limit:
+def _body_limit(request: NomadRequest[Any]) -> Limit:
     subject = f"body of a response to `{request.path}`"
     if request.accepts_gzip:
         subject += ", before and after decompression"

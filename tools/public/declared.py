@@ -9,8 +9,8 @@ from itertools import chain, product
 import click
 
 from nomad_exporter.agents.events import AgentChange
+from nomad_exporter.agents.judge.all_agents import AgentState
 from nomad_exporter.agents.judge.cluster import COUNTED_STATES, ClusterStatus
-from nomad_exporter.agents.judge.evaluate import AgentState
 from nomad_exporter.agents.judge.quorum.count import EvidenceSource
 from nomad_exporter.agents.judge.quorum.state import VoterHealth
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
@@ -25,7 +25,7 @@ from nomad_exporter.cli.options import EnvOnlyOption
 from nomad_exporter.cluster.discovery.metrics import DISCOVERED_STATES
 from nomad_exporter.cluster.discovery.targets import target_group
 from nomad_exporter.cluster.discovery.trust import Refusal
-from nomad_exporter.cluster.drain.judge.forecast import Outcome as DrainOutcome
+from nomad_exporter.cluster.drain.judge.forecast import DrainOutcome
 from nomad_exporter.cluster.jobs.events import JobChange
 from nomad_exporter.cluster.jobs.judge.region import GapReason
 from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
@@ -46,7 +46,7 @@ from nomad_exporter.output.events.limits import TRUNCATED
 from nomad_exporter.output.reports.report import CheckState
 from nomad_exporter.problems.record.events import ProblemChange
 from nomad_exporter.problems.report import LEAST_SEVERITIES, ProblemsReason
-from nomad_exporter.problems.traits import Fault
+from nomad_exporter.problems.traits import FaultyPart
 from nomad_exporter.problems.watch.events import CLUSTER_EVENT, VERDICT_KINDS
 from nomad_exporter.web.routes import ROUTES
 from tests.support.answers import AGENT as AN_AGENT
@@ -217,7 +217,7 @@ VALUES: Mapping[str, Iterable[str]] = {
     'nomad_node_status{status="*"}': NODE_STATUSES,
     'nomad_problem_start_timestamp_seconds{confirmed="*"}': ("true", "false"),
     'nomad_problem_start_timestamp_seconds{kind="*"}': [kind.label for kind in exported_kinds()],
-    'nomad_problem_start_timestamp_seconds{nomad_fault="*"}': Fault,
+    'nomad_problem_start_timestamp_seconds{nomad_fault="*"}': FaultyPart,
     'nomad_problem_start_timestamp_seconds{severity="*"}': ("critical", "warning"),
     "/health/jobs details.not_checked: [*]": Aspect,
     "/health/jobs reason: *": (VerdictReason.OK, *GapReason, *SelectionReason),

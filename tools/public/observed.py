@@ -21,14 +21,14 @@ from nomad_exporter.agents.metrics.render import Rendered, render_agent
 from nomad_exporter.agents.store import Store
 from nomad_exporter.cli.check.command import AGENT_QUESTIONS
 from nomad_exporter.cli.check.reports import check
-from nomad_exporter.cli.check.result import Result, format_json, format_text
+from nomad_exporter.cli.check.result import CommandResult, format_json, format_text
 from nomad_exporter.cluster.drain.output import format_drain_json
 from nomad_exporter.cluster.jobs.read.endpoints.versions import Version
 from nomad_exporter.cluster.jobs.read.rollout import Rollout
 from nomad_exporter.cluster.jobs.report.answer import JobsReport, report_jobs
 from nomad_exporter.cluster.jobs.report.deployment import report_deployment
 from nomad_exporter.cluster.jobs.report.output import format_jobs_json, format_jobs_lines
-from nomad_exporter.cluster.jobs.report.progress import Progress
+from nomad_exporter.cluster.jobs.report.progress import DeploymentProgress
 from nomad_exporter.cluster.jobs.report.selection import find_job, select_jobs
 from nomad_exporter.http_server.http import JSON, Response
 from nomad_exporter.nomad.failures import FailureReason
@@ -103,7 +103,7 @@ def json_keys() -> Iterator[str]:
         yield from (f"check jobs --json {key}" for key in _keys(json.loads(format_jobs_json(report))))
     yield from (f"check drain --json {key}" for key in _keys(json.loads(format_drain_json(report_on_stranded_job()))))
     for answer in _deployment_reports():
-        document = json.loads(format_json(DEPLOYMENT_QUESTION, Result([answer])))
+        document = json.loads(format_json(DEPLOYMENT_QUESTION, CommandResult([answer])))
         yield from (f"check deployment --json {key}" for key in _keys(document))
     yield from (f"--web.probe-listen-address {key}" for key in PUBLIC_KEYS)
 
@@ -148,7 +148,7 @@ def parameters() -> Iterator[str]:
 # The command check.
 
 
-def _results() -> Iterator[tuple[str, Result]]:
+def _results() -> Iterator[tuple[str, CommandResult]]:
     """Yield the results of a check of each fleet for each question, with and without names of agents."""
     for store, question in product(stores(), AGENT_QUESTIONS):
         snapshots = [entry.snapshot for entry in store.entries()]
@@ -166,7 +166,9 @@ def _deployment_reports() -> Iterator[Report]:
     version = Version(number=1, spec_index=1, submitted=0.0)
     for job in NAMED_JOBS:
         for region, judged in find_job(MIXED_REGIONS, job):
-            progress = Progress(region=region, followed=version, rollout=Rollout(version, ()), judged=judged, read_at=0)
+            progress = DeploymentProgress(
+                region=region, followed=version, rollout=Rollout(version, ()), judged=judged, read_at=0
+            )
             yield report_deployment(progress).report
 
 
@@ -185,7 +187,7 @@ def check_lines() -> Iterator[str]:
             report = found._replace(name=name, message="MESSAGE", remedy=Remedy("REMEDY"))
             for state, number in product(STATES[report.ok], (1, 2)):
                 reports = [report._replace(state=state)] * number
-                lines = format_text(question, Result(reports, clusters=reports if result.clusters else ()))
+                lines = format_text(question, CommandResult(reports, clusters=reports if result.clusters else ()))
                 lines = lines.replace(f": {report.reason}: ", ": REASON: ")
                 yield from re.sub(r"=\d+", "=NUMBER", lines).splitlines()
     for question, state, reason in product((DEPLOYMENT_QUESTION, DRAIN_QUESTION), CheckState, (OK_REASON, "REASON")):

@@ -11,11 +11,11 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
-from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
+from nomad_exporter.agents.judge.all_agents import AgentState, JudgedAgent
 from nomad_exporter.agents.judge.live import may_listen_elsewhere
-from nomad_exporter.agents.judge.quorum.leader import Leader
+from nomad_exporter.agents.judge.quorum.leader import TermLeader
 from nomad_exporter.agents.judge.quorum.messages import describe_voters
-from nomad_exporter.agents.judge.quorum.server import NO_CONFIGURATION, find_problem, quorum_verdict
+from nomad_exporter.agents.judge.quorum.server import NO_CONFIGURATION, judge_stop, quorum_verdict
 from nomad_exporter.agents.judge.quorum.state import QuorumState, VoterHealth
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.server_health import (
@@ -158,7 +158,7 @@ class ClusterState:
         return has_no_live_server or self.has_lost_all_answers
 
     @property
-    def leader(self) -> Leader | None:
+    def leader(self) -> TermLeader | None:
         """The leader of the newest term; None while no server reaches its leader."""
         if self.quorum is None or not self.has_leader:
             return None
@@ -244,35 +244,35 @@ def _status_by_lost_voters(quorum: QuorumState) -> ClusterStatus:
 
 
 def cluster_states(
-    evaluations: Sequence[Evaluation],
+    judged_agents: Sequence[JudgedAgent],
     polled: Container[str],
     now: Instant,
     thresholds: Thresholds,
     fleet: Sequence[Snapshot] = (),
     listed: Container[str] = (),
 ) -> list[ClusterState]:
-    """Return the state of each cluster and region, in the order in which they first occur in ``evaluations``.
+    """Return the state of each cluster and region, in the order in which they first occur in ``judged_agents``.
 
-    ``evaluations`` must include all servers. Agents are counted by state only if their evaluations have the verdicts
+    ``judged_agents`` must include all servers. Agents are counted by state only if they have the verdicts
     ``live`` and ``ready``. An agent that a reload has just added is counted once it has been polled.
 
     ``polled`` are the names of the clusters whose agents have all been polled at some time.
     ``listed`` are the names of the clusters without discovery.
 
-    If the clients were not evaluated, pass all agents as ``fleet``. The regions that clients report help to place the
+    If the clients were not judged, pass all agents as ``fleet``. The regions that clients report help to place the
     servers whose region is not known.
     """
-    unpolled_agents = [evaluation.snapshot.agent for evaluation in evaluations if not evaluation.snapshot.is_polled]
+    unpolled_agents = [judged.snapshot.agent for judged in judged_agents if not judged.snapshot.is_polled]
     # Discovered clients do not count here. New clients join all the time, and none of them can be a voter.
     unpolled_clusters = {agent.cluster for agent in unpolled_agents if not agent.is_discovered_client}
     if unpolled_agents:
-        evaluations = _without_new_agents(evaluations)
+        judged_agents = _without_new_agents(judged_agents)
 
-    sole_regions = _sole_regions(fleet or [evaluation.snapshot for evaluation in evaluations])
-    by_region: dict[tuple[str, str], list[Evaluation]] = defaultdict(list)
-    for evaluation in evaluations:
-        snapshot = evaluation.snapshot
-        by_region[snapshot.agent.cluster, _region_of(snapshot, sole_regions)].append(evaluation)
+    sole_regions = _sole_regions(fleet or [judged.snapshot for judged in judged_agents])
+    by_region: dict[tuple[str, str], list[JudgedAgent]] = defaultdict(list)
+    for judged in judged_agents:
+        snapshot = judged.snapshot
+        by_region[snapshot.agent.cluster, _region_of(snapshot, sole_regions)].append(judged)
 
     states = []
     for (name, region), agents in by_region.items():
@@ -282,13 +282,13 @@ def cluster_states(
     return states
 
 
-def _without_new_agents(evaluations: Sequence[Evaluation]) -> list[Evaluation]:
+def _without_new_agents(judged_agents: Sequence[JudgedAgent]) -> list[JudgedAgent]:
     """Leave out the agents that have not been polled yet, unless no agent of their cluster has been polled."""
-    polled_clusters = {evaluation.snapshot.agent.cluster for evaluation in evaluations if evaluation.snapshot.is_polled}
+    polled_clusters = {judged.snapshot.agent.cluster for judged in judged_agents if judged.snapshot.is_polled}
     return [
-        evaluation
-        for evaluation in evaluations
-        if evaluation.snapshot.is_polled or evaluation.snapshot.agent.cluster not in polled_clusters
+        judged
+        for judged in judged_agents
+        if judged.snapshot.is_polled or judged.snapshot.agent.cluster not in polled_clusters
     ]
 
 
@@ -312,7 +312,7 @@ def _region_of(snapshot: Snapshot, sole_regions: Mapping[str, str]) -> str:
 
 
 def _build_state(
-    name: str, region: str, agents: Sequence[Evaluation], now: Instant, thresholds: Thresholds
+    name: str, region: str, agents: Sequence[JudgedAgent], now: Instant, thresholds: Thresholds
 ) -> ClusterState:
     servers = []
     clients = []
@@ -353,7 +353,7 @@ def _is_discovered_and_lost(server: Snapshot) -> bool:
     return server.agent.is_discovered and is_lost(server)
 
 
-def _distinct_quorums(servers: Iterable[Evaluation]) -> tuple[QuorumState, ...]:
+def _distinct_quorums(servers: Iterable[JudgedAgent]) -> tuple[QuorumState, ...]:
     """Return one quorum state for each Raft group of these servers."""
     states = [server.quorum_state for server in servers if server.quorum_state]
     # The servers of one group have the same set of agents in their states, so that set identifies the group.
@@ -383,7 +383,7 @@ def _find_namesakes(servers: Iterable[Snapshot]) -> Mapping[str, tuple[str, ...]
     return {name: tuple(agents_by_id.values()) for name, agents_by_id in claims.items() if len(agents_by_id) > 1}
 
 
-def _count_by_state(agents: Sequence[Evaluation]) -> AgentCounts | None:
+def _count_by_state(agents: Sequence[JudgedAgent]) -> AgentCounts | None:
     if not agents:
         return None
     tally = Counter(agent.state for agent in agents if Question.LIVE in agent.verdicts)
@@ -408,9 +408,9 @@ def cluster_verdict(cluster: ClusterState) -> Verdict:
         return _verdict_without_voters(cluster)
     effect = "losing one more would lose quorum"
     for state in (cluster.quorum, *cluster.quorum.alternatives):
-        problem = find_problem(state, effect, is_healthy_voter=True, may_be_healthy_voter=True)
-        if problem:
-            return problem
+        no = judge_stop(state, effect, is_healthy_voter=True, may_be_healthy_voter=True)
+        if no:
+            return no
     return quorum_verdict(VerdictReason.OK, f"Any one voter can be lost: {describe_voters(cluster.quorum)}")
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 
-from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.ready import apply_lag
 from nomad_exporter.agents.judge.reasons import Question
@@ -26,9 +26,9 @@ _RawDetails = Mapping[str, Detail | None]
 """Details that may still include unknown values, which are None or empty."""
 
 
-def verdict_details(evaluation: Evaluation, question: str) -> Details:
+def verdict_details(judged: JudgedAgent, question: str) -> Details:
     """Return the known values behind a verdict."""
-    return _without_unknown(_DETAILS[question](evaluation))
+    return _without_unknown(_DETAILS[question](judged))
 
 
 def voter_details(state: QuorumState | None) -> Details:
@@ -50,18 +50,18 @@ def _without_unknown(details: _RawDetails) -> Details:
     return {name: value for name, value in details.items() if value is not None and value not in ("", ())}
 
 
-def _live_details(evaluation: Evaluation) -> _RawDetails:
-    failure = evaluation.snapshot[HEALTH].failure
+def _live_details(judged: JudgedAgent) -> _RawDetails:
+    failure = judged.snapshot[HEALTH].failure
     return {
-        "consecutive_failures": evaluation.snapshot.consecutive_failures,
+        "consecutive_failures": judged.snapshot.consecutive_failures,
         "failure": str(failure) if failure else None,
     }
 
 
-def _ready_details(evaluation: Evaluation) -> _RawDetails:
-    details = dict(_health_details(evaluation))
-    verdict = evaluation.verdicts.get(Question.READY)
-    agent_self = evaluation.snapshot[SELF].answer
+def _ready_details(judged: JudgedAgent) -> _RawDetails:
+    details = dict(_health_details(judged))
+    verdict = judged.verdicts.get(Question.READY)
+    agent_self = judged.snapshot[SELF].answer
     if verdict and verdict.not_checked:
         details["not_checked"] = verdict.not_checked
     elif agent_self:
@@ -71,9 +71,9 @@ def _ready_details(evaluation: Evaluation) -> _RawDetails:
     return details
 
 
-def _health_details(evaluation: Evaluation) -> _RawDetails:
+def _health_details(judged: JudgedAgent) -> _RawDetails:
     """Return Nomad's message about the health of each role, named ``server_health`` and ``client_health``."""
-    health = evaluation.snapshot[HEALTH]
+    health = judged.snapshot[HEALTH]
     if health.answer is None or health.failure:
         return {}
     return {f"{role}_health": check.message for role, check in sorted(health.answer.plain.checks.items())}
@@ -98,20 +98,20 @@ def _client_details(agent_self: AgentSelf) -> _RawDetails:
     }
 
 
-_DETAILS: Mapping[str, Callable[[Evaluation], _RawDetails]] = {
+_DETAILS: Mapping[str, Callable[[JudgedAgent], _RawDetails]] = {
     Question.LIVE: _live_details,
     Question.READY: _ready_details,
-    Question.QUORUM: lambda evaluation: voter_details(evaluation.quorum_state),
+    Question.QUORUM: lambda judged: voter_details(judged.quorum_state),
     NOMAD_HEALTH: _health_details,
 }
 
 
-def source_ages(evaluation: Evaluation, question: str, now: Instant) -> Mapping[str, float]:
+def source_ages(judged: JudgedAgent, question: str, now: Instant) -> Mapping[str, float]:
     """Return the age in seconds of the newest answer from each source that a verdict uses, by the source's name.
 
     The key ``poll`` has the age of the newest poll, answered or not. That is the only age of the live verdict.
     """
-    snapshot = evaluation.snapshot
+    snapshot = judged.snapshot
     ages = {}
     if snapshot.last_poll_ended:
         ages["poll"] = now.since(snapshot.last_poll_ended)
@@ -124,16 +124,16 @@ def source_ages(evaluation: Evaluation, question: str, now: Instant) -> Mapping[
     return ages
 
 
-def verdict_age(evaluation: Evaluation, question: Question, now: Instant) -> float | None:
+def verdict_age(judged: JudgedAgent, question: Question, now: Instant) -> float | None:
     """Return the age in seconds of a verdict as a whole, or None before the first poll has ended.
 
     A quorum verdict is as old as the oldest health answer of the group's healthy servers. Any other verdict is as old
     as the newest poll.
     """
-    state = evaluation.quorum_state
+    state = judged.quorum_state
     if question is Question.QUORUM and state and state.oldest_evidence_age is not None:
         return state.oldest_evidence_age
-    last_poll_ended = evaluation.snapshot.last_poll_ended
+    last_poll_ended = judged.snapshot.last_poll_ended
     if last_poll_ended is None:
         return None
     return now.since(last_poll_ended)

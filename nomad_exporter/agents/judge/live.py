@@ -66,9 +66,9 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     A seed may be a tunnel or a load balancer, which can fail while the server runs. So in a region with several
     servers, a server that is polled at a seed also counts as live until gossip says that it has failed.
     """
-    problem = find_missing_polls(Question.LIVE, snapshot, now, thresholds)
-    if problem:
-        return problem
+    no = find_missing_polls(Question.LIVE, snapshot, now, thresholds)
+    if no:
+        return no
     failure = snapshot[HEALTH].failure
     if not snapshot.consecutive_failures and not failure:
         return _RESPONDING

@@ -86,23 +86,23 @@ _not_ready = partial(Verdict, Question.READY)
 
 
 def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
-    """Return whether the agent can do its work in each of its roles. The first problem decides.
+    """Return whether the agent can do its work in each of its roles. The first no decides.
 
     A fault of the exporter does not make the agent unready. If such a fault makes the polls of ``health`` fail, the
     last answer stays valid for ``max_age``. If the fault makes only the polls of ``self`` fail, Nomad's own health
     check decides.
     """
     outdated = find_outdated(snapshot, thresholds.max_leader_contact)
-    problem = (
-        _find_health_poll_problem(snapshot, now, thresholds)
-        or find_identity_problem(Question.READY, snapshot)
-        or _find_health_problem(snapshot[HEALTH].answer)
-        or _find_self_poll_problem(snapshot, now, thresholds)
-        or _find_server_problem(snapshot, thresholds)
-        or _find_client_problem(snapshot[SELF].answer, thresholds)
-        or _find_outdated_problem(snapshot, outdated)
+    first_no = (
+        _judge_health_poll(snapshot, now, thresholds)
+        or judge_identity(Question.READY, snapshot)
+        or _judge_health(snapshot[HEALTH].answer)
+        or _judge_self_poll(snapshot, now, thresholds)
+        or _judge_server(snapshot, thresholds)
+        or _judge_client(snapshot[SELF].answer, thresholds)
+        or _judge_outdated(snapshot, outdated)
     )
-    return problem or _ready_verdict(snapshot, outdated, now, thresholds)
+    return first_no or _ready_verdict(snapshot, outdated, now, thresholds)
 
 
 def _ready_verdict(snapshot: Snapshot, outdated: Outdated | None, now: Instant, thresholds: Thresholds) -> Verdict:
@@ -140,8 +140,8 @@ def _fully_ready(roles: frozenset[Role]) -> Verdict:
     return Verdict(Question.READY, VerdictReason.OK, f"The {subject} {verb} ready.")
 
 
-def _find_health_poll_problem(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict | None:
-    """Return a problem if ``health`` was not polled, or if its poll failed in a way that counts against the agent."""
+def _judge_health_poll(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict | None:
+    """Return a no if ``health`` was not polled, or if its poll failed in a way that counts against the agent."""
     state = snapshot[HEALTH]
     if state.last is None:
         return _not_ready(VerdictReason.STARTING, "/v1/agent/health has not been polled yet.")
@@ -158,7 +158,7 @@ def _find_health_poll_problem(snapshot: Snapshot, now: Instant, thresholds: Thre
             return None
 
     if failure == OTHER_AGENT and snapshot.other_agent:
-        return find_identity_problem(Question.READY, snapshot)
+        return judge_identity(Question.READY, snapshot)
     if failure:
         message = f"Poll of /v1/agent/health failed{in_brackets(failure)}."
         return failed_poll_verdict(Question.READY, snapshot, failure, message)
@@ -168,8 +168,8 @@ def _find_health_poll_problem(snapshot: Snapshot, now: Instant, thresholds: Thre
     return None
 
 
-def find_identity_problem(question: Question, snapshot: Snapshot) -> Verdict | None:
-    """Return a problem if an agent other than the discovered one answers at the address, or several agents do."""
+def judge_identity(question: Question, snapshot: Snapshot) -> Verdict | None:
+    """Return a no if an agent other than the discovered one answers at the address, or several agents do."""
     agent = snapshot.agent
     if is_rebuilt(snapshot):
         return _rebuilt_verdict(question, snapshot)
@@ -195,8 +195,8 @@ def _rebuilt_verdict(question: Question, snapshot: Snapshot) -> Verdict:
     return Verdict(question, reason, message, remedy, finding=message)
 
 
-def _find_health_problem(health: Health | None) -> Verdict | None:
-    """Return a problem if Nomad's own health check fails for a role."""
+def _judge_health(health: Health | None) -> Verdict | None:
+    """Return a no if Nomad's own health check fails for a role."""
     if health is None:
         return None
     for role, check in sorted(health.plain.checks.items()):
@@ -216,8 +216,8 @@ def _health_reason(health: Health, role: Role, message: str) -> VerdictReason:
     return VerdictReason.UNHEALTHY
 
 
-def _find_self_poll_problem(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict | None:
-    """Return a problem if the newest answer to ``self`` is missing, too old, or from before a restart."""
+def _judge_self_poll(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict | None:
+    """Return a no if the newest answer to ``self`` is missing, too old, or from before a restart."""
     state = snapshot[SELF]
     if _cannot_validate_token(snapshot):
         message = (
@@ -287,8 +287,8 @@ def _refused_connection_verdict(snapshot: Snapshot, refused_at: Instant) -> Verd
     return _not_ready(VerdictReason.UNRESPONSIVE, message)
 
 
-def _find_server_problem(snapshot: Snapshot, thresholds: Thresholds) -> Verdict | None:
-    """Return a problem if the agent is a server that does not vote or does not follow its leader."""
+def _judge_server(snapshot: Snapshot, thresholds: Thresholds) -> Verdict | None:
+    """Return a no if the agent is a server that does not vote or does not follow its leader."""
     agent_self = snapshot[SELF].answer
     if agent_self is None or Role.SERVER not in agent_self.roles:
         return None
@@ -310,10 +310,10 @@ def _find_server_problem(snapshot: Snapshot, thresholds: Thresholds) -> Verdict 
     if lag > thresholds.max_apply_lag:
         message = f"The server has {lag} committed entries left to apply (maximum {thresholds.max_apply_lag})."
         return _not_ready(VerdictReason.RAFT_APPLY_LAG, message)
-    return _find_replication_problem(snapshot.replication, thresholds)
+    return _judge_replication(snapshot.replication, thresholds)
 
 
-def _find_replication_problem(replication: Replication, thresholds: Thresholds) -> Verdict | None:
+def _judge_replication(replication: Replication, thresholds: Thresholds) -> Verdict | None:
     if replication.lagging_answers >= thresholds.lagging_answers:
         message = "The server responds, but does not store the entries that its leader commits."
         return _not_ready(VerdictReason.RAFT_APPLY_LAG, message, NOT_STORING)
@@ -327,8 +327,8 @@ def _find_replication_problem(replication: Replication, thresholds: Thresholds) 
     return None
 
 
-def _find_outdated_problem(snapshot: Snapshot, outdated: Outdated | None) -> Verdict | None:
-    """Return a problem if the newest answer to ``self`` shows no fault, but is too outdated to prove anything."""
+def _judge_outdated(snapshot: Snapshot, outdated: Outdated | None) -> Verdict | None:
+    """Return a no if the newest answer to ``self`` shows no fault, but is too outdated to prove anything."""
     if outdated is None:
         return None
     if outdated is Outdated.FROM_DISK:
@@ -364,8 +364,8 @@ def apply_lag(agent_self: AgentSelf) -> int | None:
     return max(0, int(commit_index - applied_index))
 
 
-def _find_client_problem(agent_self: AgentSelf | None, thresholds: Thresholds) -> Verdict | None:
-    """Return a problem if the agent is a client that is not registered or has missed its heartbeat."""
+def _judge_client(agent_self: AgentSelf | None, thresholds: Thresholds) -> Verdict | None:
+    """Return a no if the agent is a client that is not registered or has missed its heartbeat."""
     if agent_self is None or Role.CLIENT not in agent_self.roles:
         return None
     if HEARTBEAT_TTL in agent_self.null_paths:  # Nomad reports a TTL of 0s, which is decoded as null.

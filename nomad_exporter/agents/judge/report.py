@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Container, Sequence
 
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.details import source_ages, verdict_details, voter_details
-from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict, describe_failure
 from nomad_exporter.base.clock import Instant
@@ -28,7 +28,7 @@ def check_state(verdict: Verdict, is_proven: bool) -> CheckState:
 
 
 def build_report(
-    evaluation: Evaluation,
+    judged: JudgedAgent,
     question: str,
     now: Instant,
     verdict: Verdict | None = None,
@@ -36,13 +36,13 @@ def build_report(
     is_proven: bool = True,
     shared: Container[str] = (),
 ) -> Report:
-    """Build the report on one agent at this instant. If ``verdict`` is given, it replaces the evaluated verdict.
+    """Build the report on one agent at this instant. If ``verdict`` is given, it replaces the agent's own verdict.
 
     ``shared`` are the names that agents of several clusters have. The report on such an agent names its cluster.
     """
     if verdict is None:
-        verdict = evaluation.verdicts[Question(question)]
-    snapshot = evaluation.snapshot
+        verdict = judged.verdicts[Question(question)]
+    snapshot = judged.snapshot
     agent = snapshot.agent
     labels = {"agent": agent.name}
     if agent.name in shared:
@@ -57,8 +57,8 @@ def build_report(
         verdict.message,
         verdict.remedy,
         labels=labels,
-        details=verdict_details(evaluation, question),
-        ages=source_ages(evaluation, question, now),
+        details=verdict_details(judged, question),
+        ages=source_ages(judged, question, now),
         failure=describe_failure(failure) if failure else "",
     )
 

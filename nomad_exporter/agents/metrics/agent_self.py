@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterable, Mapping
 from nomad_exporter.nomad import stats
 from nomad_exporter.nomad.agent import Registration
 from nomad_exporter.nomad.models import RAFT_STATES, SUFFRAGES, AgentSelf, Role
-from nomad_exporter.nomad.stats import Kind, Number, Stat
+from nomad_exporter.nomad.stats import Number, Stat, StatKind
 from nomad_exporter.output.metrics.family import Family, Header, Lifetime, Samples, counts, info, one, states
 
 PREFIX = "nomad_agent_"
 
-_SUFFIXES = {Kind.DURATION: "_seconds", Kind.TIME: "_timestamp_seconds"}
+_SUFFIXES = {StatKind.DURATION: "_seconds", StatKind.TIME: "_timestamp_seconds"}
 
 _RENAMED = {"runtime.cpu_count": "runtime_cpus"}
 """Stats that get another name, because their regular name would end in a suffix of counters or histograms."""
@@ -28,13 +28,13 @@ _RESERVED_SUFFIXES = ("_total", "_count", "_sum", "_bucket", "_info", "_created"
 """Suffixes that OpenMetrics does not allow for a gauge."""
 
 
-def family_name(path: str, kind: Kind) -> str:
+def family_name(path: str, kind: StatKind) -> str:
     """Return the name of the family of a stat: its group, Nomad's own key and a suffix for the unit.
 
     The group ``nomad`` is omitted: ``nomad.known_regions`` becomes ``nomad_agent_known_regions``.
     """
     name = _RENAMED.get(path, path.removeprefix("nomad.").replace(".", "_"))
-    if kind is Kind.TIME:
+    if kind is StatKind.TIME:
         name = name.removesuffix("_time")
     return PREFIX + name + _SUFFIXES.get(kind, "")
 
@@ -51,7 +51,7 @@ def _stat_family(stat: Stat) -> Family[AgentSelf]:
 
 def _group_families(group: str) -> tuple[Family[AgentSelf], ...]:
     """Return a family for each numeric stat of a group, such as ``raft``."""
-    return tuple(_stat_family(stat) for stat in stats.STATS if stat.group == group and stat.kind is not Kind.TEXT)
+    return tuple(_stat_family(stat) for stat in stats.STATS if stat.group == group and stat.kind is not StatKind.TEXT)
 
 
 def _gauge(
@@ -232,14 +232,14 @@ FAMILIES: tuple[Family[AgentSelf], ...] = (
 )
 
 
-def unknown(answer: AgentSelf, kinds: Mapping[str, Kind]) -> Iterable[tuple[Header, Number]]:
+def unknown(answer: AgentSelf, kinds: Mapping[str, StatKind]) -> Iterable[tuple[Header, Number]]:
     """Yield the header and the value of each stat that is not in the catalogue. It is named like a known stat.
 
     ``kinds`` are the kinds that were inferred from earlier values. A value that does not fit its kind is skipped.
     A stat whose kind is not known yet, for example because it has always been zero, is read as a plain number.
     """
     for path, text in answer.unknown.items():
-        kind = kinds.get(path, Kind.NUMBER)
+        kind = kinds.get(path, StatKind.NUMBER)
         try:
             number = stats.read(kind, text)
         except ValueError:

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from operator import itemgetter
 from typing import Any, NamedTuple
 
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.cluster import ClusterState
-from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.agents.metrics import ANSWERS
 from nomad_exporter.agents.metrics.catalogue import CATALOGUE
 from nomad_exporter.agents.metrics.clusters import CLUSTERS
@@ -50,20 +50,19 @@ class _Group(NamedTuple):
 
 
 def render_page(
-    groups: Iterable[tuple[Evaluation, Sequence[Entry[Rendered]]]],
+    groups: Iterable[tuple[JudgedAgent, Sequence[Entry[Rendered]]]],
     clusters: Sequence[ClusterState],
     now: Instant,
     max_age: float,
     format: Format,
 ) -> Iterator[bytes]:
-    """Render the series of the ``clusters``, and of the agents in ``groups``, which each share one evaluation.
+    """Render the series of the ``clusters``, and of the agents in ``groups``, which each share their verdicts.
 
     Leave out answers that are older than ``max_age`` seconds. The result does not include the trailer of the format.
     It is made family by family, because the whole text can have a hundred megabytes.
     """
     at_scrape = [
-        _Group(AgentAtScrape(evaluation, now, max_age), [entry.rendered for entry in entries])
-        for evaluation, entries in groups
+        _Group(AgentAtScrape(judged, now, max_age), [entry.rendered for entry in entries]) for judged, entries in groups
     ]
     return render_sections(_sections(at_scrape, clusters, format))
 

@@ -9,7 +9,7 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from nomad_exporter.agents.budget import Budget
+from nomad_exporter.agents.budget import ValueBudget
 from nomad_exporter.agents.chains import chain_of_agent
 from nomad_exporter.agents.metrics import ANSWERS
 from nomad_exporter.agents.metrics.agent_self import INFO, registered_info, unknown
@@ -43,7 +43,7 @@ series costs Prometheus memory for hours.
 SeriesKey = tuple[str, tuple[str, ...]]
 """What an agent can choose about a series: the name of the family and the values of its labels."""
 
-_NEW_BUDGET: Budget[SeriesKey] = Budget(SERIES_PER_HOUR, 3600.0)
+_NEW_BUDGET: ValueBudget[SeriesKey] = ValueBudget(SERIES_PER_HOUR, 3600.0)
 _NEVER = Instant(-math.inf, -math.inf)
 
 
@@ -67,7 +67,7 @@ class Rendered(Struct, frozen=True):
     polls: Mapping[Source[Any], Chunks]
     transitions: Chunks
     answers: Mapping[Source[Any], RenderedAnswer] = {}
-    series: Budget[SeriesKey] = _NEW_BUDGET
+    series: ValueBudget[SeriesKey] = _NEW_BUDGET
     """The series that ``answers`` have had in this hour."""
     is_minimal: bool = False
     """Whether the agent has only the essential families."""

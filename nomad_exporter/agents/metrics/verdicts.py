@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
@@ -16,13 +16,13 @@ from nomad_exporter.output.metrics.family import Family, Samples, one
 class AgentAtScrape(NamedTuple):
     """An agent and its verdicts at the instant of a scrape. ``max_age`` limits the age of an answer, in seconds."""
 
-    evaluation: Evaluation
+    judged_agent: JudgedAgent
     now: Instant
     max_age: float
 
     @property
     def snapshot(self) -> Snapshot:
-        return self.evaluation.snapshot
+        return self.judged_agent.snapshot
 
     @property
     def is_polled(self) -> bool:
@@ -31,11 +31,11 @@ class AgentAtScrape(NamedTuple):
 
     def is_fresh(self, source: Source[Any]) -> bool:
         """Return whether the newest answer of ``source`` is not too old to be exported."""
-        return self.evaluation.snapshot[source].age_without_rest(self.now) <= self.max_age
+        return self.judged_agent.snapshot[source].age_without_rest(self.now) <= self.max_age
 
     def is_current(self, source: Source[Any]) -> bool:
         """Return whether the newest answer of ``source`` still holds at this moment: no later poll has failed."""
-        snapshot = self.evaluation.snapshot
+        snapshot = self.judged_agent.snapshot
         # Without its leader, a server is not polled for what needs the leader.
         is_unpolled = source.needs_leader and not snapshot.reaches_leader
         return not (is_unpolled or snapshot[source].failure is not None or snapshot.is_silent_since(source))
@@ -48,7 +48,7 @@ class AgentAtScrape(NamedTuple):
             return False
         if self.snapshot.agent.is_client:
             return True
-        state = self.evaluation.quorum_state
+        state = self.judged_agent.quorum_state
         if state is None or state.elected is None:
             return False
         return agent_self.numbers.get("raft.term", 0) < state.elected.term
@@ -70,7 +70,7 @@ def _verdict(question: Question) -> Callable[[AgentAtScrape], Samples]:
     def samples(agent: AgentAtScrape) -> Samples:
         if not agent.is_polled:
             return ()
-        return one(int(agent.evaluation.verdicts[question].ok))
+        return one(int(agent.judged_agent.verdicts[question].ok))
 
     return samples
 
@@ -78,7 +78,7 @@ def _verdict(question: Question) -> Callable[[AgentAtScrape], Samples]:
 def _reasons(agent: AgentAtScrape) -> Samples:
     if not agent.is_polled:
         return ()
-    return [((question, verdict.reason), 1) for question, verdict in agent.evaluation.verdicts.items()]
+    return [((question, verdict.reason), 1) for question, verdict in agent.judged_agent.verdicts.items()]
 
 
 VERDICTS: tuple[Family[AgentAtScrape], ...] = (

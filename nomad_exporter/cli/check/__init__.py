@@ -1,7 +1,7 @@
 """The command ``check``, which polls the agents once and reports verdicts as lines and an exit code.
 
 ``command`` reads the command line. For each attempt, ``run`` lets ``search`` find the agents, ``collect`` poll them,
-and ``reports`` evaluate the verdicts. Without ``--wait`` there is one attempt. The questions ``jobs``,
+and ``reports`` judge the agents. Without ``--wait`` there is one attempt. The questions ``jobs``,
 ``deployment`` and ``drain`` read jobs, and have their own steps in ``jobs``.
 
 A *question* is the argument of the command, such as ``live``, ``ready``, ``quorum`` or ``health``. A *verdict*

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from nomad_exporter.app.open_files import FILES_PER_AGENT, files_for_polls
 
 RESERVED_SECONDS = 0.2
-"""The part of the timeout that is kept for the evaluation, the output, and a thread that ends a little late."""
+"""The part of the timeout that is kept for the verdicts, the output, and a thread that ends a little late."""
 
 FAIR_SHARE = 0.5
 """The share of the polling time that an agent must have had before a timeout counts against the agent."""
@@ -27,7 +27,7 @@ FILES_PER_THREAD = 2
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Budget:
+class CheckBudget:
     """The limits that all polls of one check share."""
 
     fair_seconds: float = 0.0
@@ -40,7 +40,7 @@ class Budget:
     """Returns the CPU time of the process, in seconds."""
 
 
-UNLIMITED = Budget()
+UNLIMITED = CheckBudget()
 
 
 def polling_seconds(timeout: float, elapsed: float) -> float:
@@ -52,10 +52,10 @@ def polling_seconds(timeout: float, elapsed: float) -> float:
     return max(0.01, round(seconds, 2))
 
 
-def plan_budget(seconds: float, agents: int, file_limit: int) -> Budget:
+def plan_budget(seconds: float, agents: int, file_limit: int) -> CheckBudget:
     """Return the budget for polling a number of ``agents`` within ``seconds`` and a limit of open files."""
     files = files_for_polls(file_limit)
-    return Budget(
+    return CheckBudget(
         fair_seconds=min(seconds * FAIR_SHARE, MAX_FAIR_SECONDS),
         max_threads=max(1, files // FILES_PER_THREAD),
         can_keep_connections=agents * FILES_PER_AGENT * FILES_PER_THREAD <= files,

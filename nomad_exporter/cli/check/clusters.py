@@ -8,8 +8,8 @@ from dataclasses import replace
 
 from msgspec import structs
 
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus, cluster_states, cluster_verdict
-from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.agents.judge.quorum.server import NO_CONFIGURATION
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.report import build_cluster_report, clusters_with_quorum
@@ -31,16 +31,14 @@ from nomad_exporter.nomad.sources import HEALTH, MEMBERS
 from nomad_exporter.output.reports.report import Report
 
 
-def report_clusters(evaluations: Sequence[Evaluation], now: Instant, thresholds: Thresholds) -> list[Report]:
-    """Return a report on whether each cluster of the evaluated agents can lose any one voter."""
-    snapshots = {evaluation.snapshot.agent.key: evaluation.snapshot for evaluation in evaluations}
+def report_clusters(judged_agents: Sequence[JudgedAgent], now: Instant, thresholds: Thresholds) -> list[Report]:
+    """Return a report on whether each cluster of the judged agents can lose any one voter."""
+    snapshots = {judged.snapshot.agent.key: judged.snapshot for judged in judged_agents}
     regions = {cluster: guess_region(agents) for cluster, agents in group_by_cluster(snapshots.values()).items()}
     with_regions = []
-    for evaluation in evaluations:
-        snapshot = evaluation.snapshot
-        with_regions.append(
-            evaluation._replace(snapshot=_with_role_and_region(snapshot, regions[snapshot.agent.cluster]))
-        )
+    for judged in judged_agents:
+        snapshot = judged.snapshot
+        with_regions.append(judged._replace(snapshot=_with_role_and_region(snapshot, regions[snapshot.agent.cluster])))
     reports = []
     for cluster in clusters_with_quorum(cluster_states(with_regions, regions.keys(), now, thresholds)):
         servers = [snapshots[cluster.name, name] for name in cluster.agents]

@@ -19,7 +19,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.app.open_files import raise_file_limit
 from nomad_exporter.base.clock import Clock, Instant, now
-from nomad_exporter.cli.check.budget import UNLIMITED, Budget, plan_budget
+from nomad_exporter.cli.check.budget import UNLIMITED, CheckBudget, plan_budget
 from nomad_exporter.cli.check.leaders import find_leader_candidates
 from nomad_exporter.cli.check.polls import Readings, poll_once
 from nomad_exporter.nomad.agent import Agent
@@ -78,7 +78,7 @@ class _Behind(NamedTuple):
 class Collector:
     """Polls agents in rounds, and records the readings in a store. ``connect`` returns an agent's transport."""
 
-    def __init__(self, connect: Callable[[Agent], Wire], clock: Clock, budget: Budget = UNLIMITED) -> None:
+    def __init__(self, connect: Callable[[Agent], Wire], clock: Clock, budget: CheckBudget = UNLIMITED) -> None:
         self._connect = connect
         self._clock = clock
         self._budget = budget

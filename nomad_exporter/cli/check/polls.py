@@ -21,7 +21,7 @@ from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base import durations, logs
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.cli.check.budget import Budget
+from nomad_exporter.cli.check.budget import CheckBudget
 from nomad_exporter.cli.check.threads import run_until
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -48,7 +48,11 @@ _log = logs.get_logger(__name__)
 
 
 def poll_once(
-    wires: Mapping[Agent, Wire], sources: Collection[AgentSource[Any]], clock: Clock, seconds: float, budget: Budget
+    wires: Mapping[Agent, Wire],
+    sources: Collection[AgentSource[Any]],
+    clock: Clock,
+    seconds: float,
+    budget: CheckBudget,
 ) -> Mapping[Agent, Readings]:
     """Poll each agent once for those of the ``sources`` that apply to it, and return the readings. Raises nothing.
 
@@ -86,7 +90,7 @@ class _AgentPolls:
     """The polls of one agent in one round. Several threads share the object, and one of them claims each source."""
 
     def __init__(
-        self, agent: Agent, wire: Wire, sources: Collection[AgentSource[Any]], clock: Clock, budget: Budget
+        self, agent: Agent, wire: Wire, sources: Collection[AgentSource[Any]], clock: Clock, budget: CheckBudget
     ) -> None:
         self._agent = agent
         self._wire = wire
@@ -145,7 +149,7 @@ class _AgentPolls:
         return self._excuse_unfair_timeout(Reading(source, timeout, began, seconds))
 
     def _excuse_unfair_timeout(self, reading: Reading[Any]) -> Reading[Any]:
-        """Return the reading, with ``CUT_SHORT`` in place of a timeout that came before ``Budget.fair_seconds``."""
+        """Return the reading, with ``CUT_SHORT`` for a timeout that came before ``CheckBudget.fair_seconds``."""
         claim = self._claims[reading.source]
         # Because of the GIL, the poll may have stood still while other threads computed. That time does not count.
         computing_seconds = self._budget.cpu_clock() - claim.cpu_seconds

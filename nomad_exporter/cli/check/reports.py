@@ -9,8 +9,8 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.agents.judge.all_agents import JudgedAgent, judge_agents
 from nomad_exporter.agents.judge.details import NOMAD_HEALTH
-from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
 from nomad_exporter.agents.judge.live import failed_poll_verdict, is_answered_by_another
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.report import build_report
@@ -30,7 +30,7 @@ from nomad_exporter.cli.check.failures import (
     with_remedy_for_failures,
 )
 from nomad_exporter.cli.check.nodes import ListedNodes
-from nomad_exporter.cli.check.result import Result
+from nomad_exporter.cli.check.result import CommandResult
 from nomad_exporter.nomad.agent import Agent, RegionKey, shared_names
 from nomad_exporter.nomad.sources import HEALTH, AgentSource, enabled_sources
 from nomad_exporter.output.reports.report import Report
@@ -54,7 +54,7 @@ def check(
     configured: Collection[Agent] = (),
     *,
     nodes: ListedNodes | None = None,
-) -> Result:
+) -> CommandResult:
     """Answer a question about the agents with these ``names``, or about the whole ``fleet`` if ``names`` is empty.
 
     As at ``/health/quorum``, a question about the quorum of several agents without names is about their clusters.
@@ -68,15 +68,15 @@ def check(
     wanted_names = frozenset(names)
     selected = [snapshot for snapshot in settled if not names or snapshot.agent.name in wanted_names]
     questions = [] if question == NOMAD_HEALTH else [Question(question)]
-    evaluations = evaluate(settled, selected, now, thresholds, questions)
-    evaluations = with_advice(evaluations, nodes or {}, partial(_servers_of, settled), now, thresholds)
-    agents = _report_agents(question, evaluations, settled, now)
+    judged_agents = judge_agents(settled, selected, now, thresholds, questions)
+    judged_agents = with_advice(judged_agents, nodes or {}, partial(_servers_of, settled), now, thresholds)
+    agents = _report_agents(question, judged_agents, settled, now)
     is_about_clusters = question == Question.QUORUM and not names and len(configured or fleet) != 1
     if not is_about_clusters:
-        return Result(agents)
+        return CommandResult(agents)
     if not fleet:
-        return Result(agents, report_clusters_without_servers(configured))
-    return Result(agents, report_clusters(evaluations, now, thresholds))
+        return CommandResult(agents, report_clusters_without_servers(configured))
+    return CommandResult(agents, report_clusters(judged_agents, now, thresholds))
 
 
 def _servers_of(fleet: Sequence[Snapshot], region: RegionKey) -> list[Snapshot]:
@@ -100,7 +100,7 @@ def _as_settled(snapshot: Snapshot) -> Snapshot:
 
 
 def _report_agents(
-    question: str, evaluations: Sequence[Evaluation], fleet: Sequence[Snapshot], now: Instant
+    question: str, judged_agents: Sequence[JudgedAgent], fleet: Sequence[Snapshot], now: Instant
 ) -> list[Report]:
     server_failures: Mapping[str, Failures] = {}
     # Only the quorum depends on other agents.
@@ -109,32 +109,32 @@ def _report_agents(
         server_failures = {cluster: find_failures(servers) for cluster, servers in servers_by_cluster.items()}
     shared = shared_names(snapshot.agent for snapshot in fleet)
     reports = []
-    for evaluation in evaluations:
-        servers = server_failures.get(evaluation.snapshot.agent.cluster, NO_FAILURES)
-        reports.append(_report_agent(question, evaluation, servers, now, shared))
+    for judged in judged_agents:
+        servers = server_failures.get(judged.snapshot.agent.cluster, NO_FAILURES)
+        reports.append(_report_agent(question, judged, servers, now, shared))
     return reports
 
 
 def _report_agent(
-    question: str, evaluation: Evaluation, servers: Failures, now: Instant, shared: Container[str]
+    question: str, judged: JudgedAgent, servers: Failures, now: Instant, shared: Container[str]
 ) -> Report:
     """Return the report about one agent. ``servers`` are the failures of the servers that the verdict depends on."""
-    failures = [*failures_of(evaluation.snapshot), *servers.kinds]
-    verdict = _VERDICTS[question](evaluation)
+    failures = [*failures_of(judged.snapshot), *servers.kinds]
+    verdict = _VERDICTS[question](judged)
     if depends_on_poll_cut_short(verdict, servers):
         verdict = OUT_OF_TIME
     verdict = with_failed_servers(verdict, servers)
     verdict = with_remedy_for_failures(verdict, failures)
-    return build_report(evaluation, question, now, verdict, is_proven=verdict.is_proven(failures), shared=shared)
+    return build_report(judged, question, now, verdict, is_proven=verdict.is_proven(failures), shared=shared)
 
 
-def _live(evaluation: Evaluation) -> Verdict:
+def _live(judged: JudgedAgent) -> Verdict:
     """Return the verdict ``live``. If the poll does not show whether the agent is live, report the poll as failed.
 
     In such a case the exporter says yes, so that no probe restarts the agent. A check can say UNKNOWN instead.
     """
-    snapshot = evaluation.snapshot
-    verdict = evaluation.verdicts[Question.LIVE]
+    snapshot = judged.snapshot
+    verdict = judged.verdicts[Question.LIVE]
     if is_answered_by_another(snapshot):
         return replace(verdict, reason=VerdictReason.POLL_ERROR)
     failure = snapshot[HEALTH].failure
@@ -143,11 +143,11 @@ def _live(evaluation: Evaluation) -> Verdict:
     return verdict
 
 
-def _nomad_health(evaluation: Evaluation) -> Verdict:
+def _nomad_health(judged: JudgedAgent) -> Verdict:
     """Return Nomad's own answer at ``/v1/agent/health`` as a verdict."""
-    answer = evaluation.snapshot[HEALTH].answer
+    answer = judged.snapshot[HEALTH].answer
     if answer is None:
-        return _failed_poll(Question.READY, evaluation.snapshot)
+        return _failed_poll(Question.READY, judged.snapshot)
     messages = "; ".join(f"{role}: {check.message}" for role, check in sorted(answer.plain.checks.items()))
     reason = VerdictReason.OK if answer.plain.status == 200 else VerdictReason.UNHEALTHY
     return Verdict(Question.READY, reason, f"Nomad reports {messages}.")
@@ -158,10 +158,10 @@ def _failed_poll(question: Question, snapshot: Snapshot) -> Verdict:
     return failed_poll_verdict(question, snapshot, failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}.")
 
 
-_VERDICTS: Mapping[str, Callable[[Evaluation], Verdict]] = {
+_VERDICTS: Mapping[str, Callable[[JudgedAgent], Verdict]] = {
     Question.LIVE: _live,
-    Question.READY: lambda evaluation: evaluation.verdicts[Question.READY],
-    Question.QUORUM: lambda evaluation: evaluation.verdicts[Question.QUORUM],
+    Question.READY: lambda judged: judged.verdicts[Question.READY],
+    Question.QUORUM: lambda judged: judged.verdicts[Question.QUORUM],
     NOMAD_HEALTH: _nomad_health,
 }
 """The function that returns the verdict for each question."""

@@ -17,7 +17,7 @@ _VOTER_DETAILS = ("voters", "healthy", "quorum_size")
 
 
 @dataclass(frozen=True, slots=True)
-class Result:
+class CommandResult:
     """The result of a check."""
 
     agents: Sequence[Report]
@@ -36,21 +36,21 @@ class Result:
         """The worst state of the reports that decide."""
         return worst_first(self.reports)[0].state
 
-    def downgraded(self) -> Result:
+    def downgraded(self) -> CommandResult:
         """Return the result with WARNING instead of CRITICAL."""
         agents = [downgrade(report) for report in self.agents]
         clusters = [downgrade(report) for report in self.clusters]
         return replace(self, agents=agents, clusters=clusters)
 
 
-def format_text(question: str, result: Result) -> str:
+def format_text(question: str, result: CommandResult) -> str:
     """Return one line for each report, the worst first, followed by the remedies and the notes."""
     reports = worst_first(result.reports)
     lines = [*report_lines(question, reports), *remedy_lines(reports), *map(to_plain_text, result.notes)]
     return join_lines(lines, _performance_data(question, result))
 
 
-def _performance_data(question: str, result: Result) -> str:
+def _performance_data(question: str, result: CommandResult) -> str:
     """Return the numbers of voters for Nagios, such as ``voters=3 healthy=3 quorum_size=2``, or an empty text.
 
     With reports on several clusters, each label begins with the name of its cluster. With reports on agents, there are
@@ -83,7 +83,7 @@ def _quote_label(label: str) -> str:
     return f"'{escaped}'"
 
 
-def format_json(question: str, result: Result) -> str:
+def format_json(question: str, result: CommandResult) -> str:
     """Return the JSON object that the exporter serves for the same question, with the state of the check added.
 
     A result about several agents or about clusters also lists each of them. In the list ``clusters``, ``state`` is the
@@ -95,7 +95,7 @@ def format_json(question: str, result: Result) -> str:
     return json.dumps(document, indent=2)
 
 
-def _summarize(question: str, result: Result) -> Mapping[str, Any]:
+def _summarize(question: str, result: CommandResult) -> Mapping[str, Any]:
     reports = worst_first(result.reports)
     if result.clusters:
         return {**clusters_to_dict(reports), "clusters": [to_dict(report) for report in result.clusters]}

@@ -1,4 +1,4 @@
-"""The steps of a check: find the agents, poll them and evaluate the verdicts, once or until the answer is yes."""
+"""The steps of a check: find the agents, poll them and judge them, once or until the answer is yes."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from nomad_exporter.base import clock
 from nomad_exporter.cli.check import collect, reports
 from nomad_exporter.cli.check.budget import polling_seconds
 from nomad_exporter.cli.check.nodes import note_lines
-from nomad_exporter.cli.check.result import Result
+from nomad_exporter.cli.check.result import CommandResult
 from nomad_exporter.cli.check.search import Search
 from nomad_exporter.cli.check.selection import Selection, agents_to_poll, require_agents
 from nomad_exporter.cli.check.wait import ask
@@ -20,7 +20,7 @@ from nomad_exporter.cli.errors import print_line, print_warnings
 
 def run_check(
     question: str, selection: Selection, thresholds: Thresholds, timeout: float, wait_seconds: float | None
-) -> Result:
+) -> CommandResult:
     """Return the answer to a question, and print the warnings that come up on the way.
 
     One attempt takes at most ``timeout`` seconds. With ``wait_seconds``, repeat the attempt until the answer is yes.
@@ -31,14 +31,14 @@ def run_check(
     search = Search(selection.listed, selection.seeds, question, selection.names)
     warn_once = cache(print_line)
 
-    def attempt(seconds: float) -> Result:
+    def attempt(seconds: float) -> CommandResult:
         seconds_left = search.run(seconds, warn_once)
         names = search.names
         gap = search.find_gap()
         # Without discovery, an unknown name is a mistake, unless it can belong to an agent that is still starting.
         may_learn_name = wait_seconds is not None and search.has_nameless_agents
         if gap and (selection.seeds or may_learn_name):
-            return Result([gap], notes=list(note_lines(search.nodes, names)))
+            return CommandResult([gap], notes=list(note_lines(search.nodes, names)))
         require_agents(names, search.agents)
         agents = agents_to_poll(question, names, search.agents)
         fleet = collect.poll_agents(agents, search.agents, sources, seconds_left, warn_once)

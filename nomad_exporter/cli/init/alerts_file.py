@@ -25,9 +25,9 @@ from nomad_exporter.cli.init.rules import AlertChange, RuleChanges
 from nomad_exporter.config import parsers, yaml
 from nomad_exporter.config.errors import DocumentError, UnreadableFile
 from nomad_exporter.config.quoting import mask_unless_word, suggest
-from nomad_exporter.config.yaml import Node
+from nomad_exporter.config.yaml import YamlNode
 
-Entries = Mapping[str, Node]
+Entries = Mapping[str, YamlNode]
 
 Severities = Mapping[str, Collection[str]]
 """The severities of the rules of each alert, by the name of the alert."""
@@ -65,20 +65,20 @@ def read_changes(file: Path, severities: Severities) -> RuleChanges:
     )
 
 
-def _entries(mapping: Node | None, known: Collection[str] | None = None) -> Entries:
+def _entries(mapping: YamlNode | None, known: Collection[str] | None = None) -> Entries:
     """Return the entries of a mapping that may be missing or empty."""
     if mapping is None or mapping.is_empty:
         return {}
     return mapping.entries(known)
 
 
-def _read_names(names: Node | None, parse: Callable[[str], str]) -> Sequence[str]:
+def _read_names(names: YamlNode | None, parse: Callable[[str], str]) -> Sequence[str]:
     if names is None or names.is_empty:
         return ()
     return tuple(item.parse(parse) for item in names.items())
 
 
-def _read_alerts(section: Node | None, severities: Severities) -> Mapping[tuple[str, str], AlertChange]:
+def _read_alerts(section: YamlNode | None, severities: Severities) -> Mapping[tuple[str, str], AlertChange]:
     if section is None:
         return {}
     _reject_unknown_alerts(section, severities)
@@ -89,7 +89,7 @@ def _read_alerts(section: Node | None, severities: Severities) -> Mapping[tuple[
     return changes
 
 
-def _read_alert(node: Node, severities: Collection[str]) -> Mapping[str, AlertChange]:
+def _read_alert(node: YamlNode, severities: Collection[str]) -> Mapping[str, AlertChange]:
     """Return the change of each rule of an alert, by its original severity."""
     entries = _entries(node, (*ALERT_KEYS, *severities))
     of_all_rules = _override(AlertChange(), entries)
@@ -104,7 +104,7 @@ def _read_alert(node: Node, severities: Collection[str]) -> Mapping[str, AlertCh
     return changes
 
 
-def _reject_unknown_alerts(section: Node, known: Collection[str]) -> None:
+def _reject_unknown_alerts(section: YamlNode, known: Collection[str]) -> None:
     """Raise DocumentError for an unknown alert. The usual error for an unknown key would list all alerts."""
     for name, node in _entries(section).items():
         if name in known:
@@ -133,7 +133,7 @@ def _override(change: AlertChange, entries: Entries) -> AlertChange:
     return replace(change, labels=labels, runbooks=runbooks)
 
 
-def _read_labels(labels: Node | None) -> Mapping[str, str]:
+def _read_labels(labels: YamlNode | None) -> Mapping[str, str]:
     entries = _entries(labels)
     for name, node in entries.items():
         if not _LABEL_NAME.fullmatch(name):
@@ -143,14 +143,14 @@ def _read_labels(labels: Node | None) -> Mapping[str, str]:
     return {name: node.parse(_parse_label_value) for name, node in entries.items()}
 
 
-def _read_labels_of_all_alerts(labels: Node | None) -> Mapping[str, str]:
+def _read_labels_of_all_alerts(labels: YamlNode | None) -> Mapping[str, str]:
     entries = _entries(labels)
     if "severity" in entries:
         entries["severity"].fail("must not be set for all alerts. Set the severity of an alert below alerts.")
     return _read_labels(labels)
 
 
-def _read_runbooks(node: Node | None) -> str:
+def _read_runbooks(node: YamlNode | None) -> str:
     if node is None or node.is_empty:
         return ""
     return node.parse(_parse_runbooks)

@@ -20,7 +20,7 @@ _UPDATE_OPTIONS = {"alerts_file", "alertmanager_file", "web_config_file", "exter
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Request:
+class InitRequest:
     """What the user has passed to ``init``."""
 
     directory: Path
@@ -66,7 +66,7 @@ class Choice:
         return saved.format_flag(name, self.values) != saved.format_flag(name, self.old.values)
 
 
-def choose_settings(request: Request, old_rules: str) -> Choice:
+def choose_settings(request: InitRequest, old_rules: str) -> Choice:
     """Return the settings for a directory whose rule files have the text ``old_rules``. Raises one of ``ERRORS``."""
     given_file = read_file(request.raw)
     given = saved.list_given(request.raw, given_file, request.parameters)

@@ -11,7 +11,7 @@ from pathlib import Path
 from nomad_exporter.cli.init.alerts_file import read_changes
 from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.grafana import format_dashboard_provider, format_data_source, link_dashboard
-from nomad_exporter.cli.init.job import Job, NoJob
+from nomad_exporter.cli.init.job import ExporterJob, NoJob
 from nomad_exporter.cli.init.job_text import format_job
 from nomad_exporter.cli.init.prometheus import format_prometheus_config
 from nomad_exporter.cli.init.rules import RuleChanges, change_rules, list_alerts, list_severities
@@ -77,11 +77,11 @@ def build_release_files(directory: Path, endpoint: Endpoint, changes: RuleChange
     return files
 
 
-def build_cluster_files(endpoint: Endpoint, clusters: Sequence[Cluster], job: Job | NoJob) -> dict[Path, str]:
+def build_cluster_files(endpoint: Endpoint, clusters: Sequence[Cluster], job: ExporterJob | NoJob) -> dict[Path, str]:
     """Return the text of each file that depends on the clusters, by its relative path."""
     rule_names = [path.name for path in list_rule_files()]
     files = {PROMETHEUS_CONFIG: format_prometheus_config(endpoint, plan_scrape_jobs(clusters), rule_names)}
-    if isinstance(job, Job):
+    if isinstance(job, ExporterJob):
         files[JOB] = format_job(job)
     return files
 

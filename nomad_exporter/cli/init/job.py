@@ -47,7 +47,7 @@ class Expression:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Job:
+class ExporterJob:
     """One exporter with discovery."""
 
     endpoint: Endpoint
@@ -73,7 +73,7 @@ class NoJob:
 
 def plan_job(
     settings: Settings, raw: RawSettings, file: File, endpoint: Endpoint, clusters: Sequence[Cluster]
-) -> Job | NoJob:
+) -> ExporterJob | NoJob:
     """Return the job that runs an exporter with these settings. Return no job rather than one that lacks a setting."""
     if file.has_agents_or_seeds:
         return NoJob("the configuration file lists the agents")
@@ -101,7 +101,7 @@ def plan_job(
             item = field.removesuffix("_file")
             files[item] = value
             values[field] = f"../secrets/{item}"
-    return Job(endpoint=endpoint, settings=values, files=files, is_network_missing=is_network_missing)
+    return ExporterJob(endpoint=endpoint, settings=values, files=files, is_network_missing=is_network_missing)
 
 
 def _without_unused(settings: Settings, seed: Seed) -> Settings:

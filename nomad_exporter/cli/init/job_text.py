@@ -9,7 +9,7 @@ from string import Template
 from textwrap import indent
 
 from nomad_exporter.base import durations
-from nomad_exporter.cli.init.job import NAME, VARIABLE, Expression, Job
+from nomad_exporter.cli.init.job import NAME, VARIABLE, ExporterJob, Expression
 from nomad_exporter.config.parsers import AgentUrl
 from nomad_exporter.config.settings import AGENT, DISCOVER, SETTINGS
 
@@ -152,7 +152,7 @@ _SECRET = _Hcl(r"""
 """)
 
 
-def format_job(job: Job) -> str:
+def format_job(job: ExporterJob) -> str:
     """Return the specification of the job in HCL."""
     # The parsers of the address and of the route prefix accept no character that HCL interprets.
     return _JOB.substitute(

@@ -12,10 +12,10 @@ from pathlib import Path
 
 from nomad_exporter.cli.init import files
 from nomad_exporter.cli.init.endpoint import ADDRESS_FLAG, Endpoint
-from nomad_exporter.cli.init.job import VARIABLE, Job, NoJob
+from nomad_exporter.cli.init.job import VARIABLE, ExporterJob, NoJob
 from nomad_exporter.cli.init.survey import Cluster
 from nomad_exporter.cli.init.tokens import suggest_token_files, would_need_allow
-from nomad_exporter.cli.init.writing import Outcome
+from nomad_exporter.cli.init.writing import FileOutcome
 from nomad_exporter.config.settings import SETTINGS
 
 _LIST_RULE_FILES = """curl -sS localhost:9090/api/v1/rules | grep -o '"file":"[^"]*nomad[^"]*"' | sort -u"""
@@ -45,9 +45,9 @@ job "exporter-test" {
 }"""
 
 
-def format_steps_after_update(directory: Path, outcomes: Mapping[Path, Outcome]) -> str:
+def format_steps_after_update(directory: Path, outcomes: Mapping[Path, FileOutcome]) -> str:
     """Return what is left to do after ``--update``, when all programs are already set up."""
-    created = [path for path in files.list_rule_files() if outcomes[path] is Outcome.CREATED]
+    created = [path for path in files.list_rule_files() if outcomes[path] is FileOutcome.CREATED]
     lines = [
         *(f"# {directory / path} is new. Add it to rule_files, unless a pattern matches it." for path in created),
         "# If Prometheus, Alertmanager or Grafana reads copies of the replaced files, copy the files again.",
@@ -79,7 +79,7 @@ def format_next_steps(
     directory: Path,
     endpoint: Endpoint,
     clusters: Sequence[Cluster],
-    job: Job | NoJob,
+    job: ExporterJob | NoJob,
     flags: Sequence[str],
     *,
     is_listed_in_file: bool,
@@ -171,7 +171,7 @@ def _start_exporter(clusters: Sequence[Cluster], flags: Sequence[str], *, is_lis
     yield _in_background(shlex.join(["NOMAD_TOKEN=", "nomad-exporter", *flags]), "exporter.log")
 
 
-def _run_job(directory: Path, job: Job | NoJob) -> Iterator[str]:
+def _run_job(directory: Path, job: ExporterJob | NoJob) -> Iterator[str]:
     """Yield the other way to start the exporter. Its commands are comments, so that nobody pastes both ways."""
     if isinstance(job, NoJob):
         yield f"# init has written no Nomad job for the exporter, because {job.reason}."

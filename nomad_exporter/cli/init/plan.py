@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from nomad_exporter.cli.init import files, saved
-from nomad_exporter.cli.init.choice import Choice, Request, choose_settings
+from nomad_exporter.cli.init.choice import Choice, InitRequest, choose_settings
 from nomad_exporter.cli.init.endpoint import Endpoint, find_endpoint
-from nomad_exporter.cli.init.job import Job, NoJob, plan_job
+from nomad_exporter.cli.init.job import ExporterJob, NoJob, plan_job
 from nomad_exporter.cli.init.outdated import Review, check_policy, review_alertmanager
 from nomad_exporter.cli.init.recovery import check_links, read_old_rules, refuse_losses
 from nomad_exporter.cli.init.routes import checksum_routes
@@ -26,7 +26,7 @@ from nomad_exporter.config.raw import RawSettings, locate
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Exporter:
+class PlannedExporter:
     """The exporter that the settings describe."""
 
     raw: RawSettings
@@ -40,16 +40,16 @@ class Plan:
     """The texts to write, and the facts that the report needs."""
 
     choice: Choice
-    exporter: Exporter
+    exporter: PlannedExporter
     clusters: Sequence[Cluster]
-    job: Job | NoJob
+    job: ExporterJob | NoJob
     texts: Mapping[Path, str]
     saved_text: str
     has_old_rules: bool
     warnings: Sequence[str]
 
 
-def make_plan(request: Request) -> Plan:
+def make_plan(request: InitRequest) -> Plan:
     """Choose the settings, ask Nomad if necessary, and build the files. Raises one of ``ERRORS``."""
     directory = request.directory
     old_rules = "" if request.is_forced else read_old_rules(directory, files.list_rule_files())
@@ -64,7 +64,7 @@ def make_plan(request: Request) -> Plan:
 
     texts = files.build_release_files(directory, exporter.endpoint, changes)
     clusters: Sequence[Cluster] = ()
-    job: Job | NoJob = NoJob("Nomad was not asked")
+    job: ExporterJob | NoJob = NoJob("Nomad was not asked")
     if choice.asks_nomad:
         clusters = survey_clusters(exporter.config)
         job = plan_job(exporter.config.settings, exporter.raw, exporter.file, exporter.endpoint, clusters)
@@ -103,7 +103,7 @@ def _naming_saved_file(directory: Path, choice: Choice) -> Iterator[None]:
         raise DocumentError(f"{error} ({hint})") from None
 
 
-def _load_exporter(request: Request, choice: Choice) -> Exporter:
+def _load_exporter(request: InitRequest, choice: Choice) -> PlannedExporter:
     raw = saved.with_remembered(request.raw, choice.remembered)
     file = read_file(raw) if "file" in choice.remembered else choice.given_file
     config = load_without_token(raw, file)
@@ -113,10 +113,10 @@ def _load_exporter(request: Request, choice: Choice) -> Exporter:
         endpoint = find_endpoint(config.server, choice.values.get("exporter_address"))
     except ConfigError as error:
         raise locate(error, raw, file) from None
-    return Exporter(raw=raw, file=file, config=config, endpoint=endpoint)
+    return PlannedExporter(raw=raw, file=file, config=config, endpoint=endpoint)
 
 
-def _review_alertmanager(request: Request, choice: Choice, shipped: str) -> Review:
+def _review_alertmanager(request: InitRequest, choice: Choice, shipped: str) -> Review:
     """Return which routes the user has merged. In an update, also warn of what their Alertmanager lacks."""
     in_directory = request.directory / files.ALERTMANAGER_CONFIG
     running = choice.values.get("alertmanager_file")

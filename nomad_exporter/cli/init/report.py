@@ -10,19 +10,19 @@ import click
 from nomad_exporter.base.text import printable
 from nomad_exporter.cli.errors import print_line, print_warnings
 from nomad_exporter.cli.init import files, next_steps, saved
-from nomad_exporter.cli.init.choice import Choice, Request
+from nomad_exporter.cli.init.choice import Choice, InitRequest
 from nomad_exporter.cli.init.plan import Plan
 from nomad_exporter.cli.init.routes import LINE_MARKS
 from nomad_exporter.cli.init.saved_file import SAVED_FILE
 from nomad_exporter.cli.init.warnings import list_failures, list_warnings
-from nomad_exporter.cli.init.writing import Outcome, format_outcomes
+from nomad_exporter.cli.init.writing import FileOutcome, format_outcomes
 from nomad_exporter.config.settings import SETTINGS
 
 
-def report(request: Request, plan: Plan, outcomes: Mapping[Path, Outcome]) -> None:
+def report(request: InitRequest, plan: Plan, outcomes: Mapping[Path, FileOutcome]) -> None:
     """Print what has happened to each file, the next steps, the saved settings and the warnings."""
     directory = request.directory
-    is_config_written = outcomes.get(files.PROMETHEUS_CONFIG) in (Outcome.CREATED, Outcome.REPLACED)
+    is_config_written = outcomes.get(files.PROMETHEUS_CONFIG) in (FileOutcome.CREATED, FileOutcome.REPLACED)
     warns_of_config = is_config_written or not request.is_update
     if warns_of_config:
         print_warnings(list_failures(plan.clusters))
@@ -34,7 +34,7 @@ def report(request: Request, plan: Plan, outcomes: Mapping[Path, Outcome]) -> No
     # The rest comes last, so that it has not scrolled out of sight.
     comments = list(_describe_remembered(request, plan))
     saving = outcomes.get(SAVED_FILE)
-    if saving is Outcome.REPLACED or (saving is Outcome.CREATED and plan.has_old_rules):
+    if saving is FileOutcome.REPLACED or (saving is FileOutcome.CREATED and plan.has_old_rules):
         comments += _describe_changes(directory, plan.choice, is_config_written=is_config_written)
     for comment in comments:
         click.echo(f"# {printable(comment)}")
@@ -49,7 +49,7 @@ def report(request: Request, plan: Plan, outcomes: Mapping[Path, Outcome]) -> No
             print_line(line)
 
 
-def _format_first_steps(request: Request, plan: Plan) -> str:
+def _format_first_steps(request: InitRequest, plan: Plan) -> str:
     choice = plan.choice
     exporter = plan.exporter
     if "alertmanager_file" in choice.values:
@@ -62,7 +62,7 @@ def _format_first_steps(request: Request, plan: Plan) -> str:
     )
 
 
-def _describe_remembered(request: Request, plan: Plan) -> Iterator[str]:
+def _describe_remembered(request: InitRequest, plan: Plan) -> Iterator[str]:
     """Yield a sentence about the settings that the user has not given in this run."""
     choice = plan.choice
     file = request.directory / SAVED_FILE

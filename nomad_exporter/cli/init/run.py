@@ -9,14 +9,14 @@ from pathlib import Path
 import click
 
 from nomad_exporter.cli.init import files
-from nomad_exporter.cli.init.choice import Choice, Request
+from nomad_exporter.cli.init.choice import Choice, InitRequest
 from nomad_exporter.cli.init.plan import Plan, make_plan
 from nomad_exporter.cli.init.report import report
 from nomad_exporter.cli.init.saved_file import SAVED_FILE
-from nomad_exporter.cli.init.writing import Outcome, write_files
+from nomad_exporter.cli.init.writing import FileOutcome, write_files
 
 
-def run(request: Request) -> None:
+def run(request: InitRequest) -> None:
     """Write the files, and print the next commands. Raises one of ``ERRORS``."""
     plan = make_plan(request)
     outcomes = write_files(request.directory, plan.texts, replaceable=_select_replaceable(request, plan))
@@ -24,19 +24,19 @@ def run(request: Request) -> None:
         outcomes |= _save_settings(request.directory, plan.saved_text)
     except click.ClickException as error:
         # A run that only compares the files, or prints the steps again, needs no permission to write.
-        if {Outcome.CREATED, Outcome.REPLACED}.intersection(outcomes.values()):
+        if {FileOutcome.CREATED, FileOutcome.REPLACED}.intersection(outcomes.values()):
             raise
         plan = replace(plan, warnings=[*plan.warnings, f"{error.message}. The settings of this run are not saved."])
     report(request, plan, outcomes)
 
 
-def _save_settings(directory: Path, text: str) -> dict[Path, Outcome]:
+def _save_settings(directory: Path, text: str) -> dict[Path, FileOutcome]:
     # After one run with sudo or a strict umask, the owner of the other files must still be able to run init.
     model = directory / files.list_rule_files()[0]
     return write_files(directory, {SAVED_FILE: text}, replaceable=[SAVED_FILE], model=model)
 
 
-def _select_replaceable(request: Request, plan: Plan) -> list[Path]:
+def _select_replaceable(request: InitRequest, plan: Plan) -> list[Path]:
     if request.is_forced:
         return [path for path in plan.texts if not _is_running_file(request.directory / path, plan.choice)]
     if request.is_update:

@@ -31,7 +31,7 @@ from nomad_exporter.config.file import parse_value
 from nomad_exporter.config.parsers import AgentUrl, ExternalUrl
 from nomad_exporter.config.quoting import MASK
 from nomad_exporter.config.settings import SETTINGS
-from nomad_exporter.config.yaml import Node
+from nomad_exporter.config.yaml import YamlNode
 from nomad_exporter.nomad.agent import Secret
 
 SAVED_FILE = Path("init.yml")
@@ -86,7 +86,7 @@ def read_saved(directory: Path) -> Saved:
     )
 
 
-def _check_version(document: Node) -> None:
+def _check_version(document: YamlNode) -> None:
     version = document.entries().get("version")
     if version is None:
         document.fail(f"must have the line 'version: {VERSION}'. If the file is damaged, restore it or delete it.")
@@ -94,7 +94,7 @@ def _check_version(document: Node) -> None:
         version.fail(f"must be {VERSION}. If a later release has written this file, delete it, and pass your flags.")
 
 
-def _parse(name: str, node: Node) -> Any:
+def _parse(name: str, node: YamlNode) -> Any:
     if name in SETTINGS:
         return parse_value(name, node)
     if name == "exporter_address":

@@ -69,7 +69,7 @@ def seeds_by_region(cluster: Cluster) -> dict[str, Seed]:
     # TLS settings do no harm to the scrape of an agent without TLS, so the seeds with TLS have precedence.
     tls_first = sorted(cluster.seeds, key=lambda seed: not may_have_tls(seed.agent))
     for seed in tls_first:
-        for region in cluster.findings[seed.agent].regions:
+        for region in cluster.surveyed[seed.agent].regions:
             seeds.setdefault(region, seed)
     if not seeds:
         return {DEFAULT_REGION: tls_first[0]}
@@ -100,7 +100,7 @@ def _jobs_of_discovered_agents(cluster: Cluster) -> Iterator[ScrapeJob]:
     """
     seeds = seeds_by_region(cluster)
     listed_names = tuple(agent.name for agent in cluster.listed)
-    own_tls = {agent.address.host_port: each.own_tls for agent, each in cluster.findings.items() if each.own_tls}
+    own_tls = {agent.address.host_port: each.own_tls for agent, each in cluster.surveyed.items() if each.own_tls}
     for region, seed in seeds.items():
         for role in Role:
             tls = None

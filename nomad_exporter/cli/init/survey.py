@@ -30,7 +30,7 @@ TIMEOUTS = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Finding:
+class SurveyedAgent:
     """What one agent has told, or why it could not be asked."""
 
     regions: tuple[str, ...] = ()
@@ -48,8 +48,8 @@ class Cluster:
     name: str
     seeds: Sequence[Seed]
     listed: Sequence[Agent]
-    findings: Mapping[Agent, Finding]
-    """The finding of each seed's agent. A cluster without seeds has the finding of its first listed agent."""
+    surveyed: Mapping[Agent, SurveyedAgent]
+    """What each seed's agent has told. In a cluster without seeds, the first listed agent is asked."""
     are_jobs_read: bool = False
     """Whether the settings make the exporter read the jobs of this cluster."""
 
@@ -61,7 +61,7 @@ class Cluster:
     @property
     def has_acls(self) -> bool | None:
         """Whether the cluster has ACLs. None if no agent has told."""
-        answers = [finding.has_acls for finding in self.findings.values() if finding.has_acls is not None]
+        answers = [told.has_acls for told in self.surveyed.values() if told.has_acls is not None]
         if not answers:
             return None
         return any(answers)
@@ -88,17 +88,17 @@ def survey_clusters(config: Config) -> list[Cluster]:
             first_agent = listed[name][0]
             attempts[first_agent] = [first_agent]
     ask = partial(_ask, _context_without_tokens(config.poll.timeout))
-    findings: dict[str, dict[Agent, Finding]] = defaultdict(dict)
+    surveyed: dict[str, dict[Agent, SurveyedAgent]] = defaultdict(dict)
     are_seeds = [agent.cluster in seeds for agent in attempts]
     with ThreadPoolExecutor(MAX_THREADS) as threads:
-        for agent, finding in zip(attempts, threads.map(ask, attempts.values(), are_seeds), strict=True):
-            findings[agent.cluster][agent] = finding
+        for agent, told in zip(attempts, threads.map(ask, attempts.values(), are_seeds), strict=True):
+            surveyed[agent.cluster][agent] = told
     return [
         Cluster(
             name=name,
             seeds=seeds.get(name, ()),
             listed=listed[name],
-            findings=findings[name],
+            surveyed=surveyed[name],
             are_jobs_read=name in config.jobs.clusters,
         )
         for name in names
@@ -117,15 +117,15 @@ def _context_without_tokens(timeout: float) -> RoundContext:
     return RoundContext(connect=connect, clock=now, timeout=timeout, deadline=now() + TIMEOUTS * timeout)
 
 
-def _ask(context: RoundContext, attempts: Sequence[Agent], is_seed: bool) -> Finding:
+def _ask(context: RoundContext, attempts: Sequence[Agent], is_seed: bool) -> SurveyedAgent:
     """Ask one agent. ``attempts`` has the agent once for each TLS server name to try."""
     try:
         agent, regions = ask_first_that_fits(attempts, REGIONS, context)
     except DiscoveryError as error:
-        return Finding(failure=error.failure)
+        return SurveyedAgent(failure=error.failure)
     has_acls = _ask_for_acls(agent, context)
     own_tls = agent.tls if is_seed and _lacks_required_name(agent, regions.names, context) else None
-    return Finding(regions=regions.names, has_acls=has_acls, own_tls=own_tls)
+    return SurveyedAgent(regions=regions.names, has_acls=has_acls, own_tls=own_tls)
 
 
 def _ask_for_acls(agent: Agent, context: RoundContext) -> bool | None:

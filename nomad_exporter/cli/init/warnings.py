@@ -12,7 +12,7 @@ from nomad_exporter.cli.init.files import ALERTMANAGER_CONFIG, PROMETHEUS_CONFIG
 from nomad_exporter.cli.init.prometheus import PASSWORD_FILE
 from nomad_exporter.cli.init.scrape_jobs import may_have_tls, seeds_by_region
 from nomad_exporter.cli.init.survey import Cluster
-from nomad_exporter.cli.init.writing import Outcome
+from nomad_exporter.cli.init.writing import FileOutcome
 from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS
 
@@ -20,13 +20,15 @@ from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS
 def list_failures(clusters: Sequence[Cluster]) -> Iterator[str]:
     """Yield one line for each agent that could not be asked."""
     for cluster in clusters:
-        for agent, finding in cluster.findings.items():
-            failure = finding.failure
+        for agent, told in cluster.surveyed.items():
+            failure = told.failure
             if failure:
                 yield f"Nomad at {agent.address} could not be asked ({failure}). {failure_remedy(failure)}"
 
 
-def list_warnings(endpoint: Endpoint, clusters: Sequence[Cluster], outcomes: Mapping[Path, Outcome]) -> Iterator[str]:
+def list_warnings(
+    endpoint: Endpoint, clusters: Sequence[Cluster], outcomes: Mapping[Path, FileOutcome]
+) -> Iterator[str]:
     """Yield one line for each warning that follows the steps."""
     if any(list_failures(clusters)):
         yield (
@@ -42,8 +44,8 @@ def list_warnings(endpoint: Endpoint, clusters: Sequence[Cluster], outcomes: Map
     yield from _about_kept_files(outcomes)
 
 
-def _about_kept_files(outcomes: Mapping[Path, Outcome]) -> Iterator[str]:
-    kept = [path for path, outcome in outcomes.items() if outcome is Outcome.KEPT]
+def _about_kept_files(outcomes: Mapping[Path, FileOutcome]) -> Iterator[str]:
+    kept = [path for path, outcome in outcomes.items() if outcome is FileOutcome.KEPT]
     outdated = select_updated(kept)
     if outdated:
         yield (
@@ -67,7 +69,7 @@ def _about_regions(cluster: Cluster) -> Iterator[str]:
     if not cluster.seeds:
         return
     regions = list(seeds_by_region(cluster))
-    has_answered = any(finding.regions for finding in cluster.findings.values())
+    has_answered = any(told.regions for told in cluster.surveyed.values())
     has_tls = any(may_have_tls(seed.agent) for seed in cluster.seeds)
     if has_tls and not has_answered:
         yield (

@@ -13,7 +13,7 @@ from tempfile import TemporaryDirectory
 import click
 
 
-class Outcome(StrEnum):
+class FileOutcome(StrEnum):
     """What has happened to a file. The value is the word that is printed."""
 
     CREATED = "created"
@@ -26,7 +26,7 @@ class Outcome(StrEnum):
 
 def write_files(
     directory: Path, files: Mapping[Path, str], *, replaceable: Collection[Path], model: Path | None = None
-) -> dict[Path, Outcome]:
+) -> dict[Path, FileOutcome]:
     """Write ``files`` below ``directory``, but keep each existing file that is not ``replaceable``.
 
     A new file gets the permissions of the file ``model``, if that exists.
@@ -42,21 +42,21 @@ def write_files(
     return outcomes
 
 
-def format_outcomes(directory: Path, outcomes: Mapping[Path, Outcome]) -> str:
+def format_outcomes(directory: Path, outcomes: Mapping[Path, FileOutcome]) -> str:
     """Return one line for each file."""
     return "".join(f"{outcome:9} {directory / name}\n" for name, outcome in outcomes.items())
 
 
-def _write(path: Path, content: bytes, model: Path | None, *, can_replace: bool) -> Outcome:
+def _write(path: Path, content: bytes, model: Path | None, *, can_replace: bool) -> FileOutcome:
     if not os.path.lexists(path):
         _write_atomically(path, content, model)
-        return Outcome.CREATED
+        return FileOutcome.CREATED
     if _has_content(path, content):
-        return Outcome.UNCHANGED
+        return FileOutcome.UNCHANGED
     if not can_replace:
-        return Outcome.KEPT
+        return FileOutcome.KEPT
     _write_atomically(path, content, model=path)
-    return Outcome.REPLACED
+    return FileOutcome.REPLACED
 
 
 def _has_content(path: Path, content: bytes) -> bool:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from nomad_exporter.base.text import printable
-from nomad_exporter.cluster.drain.judge.forecast import Forecast, Outcome, find_unrest, forecast_drain
+from nomad_exporter.cluster.drain.judge.forecast import DrainOutcome, Forecast, find_unrest, forecast_drain
 from nomad_exporter.cluster.drain.read.layout import Layout
 from nomad_exporter.cluster.jobs.judge.texts import name_namespaces
 from nomad_exporter.cluster.jobs.read.endpoints.fields import shown
@@ -40,14 +40,14 @@ _JUDGE_BY_HAND = Remedy(
     "client can take the job, and watch the job during the drain."
 )
 
-_ROWS: Mapping[Outcome, _Row] = {
-    Outcome.DOWN: _Row(CheckState.CRITICAL, "at risk of an outage", _MAKE_ROOM),
-    Outcome.NOT_JUDGED: _Row(CheckState.UNKNOWN, "not judged", _JUDGE_BY_HAND),
-    Outcome.FEWER_ALLOCATIONS: _Row(CheckState.WARNING, "at risk of losing allocations", _MAKE_ROOM),
-    Outcome.INTERRUPTED: _Row(CheckState.OK, "interrupted while moving"),
-    Outcome.DELAYS_DRAIN: _Row(CheckState.OK, "delaying the drain"),
-    Outcome.STOPS_WITH_CLIENT: _Row(CheckState.OK, "stopping with the client"),
-    Outcome.HAS_PLACE: _Row(CheckState.OK, "moving without a gap"),
+_ROWS: Mapping[DrainOutcome, _Row] = {
+    DrainOutcome.DOWN: _Row(CheckState.CRITICAL, "at risk of an outage", _MAKE_ROOM),
+    DrainOutcome.NOT_JUDGED: _Row(CheckState.UNKNOWN, "not judged", _JUDGE_BY_HAND),
+    DrainOutcome.FEWER_ALLOCATIONS: _Row(CheckState.WARNING, "at risk of losing allocations", _MAKE_ROOM),
+    DrainOutcome.INTERRUPTED: _Row(CheckState.OK, "interrupted while moving"),
+    DrainOutcome.DELAYS_DRAIN: _Row(CheckState.OK, "delaying the drain"),
+    DrainOutcome.STOPS_WITH_CLIENT: _Row(CheckState.OK, "stopping with the client"),
+    DrainOutcome.HAS_PLACE: _Row(CheckState.OK, "moving without a gap"),
 }
 
 _OPENINGS: Mapping[CheckState, str] = {
@@ -82,15 +82,15 @@ def report_drain(region: RegionKey, layout: Layout) -> DrainReport:
     client = layout.drained.name
     answer = Report(client, CheckState.OK, OK_REASON, "", labels={"agent": client, **region_labels(region)})
     unrest = find_unrest(layout)
-    loss = next((job for job in jobs if job.reason is Outcome.FEWER_ALLOCATIONS), None)
-    if loss and jobs[0].reason is Outcome.NOT_JUDGED:
+    loss = next((job for job in jobs if job.reason is DrainOutcome.FEWER_ALLOCATIONS), None)
+    if loss and jobs[0].reason is DrainOutcome.NOT_JUDGED:
         # The loss already makes the answer a no. A warning would rule out an outage of the job that is not judged.
-        answer = answer._replace(state=CheckState.CRITICAL, reason=Outcome.DOWN, remedy=loss.remedy)
+        answer = answer._replace(state=CheckState.CRITICAL, reason=DrainOutcome.DOWN, remedy=loss.remedy)
     elif jobs and not jobs[0].ok:
         answer = answer._replace(state=jobs[0].state, reason=jobs[0].reason, remedy=jobs[0].remedy)
     elif unrest:
         # Even an empty client may be the place that another drain counts on.
-        answer = answer._replace(state=CheckState.UNKNOWN, reason=Outcome.NOT_JUDGED, remedy=_JUDGE_BY_HAND)
+        answer = answer._replace(state=CheckState.UNKNOWN, reason=DrainOutcome.NOT_JUDGED, remedy=_JUDGE_BY_HAND)
     opening = _OPENINGS[answer.state].format(client=client)
     if not layout.leaving:
         objection = unrest or ("" if answer.ok else "a drain may harm other work")

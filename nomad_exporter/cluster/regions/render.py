@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from operator import itemgetter
 from typing import Any
 
-from nomad_exporter.agents.budget import Budget
+from nomad_exporter.agents.budget import ValueBudget
 from nomad_exporter.cluster.regions.listing import Listing
 from nomad_exporter.cluster.regions.metrics import InRegion, J, SubjectMetrics
 from nomad_exporter.nomad.agent import RegionKey
@@ -27,7 +27,7 @@ class RenderedListing:
     item_chunks: Mapping[Hashable, Chunks]
     item_texts: tuple[SharedText, ...]
     """For each family about items, the lines of all items."""
-    budget: Budget[Hashable]
+    budget: ValueBudget[Hashable]
     """The identities of the items that were exported in this hour."""
     omitted: Mapping[str, int]
     """The number of items that the budget left out, by the name of the subject."""
@@ -41,7 +41,7 @@ def render_listing(listing: Listing[Any, J], previous: RenderedListing | None) -
     # When the budget begins a new hour, it must admit the items of an unchanged judgement again.
     if previous and previous.judgement is listing.judgement and not previous.budget.is_over(listing.answered):
         return previous
-    budget: Budget[Hashable] = Budget(metrics.items_per_hour, _HOUR)
+    budget: ValueBudget[Hashable] = ValueBudget(metrics.items_per_hour, _HOUR)
     old_chunks: Mapping[Hashable, Chunks] = {}
     if previous:
         budget = previous.budget

@@ -12,7 +12,7 @@ from nomad_exporter.base import logs
 from nomad_exporter.base.certificates import Chain, read_chain
 from nomad_exporter.base.credential_files import CredentialError, load_ca_file, load_key_pair
 from nomad_exporter.base.fingerprints import Fingerprint, fingerprint
-from nomad_exporter.base.paths import Listing, is_file, list_below
+from nomad_exporter.base.paths import DirectoryContent, is_file, list_below
 from nomad_exporter.nomad.agent import Tls
 
 _log = logs.get_logger(__name__)
@@ -79,14 +79,14 @@ def _load_roots(ssl_context: ssl.SSLContext, tls: Tls) -> None:
         ssl_context.load_default_certs()
 
 
-def _list_cas(directory: Path) -> Listing:
+def _list_cas(directory: Path) -> DirectoryContent:
     """List a CA directory. Raises CredentialError if it cannot be listed, or if no file is found in it.
 
     Like the command ``nomad``, include subdirectories, and accept the path of one file in place of a directory.
     """
     try:
         if is_file(directory):
-            return Listing([directory], [])
+            return DirectoryContent([directory], [])
         listing = list_below(directory)
     except OSError as error:
         raise CredentialError(directory, f"{error.strerror}", "ca_path") from None

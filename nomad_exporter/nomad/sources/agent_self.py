@@ -19,7 +19,7 @@ from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import KIB
 from nomad_exporter.nomad.sources.members import decode_member
 from nomad_exporter.nomad.sources.source import AgentSource
-from nomad_exporter.nomad.stats import Kind, Number, Stat
+from nomad_exporter.nomad.stats import Number, Stat, StatKind
 
 UNKNOWN_LIMIT = 50
 """Maximum number of unknown stats in one answer. A new Nomad adds one or two."""
@@ -164,7 +164,7 @@ def _select_plain_texts(texts: Mapping[str, str]) -> dict[str, str]:
     """Return the known stats that stay texts. The Raft configuration is parsed instead."""
     selected = {}
     for path, text in texts.items():
-        if _has_value(path, text) and _KNOWN[path].kind is Kind.TEXT and path not in _CONFIGURATION_PARSERS:
+        if _has_value(path, text) and _KNOWN[path].kind is StatKind.TEXT and path not in _CONFIGURATION_PARSERS:
             selected[path] = text
     return selected
 
@@ -172,7 +172,7 @@ def _select_plain_texts(texts: Mapping[str, str]) -> dict[str, str]:
 def _decode_numbers(texts: Mapping[str, str], decoder: LenientDecoder) -> dict[str, Number]:
     numbers = {}
     for path, text in texts.items():
-        if not _has_value(path, text) or _KNOWN[path].kind is Kind.TEXT:
+        if not _has_value(path, text) or _KNOWN[path].kind is StatKind.TEXT:
             continue
         try:
             numbers[path] = stats.read(_KNOWN[path].kind, text)

@@ -11,7 +11,7 @@ from msgspec.json import Decoder
 from nomad_exporter.nomad.agent import Address, Scheme, advertised_address
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.session import Request, Session
+from nomad_exporter.nomad.session import NomadRequest, Session
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,7 @@ def _decode(reply: Reply) -> NodeDetails:
 
 def read_node_details(node_id: str, session: Session) -> NodeDetails | Failure:
     """Request the details of one node."""
-    return session.get(Request(node_path(node_id), _decode))
+    return session.get(NomadRequest(node_path(node_id), _decode))
 
 
 def node_path(node_id: str) -> str:

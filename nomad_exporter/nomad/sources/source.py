@@ -8,7 +8,7 @@ from typing import Generic, Protocol, TypeVar
 
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.session import Request, Session
+from nomad_exporter.nomad.session import NomadRequest, Session
 
 
 class Answer(Protocol):
@@ -52,7 +52,7 @@ class Source(Generic[A]):
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
-class AgentSource(Source[A], Request[A]):
+class AgentSource(Source[A], NomadRequest[A]):
     """A source about a single agent. It is also the request that a poll sends."""
 
     def poll(self, session: Session) -> A | Failure:

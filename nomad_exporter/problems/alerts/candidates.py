@@ -21,7 +21,7 @@ class Candidate(NamedTuple):
     """A problem that calls for an alert about a subject."""
 
     problem: Problem
-    subject: subjects.Subject
+    subject: subjects.AlertSubject
 
 
 def find_candidates(context: Context, before: Mapping[AlertKey, Alert]) -> list[tuple[AlertKey, Candidate]]:

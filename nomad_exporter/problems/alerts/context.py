@@ -96,7 +96,7 @@ class Context:
     @cached_property
     def snapshots(self) -> Mapping[AgentKey, Snapshot]:
         """The servers, and the clients that are worth a look."""
-        return {evaluation.snapshot.agent.key: evaluation.snapshot for evaluation in self.situation.agents}
+        return {judged_agent.snapshot.agent.key: judged_agent.snapshot for judged_agent in self.situation.agents}
 
     @cached_property
     def has_unpolled_agents(self) -> bool:

@@ -1,4 +1,4 @@
-"""Judgements: when the exporter knows enough to end the alerts that another exporter has raised.
+"""Judgements of alerts: when the exporter knows enough to end the alerts that another exporter has raised.
 
 Prometheus remembers an alert that an exporter has called due. The alert ends when that exporter says so. If the
 exporter is gone or blind, it ends when a successor or a partner has judged such alerts, and has not called it due. So
@@ -44,7 +44,7 @@ Place = tuple[AlertRow, RegionKey]
 """The alerts of one row in one region. They are judged together."""
 
 
-class Judgement(NamedTuple):
+class AlertJudgement(NamedTuple):
     """Says that the exporter lists all due alerts of this name. The fields are the labels of a series."""
 
     alert: str
@@ -55,13 +55,13 @@ class Judgement(NamedTuple):
     """If this is set, the judgement is only about one job."""
 
 
-def judgement_of_job(labels: Labels) -> Judgement | None:
+def judgement_of_job(labels: Labels) -> AlertJudgement | None:
     """Return the judgement about the single alert with these labels, or None unless that is about a job."""
     values = dict(labels)
     if "nomad_job" not in values:
         return None
     # Without a topic, the rules do not take it for a judgement about all jobs.
-    return Judgement(values["alert"], "", values["nomad_cluster"], values["scope"], values["subject"])
+    return AlertJudgement(values["alert"], "", values["nomad_cluster"], values["scope"], values["subject"])
 
 
 def find_seen(before: frozenset[Place], context: Context) -> frozenset[Place]:
@@ -70,7 +70,7 @@ def find_seen(before: frozenset[Place], context: Context) -> frozenset[Place]:
     return frozenset(place for place in places if place in before or not _awaits_first_answers(*place, context))
 
 
-def find_judgements(seen: Iterable[Place], alerts: Mapping[AlertKey, Alert], context: Context) -> list[Judgement]:
+def find_judgements(seen: Iterable[Place], alerts: Mapping[AlertKey, Alert], context: Context) -> list[AlertJudgement]:
     """Return the judgements for the ``seen`` places, except where the exporter is blind or in doubt."""
     visible = {(row, region) for row, region in seen if row.can_be_seen(context, region)}
     judged = visible.difference(_find_doubts(alerts, context))
@@ -147,19 +147,19 @@ def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[Al
         yield AGENT_NOT_LIVE
 
 
-def _to_judgements(judged: Collection[Place], context: Context) -> Iterator[Judgement]:
+def _to_judgements(judged: Collection[Place], context: Context) -> Iterator[AlertJudgement]:
     unknown_regions = {RegionKey(region.cluster, UNKNOWN_REGION) for region in context.regions}
-    places: dict[Judgement, list[Place]] = defaultdict(list)
+    places: dict[AlertJudgement, list[Place]] = defaultdict(list)
     for row in _ROWS:
         # A predecessor with a wrong address or certificate has had its alerts in the unknown region.
         may_lack_region = row.topic in (Topic.SERVERS, Topic.AGENTS)
         for region in {*context.regions, *(unknown_regions if may_lack_region else ())}:
-            judgement = Judgement(row.name, row.topic, region.cluster, scope_of(row, region, context))
+            judgement = AlertJudgement(row.name, row.topic, region.cluster, scope_of(row, region, context))
             places[judgement] += places_of(row, region, context)
     if not any(map(_may_hide_a_region, context.problems)):
         for row in _ROWS:
             wanted = [region for region in context.regions if _is_wanted(row, region, context)]
-            places[Judgement("", row.topic, "", EVERYTHING)] += [(row, region) for region in wanted]
+            places[AlertJudgement("", row.topic, "", EVERYTHING)] += [(row, region) for region in wanted]
     yield from (judgement for judgement, needed in places.items() if all(place in judged for place in needed))
 
 

@@ -11,7 +11,7 @@ from nomad_exporter.problems.alerts.candidates import Candidate, find_candidates
 from nomad_exporter.problems.alerts.conditions import Age
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.judgements import (
-    Judgement,
+    AlertJudgement,
     Place,
     find_judgements,
     find_seen,
@@ -20,7 +20,7 @@ from nomad_exporter.problems.alerts.judgements import (
     places_of,
     scope_of,
 )
-from nomad_exporter.problems.alerts.subjects import Subject
+from nomad_exporter.problems.alerts.subjects import AlertSubject
 from nomad_exporter.problems.alerts.table import JOB_ALERTS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import ProblemKey
@@ -49,7 +49,7 @@ class Alerts:
     at: Instant
     by_key: Mapping[AlertKey, Alert] = field(default_factory=dict)
     ended: Mapping[Labels, Instant] = field(default_factory=dict)
-    judgements: Sequence[Judgement] = ()
+    judgements: Sequence[AlertJudgement] = ()
     seen: frozenset[Place] = frozenset()
     """Where the first look is over."""
 
@@ -67,7 +67,7 @@ class Alerts:
         return _pending(self.by_key.values(), self.at)
 
     @property
-    def last_clear(self) -> Mapping[Judgement, float]:
+    def last_clear(self) -> Mapping[AlertJudgement, float]:
         """The Unix time at which each recent alert about a job was last known not to be due.
 
         What a predecessor said before that time was about another fault, whose labels may differ.
@@ -154,7 +154,7 @@ def _without_problem(key: AlertKey, alert: Alert, context: Context) -> Alert | N
     return alert._replace(first_seen=first_seen, due_at=now.wall, pending_at=None)
 
 
-def _labels_of(key: AlertKey, subject: Subject, context: Context) -> Labels:
+def _labels_of(key: AlertKey, subject: AlertSubject, context: Context) -> Labels:
     labels = {
         "alert": key.row.name,
         "topic": key.row.topic,

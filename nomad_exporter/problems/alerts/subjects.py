@@ -18,13 +18,13 @@ from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import Fault, Severity
+from nomad_exporter.problems.traits import FaultyPart, Severity
 
 NO_NODES = "nodes_unknown"
 """The ``reason`` of an alert about clients that began without a list of nodes. Another exporter may have that list."""
 
 
-class Subject(NamedTuple):
+class AlertSubject(NamedTuple):
     """What an alert is about."""
 
     name: str = ""
@@ -34,38 +34,38 @@ class Subject(NamedTuple):
     """The labels of the alert. They can replace ``nomad_region`` and ``severity``."""
 
 
-def region(problem: Problem, context: Context) -> Iterator[Subject]:
+def region(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield the region of a problem."""
-    yield Subject()
+    yield AlertSubject()
 
 
-def known_region(problem: Problem, context: Context) -> Iterator[Subject]:
+def known_region(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield the region of an agent, without a label if the agent has never told it."""
-    yield Subject("", _region_label(problem))
+    yield AlertSubject("", _region_label(problem))
 
 
 def _region_label(problem: Problem) -> Mapping[str, str]:
     return {"nomad_region": ""} if problem.region.name == UNKNOWN_REGION else {}
 
 
-def kind(problem: Problem, context: Context) -> Iterator[Subject]:
+def kind(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield the kind of a problem."""
-    yield Subject(problem.kind.label, {"kind": problem.kind.label})
+    yield AlertSubject(problem.kind.label, {"kind": problem.kind.label})
 
 
 # Agents.
 
 
-def agent(problem: Problem, context: Context) -> Iterator[Subject]:
+def agent(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield the agent that a problem is about."""
-    yield Subject(problem.name, _agent_labels(problem))
+    yield AlertSubject(problem.name, _agent_labels(problem))
 
 
 def _agent_labels(problem: Problem) -> dict[str, str]:
     return {"agent": problem.name, "member": problem.about.member, **_region_label(problem)}
 
 
-def silent_agent(problem: Problem, context: Context) -> Iterator[Subject]:
+def silent_agent(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield an agent that does not respond. If a server has never answered, gossip may still tell who it is."""
     labels = _agent_labels(problem)
     if problem.kind is Kind.CLIENT_SILENT and not context.can_see_nodes(problem.region):
@@ -73,8 +73,8 @@ def silent_agent(problem: Problem, context: Context) -> Iterator[Subject]:
     if problem.about.member:
         labels["nomad_fault"] = problem.kind.value.fault
     elif member := find_in_gossip(problem, context):
-        labels |= {"member": member.name, "nomad_region": member.region, "nomad_fault": Fault.SERVERS}
-    yield Subject(problem.name, labels)
+        labels |= {"member": member.name, "nomad_region": member.region, "nomad_fault": FaultyPart.SERVERS}
+    yield AlertSubject(problem.name, labels)
 
 
 def find_in_gossip(problem: Problem, context: Context) -> Member | None:
@@ -99,27 +99,27 @@ def find_in_gossip(problem: Problem, context: Context) -> Member | None:
     return matches[0] if len(matches) == 1 else None
 
 
-def failed_members(problem: Problem, context: Context) -> Iterator[Subject]:
+def failed_members(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield each server that gossip reports as failed."""
     for name in problem.about.missing:
-        yield Subject(name, {"member": name})
+        yield AlertSubject(name, {"member": name})
 
 
-def lost_regions(problem: Problem, context: Context) -> Iterator[Subject]:
+def lost_regions(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield each other region of which gossip knows no alive server."""
     for name in problem.about.missing:
-        yield Subject(name, {"nomad_region": name})
+        yield AlertSubject(name, {"nomad_region": name})
 
 
-def failed_polls(problem: Problem, context: Context) -> Iterator[Subject]:
+def failed_polls(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield an agent with the reason of its failed polls, or the regions whose discovery meets a connection limit."""
     if problem.kind is Kind.POLL_FAILING:
         reason = str(problem.reason)
-        yield Subject(f"{problem.name} {reason}", {**_agent_labels(problem), "reason": reason})
+        yield AlertSubject(f"{problem.name} {reason}", {**_agent_labels(problem), "reason": reason})
         return
     for name, reason in _discovery_failures(problem, context).items():
         if reason is FailureReason.CONNECTION_LIMIT:
-            yield Subject(name, {"nomad_region": name, "reason": reason})
+            yield AlertSubject(name, {"nomad_region": name, "reason": reason})
 
 
 # Discovery. Its problems are about a whole cluster, but its alerts name the regions.
@@ -130,72 +130,72 @@ def _discovery_failures(problem: Problem, context: Context) -> Mapping[str, Fail
     return {name: each.inventory.failure.reason for name, each in regions.items() if each.inventory.failure}
 
 
-def failing_regions(problem: Problem, context: Context) -> Iterator[Subject]:
+def failing_regions(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield the regions whose discovery fails. A connection limit raises ``NomadPollFailing`` instead."""
     for name, reason in _discovery_failures(problem, context).items():
         if reason is not FailureReason.CONNECTION_LIMIT:
-            yield Subject(name, {"nomad_region": name})
+            yield AlertSubject(name, {"nomad_region": name})
 
 
-def empty_regions(problem: Problem, context: Context) -> Iterator[Subject]:
+def empty_regions(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield the regions of a cluster in which no agent is polled."""
     cluster = problem.region.cluster
     if not context.situation.has_agents_in(cluster):
         for name in context.discoveries[cluster].regions:
-            yield Subject(name, {"nomad_region": name})
+            yield AlertSubject(name, {"nomad_region": name})
 
 
-def regions_without_seed(problem: Problem, context: Context) -> Iterator[Subject]:
+def regions_without_seed(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield the regions that are still discovered, although none of their seeds answers."""
     failures = _discovery_failures(problem, context)
     for name in context.discoveries[problem.region.cluster].regions_without_seed:
         if name not in failures:
-            yield Subject(name, {"nomad_region": name})
+            yield AlertSubject(name, {"nomad_region": name})
 
 
-def refusals(problem: Problem, context: Context) -> Iterator[Subject]:
+def refusals(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield each reason for which agents of a region are not contacted."""
     for name, discovered in context.discoveries[problem.region.cluster].regions.items():
         reasons = {admission for admission in discovered.admissions.values() if isinstance(admission, Refusal)}
         for reason in sorted(reasons):
-            yield Subject(f"{name} {reason}", {"nomad_region": name, "reason": reason})
+            yield AlertSubject(f"{name} {reason}", {"nomad_region": name, "reason": reason})
 
 
 # Nodes and jobs.
 
 
-def node(problem: Problem, context: Context) -> Iterator[Subject]:
+def node(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield the node that a problem is about, and its driver if it is about a driver."""
     driver = problem.about.driver
-    yield Subject(f"{problem.name} {driver}".rstrip(), {"agent": problem.name, "driver": driver})
+    yield AlertSubject(f"{problem.name} {driver}".rstrip(), {"agent": problem.name, "driver": driver})
 
 
-def missing_node(problem: Problem, context: Context) -> Iterator[Subject]:
+def missing_node(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield a lost or disconnected node, with the labels by which the rules recognize an ephemeral node."""
     missing = problem.about.node
     if missing:
         labels = {"agent": problem.name, "node_pool": missing.pool, "node_class": missing.node_class}
-        yield Subject(problem.name, labels)
+        yield AlertSubject(problem.name, labels)
 
 
-def clients(problem: Problem, context: Context) -> Iterator[Subject]:
+def clients(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield the clients of a region as a whole."""
-    yield Subject("", {} if context.can_see_nodes(problem.region) else {"reason": NO_NODES})
+    yield AlertSubject("", {} if context.can_see_nodes(problem.region) else {"reason": NO_NODES})
 
 
-def dependency(problem: Problem, context: Context) -> Iterator[Subject]:
+def dependency(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield Vault, the registry or CSI."""
     fault = problem.kind.value.fault
-    yield Subject(fault, {"nomad_fault": fault})
+    yield AlertSubject(fault, {"nomad_fault": fault})
 
 
-def unread_jobs(problem: Problem, context: Context) -> Iterator[Subject]:
+def unread_jobs(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield a region whose jobs are out of date, or are not monitored because the requested reads fail."""
     if any(each.kind in (Kind.JOBS_UNREAD, Kind.JOBS_NOT_MONITORED) for each in problem.with_causes()):
-        yield Subject()
+        yield AlertSubject()
 
 
-def job(problem: Problem, context: Context) -> Iterator[Subject]:
+def job(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield the job that a problem is about, with its severity, the part that is at fault, and its meta."""
     key = problem.about.job_key
     if key is None:
@@ -209,4 +209,4 @@ def job(problem: Problem, context: Context) -> Iterator[Subject]:
         "nomad_job": key.id,
         **{meta_label(name): value for name, value in meta},
     }
-    yield Subject(problem.name, labels)
+    yield AlertSubject(problem.name, labels)

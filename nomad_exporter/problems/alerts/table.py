@@ -103,7 +103,7 @@ class AlertRow(RuleRow):
 
     topic: Topic
     kinds: Sequence[Kind]
-    subjects: Callable[[Problem, Context], Iterable[about.Subject]] = about.region
+    subjects: Callable[[Problem, Context], Iterable[about.AlertSubject]] = about.region
     _: KW_ONLY
     only_if: when.Condition = when.always
     """Which problems of these kinds the alert is about. The answer must be equal for all problems of one subject."""

@@ -58,7 +58,7 @@ _TOKENS: Mapping[Kind, _Token] = {
 def problems_of_access(situation: Situation) -> Iterator[Problem]:
     """Yield the problems of single agents, and then one problem for each token of the exporter in each region."""
     now = situation.now
-    snapshots = [evaluation.snapshot for evaluation in situation.agents_in_service]
+    snapshots = [judged.snapshot for judged in situation.agents_in_service]
     with_acls = {snapshot.agent.cluster for snapshot in snapshots if snapshot.acl_enabled}
     for snapshot in snapshots:
         # A cluster without ACLs is a choice, but a single agent without them is a mistake.
@@ -66,7 +66,7 @@ def problems_of_access(situation: Situation) -> Iterator[Problem]:
             yield _acl_off(snapshot, situation)
 
     # What a dead agent has last received may have been renewed long ago.
-    responding = [evaluation.snapshot for evaluation in situation.agents_in_service if not evaluation.is_silent]
+    responding = [judged.snapshot for judged in situation.agents_in_service if not judged.is_silent]
     for kind, token in _TOKENS.items():
         earliest: dict[RegionKey, float] = {}
         for snapshot in responding:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from nomad_exporter.agents.judge.all_agents import AgentState, JudgedAgent
 from nomad_exporter.agents.judge.cluster import cluster_verdict
-from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.judge.verdict import Verdict
@@ -36,27 +36,27 @@ _IS_ONLY_SERVER = "The cluster has no other server."
 def problems_of_agents(situation: Situation) -> Iterator[Problem]:
     """Yield the problems of the agents in service. Dead agents are only a warning, unless all agents are dead."""
     are_all_dead = are_all_agents_dead(situation)
-    for evaluation in situation.agents_in_service:
-        verdict = evaluation.first_no
+    for judged in situation.agents_in_service:
+        verdict = judged.first_no
         if verdict:
-            yield _verdict_problem(evaluation, verdict, situation, are_all_dead=are_all_dead)
+            yield _verdict_problem(judged, verdict, situation, are_all_dead=are_all_dead)
 
 
 def are_all_agents_dead(situation: Situation) -> bool:
     """Return whether a situation has agents in service, and all of them are dead."""
     agents = situation.agents_in_service
-    return bool(agents) and all(_is_dead(evaluation, situation) for evaluation in agents)
+    return bool(agents) and all(_is_dead(judged, situation) for judged in agents)
 
 
-def _is_dead(evaluation: Evaluation, situation: Situation) -> bool:
-    return evaluation.state is AgentState.NOT_LIVE and situation.silence_of(evaluation) is not Silence.UNREACHABLE
+def _is_dead(judged: JudgedAgent, situation: Situation) -> bool:
+    return judged.state is AgentState.NOT_LIVE and situation.silence_of(judged) is not Silence.UNREACHABLE
 
 
-def _verdict_problem(evaluation: Evaluation, verdict: Verdict, situation: Situation, *, are_all_dead: bool) -> Problem:
-    snapshot = evaluation.snapshot
-    kind = _find_kind(evaluation, situation.silence_of(evaluation))
+def _verdict_problem(judged: JudgedAgent, verdict: Verdict, situation: Situation, *, are_all_dead: bool) -> Problem:
+    snapshot = judged.snapshot
+    kind = _find_kind(judged, situation.silence_of(judged))
 
-    since = since_last_change(situation.timeline_of_agent(evaluation), situation.now)
+    since = since_last_change(situation.timeline_of_agent(judged), situation.now)
     silent = snapshot[HEALTH] if snapshot[HEALTH].failure else snapshot[SELF]
     if kind in _SILENT_KINDS and silent.failure and silent.answered:
         # The timeline begins again when the agent goes from not ready to not live, but the fault is the same.
@@ -92,16 +92,16 @@ def _verdict_problem(evaluation: Evaluation, verdict: Verdict, situation: Situat
         remedy=verdict.remedy,
         reason=reason,
         is_confirmed=is_confirmed,
-        is_excused=_is_hiccup(kind, evaluation, since, situation.now),
+        is_excused=_is_hiccup(kind, judged, since, situation.now),
     )
 
 
-def _is_hiccup(kind: Kind, evaluation: Evaluation, since: Since | None, now: Instant) -> bool:
+def _is_hiccup(kind: Kind, judged: JudgedAgent, since: Since | None, now: Instant) -> bool:
     """Return whether an election or a few lost packets can explain the problem of an agent."""
     if kind is Kind.AGENT_NOT_READY:
         return since is None or now.wall - since.time < ELECTION_SECONDS
-    has_ended = evaluation.snapshot.history.unavailable_at is not None  # Nothing has listened at its address.
-    return evaluation.state is not AgentState.NOT_LIVE and not has_ended
+    has_ended = judged.snapshot.history.unavailable_at is not None  # Nothing has listened at its address.
+    return judged.state is not AgentState.NOT_LIVE and not has_ended
 
 
 def about_agent(snapshot: Snapshot) -> About:
@@ -130,12 +130,12 @@ def _tell_tolerance(region: RegionKey, situation: Situation) -> str:
     return _MAY_LOSE_ANOTHER if is_tolerant else _MAY_LOSE_NONE
 
 
-def _find_kind(evaluation: Evaluation, silence: Silence | None) -> Kind:
-    state = evaluation.state
+def _find_kind(judged: JudgedAgent, silence: Silence | None) -> Kind:
+    state = judged.state
     if silence is Silence.UNREACHABLE:
         return Kind.CLIENT_UNREACHABLE
-    if state is AgentState.NOT_LIVE or evaluation.is_silent:
-        is_only_client = evaluation.snapshot.known_roles == {Role.CLIENT}
+    if state is AgentState.NOT_LIVE or judged.is_silent:
+        is_only_client = judged.snapshot.known_roles == {Role.CLIENT}
         return Kind.CLIENT_SILENT if is_only_client else Kind.AGENT_SILENT
     if state is AgentState.UNKNOWN:
         return Kind.AGENT_UNKNOWN

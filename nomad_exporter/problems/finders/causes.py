@@ -19,7 +19,7 @@ from nomad_exporter.problems.kinds import MISSING_NODES, OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.problems.traits import Fault, Severity
+from nomad_exporter.problems.traits import FaultyPart, Severity
 
 NOTICE_SECONDS = 120.0
 """How long after the loss of an allocation the list of nodes may first show the loss of its node."""
@@ -270,7 +270,7 @@ def _stalled_scheduler(problem: Problem, index: _ProblemIndex) -> Problem | None
 _BROKEN_JOBS = frozenset(
     kind
     for kind in Kind
-    if kind.value.fault is Fault.JOB
+    if kind.value.fault is FaultyPart.JOB
     and kind.value.severity is not Severity.NOTICE
     and kind not in (Kind.CRITICAL_JOB_STOPPED, Kind.PERIODIC_JOB_OVERDUE)
 )

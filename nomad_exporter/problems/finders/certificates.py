@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from nomad_exporter.agents.chains import chain_of_agent, chain_of_proxy
-from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.base.certificates import Certificate
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
@@ -63,19 +63,19 @@ _USE_HTTPS = Remedy(
 
 def problems_of_certificates(situation: Situation) -> Iterator[Problem]:
     """Yield the problems of single agents, and for each region at most one about a CA and one about the exporter."""
-    regions: dict[RegionKey, list[Evaluation]] = defaultdict(list)
-    for evaluation in situation.agents_in_service:
-        regions[situation.region_of(evaluation.snapshot)].append(evaluation)
+    regions: dict[RegionKey, list[JudgedAgent]] = defaultdict(list)
+    for judged in situation.agents_in_service:
+        regions[situation.region_of(judged.snapshot)].append(judged)
     for region, agents in regions.items():
         yield from _problems_of_region(region, agents, situation)
 
 
-def _problems_of_region(region: RegionKey, agents: Sequence[Evaluation], situation: Situation) -> Iterator[Problem]:
+def _problems_of_region(region: RegionKey, agents: Sequence[JudgedAgent], situation: Situation) -> Iterator[Problem]:
     now = situation.now
     dependents: dict[Renewal, str] = {}
-    for evaluation in agents:
-        snapshot = evaluation.snapshot
-        last_seen = _last_seen(evaluation, now)
+    for judged in agents:
+        snapshot = judged.snapshot
+        last_seen = _last_seen(judged, now)
         of_agent = find_renewals(chain_of_agent(snapshot), last_seen)
         of_proxy = find_renewals(chain_of_proxy(snapshot), last_seen)
         for renewal in (*of_agent, *of_proxy):
@@ -98,10 +98,10 @@ def _problems_of_region(region: RegionKey, agents: Sequence[Evaluation], situati
         yield Problem(kind=Kind.CERTIFICATES_NOT_MONITORED, region=region, message=message, remedy=_USE_HTTPS)
 
 
-def _last_seen(evaluation: Evaluation, now: Instant) -> Instant:
+def _last_seen(judged: JudgedAgent, now: Instant) -> Instant:
     """Return the time at which to judge an agent's certificate. A silent agent may have renewed it unseen."""
-    answered = evaluation.snapshot[HEALTH].answered
-    return answered if answered and evaluation.is_silent else now
+    answered = judged.snapshot[HEALTH].answered
+    return answered if answered and judged.is_silent else now
 
 
 def _problem_of_leaf(region: RegionKey, renewal: Renewal, now: Instant, *, is_of_proxy: bool) -> Problem:
@@ -128,7 +128,7 @@ def _problem_of_ca(region: RegionKey, renewal: Renewal, dependent: str, now: Ins
 
 
 def _problem_of_exporter(
-    region: RegionKey, agents: Sequence[Evaluation], reported_cas: set[Certificate], situation: Situation
+    region: RegionKey, agents: Sequence[JudgedAgent], reported_cas: set[Certificate], situation: Situation
 ) -> Iterator[Problem]:
     """Yield a problem about the exporter's most urgent certificate, if any needs renewal."""
     now = situation.now

@@ -33,7 +33,7 @@ def problems_of_exporter(situation: Situation) -> Iterator[Problem]:
         for problem in _problems_of_discovery(discovery):
             yield replace(problem, own_wait=_find_wait(discovery, situation))
 
-    snapshots = [evaluation.snapshot for evaluation in situation.agents]
+    snapshots = [judged.snapshot for judged in situation.agents]
     excesses = dict.fromkeys((each.agent.cluster, each.token_excess) for each in snapshots if each.token_excess)
     for cluster, excess in excesses:
         words = EXCESS_TEXTS[excess]
@@ -57,7 +57,7 @@ def problems_of_exporter(situation: Situation) -> Iterator[Problem]:
 
 
 def _cluster_names(situation: Situation) -> list[str]:
-    names = {evaluation.snapshot.agent.cluster for evaluation in situation.agents}
+    names = {judged.snapshot.agent.cluster for judged in situation.agents}
     names.update(region.cluster for region in situation.left_out)
     names.update(discovery.cluster for discovery in situation.discoveries)
     return sorted(names)

@@ -6,8 +6,8 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
 from nomad_exporter.agents.attribution import is_rebuilt
+from nomad_exporter.agents.judge.all_agents import AgentState, JudgedAgent
 from nomad_exporter.agents.judge.cluster import ClusterStatus
-from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.judge.verdict import poll_reason
@@ -56,14 +56,14 @@ def _failed_polls(problems: Sequence[Problem], situation: Situation) -> Iterator
     of_agents = {(each.region, each.name): each for each in problems if _is_about_verdict(each)}
     of_regions = {(each.region, each.remedy): each for each in problems if not each.name}
     unreadable_regions = find_unreadable_regions(situation)
-    for evaluation in situation.agents_in_service:
-        snapshot = evaluation.snapshot
+    for judged in situation.agents_in_service:
+        snapshot = judged.snapshot
         region = situation.region_of(snapshot)
         own = of_agents.get((region, snapshot.agent.name))
         reported = {_failure_behind(own, snapshot)}
         for failure, sources in _failures(snapshot, situation.now).items():
             is_in_verdict = own is not None and own.reason in (failure.reason, poll_reason(failure))
-            is_silence = is_in_verdict and evaluation.is_silent and failure.reason not in _NOT_OF_ONE_AGENT
+            is_silence = is_in_verdict and judged.is_silent and failure.reason not in _NOT_OF_ONE_AGENT
             if failure.reason in reported or is_silence:
                 continue
             reported.add(failure.reason)
@@ -122,9 +122,9 @@ def _find_locked_regions(situation: Situation) -> set[RegionKey]:
     locked_out = set()
     once_read = set()
     answering = set()
-    for evaluation in situation.agents:
-        region = situation.region_of(evaluation.snapshot)
-        health = evaluation.snapshot[HEALTH]
+    for judged in situation.agents:
+        region = situation.region_of(judged.snapshot)
+        health = judged.snapshot[HEALTH]
         if health.answered:
             once_read.add(region)
         if health.failure is None or health.age(situation.now) <= UNREADABLE_SECONDS:
@@ -138,15 +138,15 @@ def _find_doubtful_regions(situation: Situation) -> set[RegionKey]:
     """Return the regions in which an outage would go unnoticed: no server answers, and no client is ready."""
     doubtful = set()
     working = set()
-    for evaluation in situation.agents:
-        snapshot = evaluation.snapshot
+    for judged in situation.agents:
+        snapshot = judged.snapshot
         region = situation.region_of(snapshot)
         if not snapshot.may_be_server:
-            if evaluation.state is AgentState.READY:
+            if judged.state is AgentState.READY:
                 working.add(region)
         elif _has_answered_lately(snapshot, situation.now):
             working.add(region)
-        elif _is_in_lasting_doubt(evaluation, situation):
+        elif _is_in_lasting_doubt(judged, situation):
             doubtful.add(region)
     noticed = {cluster.key for cluster in situation.clusters if cluster.status is ClusterStatus.QUORUM_LOST}
     return doubtful - working - noticed
@@ -157,16 +157,16 @@ def _has_answered_lately(server: Snapshot, now: Instant) -> bool:
     return health.failure is None or health.age(now) <= DOUBT_SECONDS
 
 
-def _is_in_lasting_doubt(evaluation: Evaluation, situation: Situation) -> bool:
+def _is_in_lasting_doubt(judged: JudgedAgent, situation: Situation) -> bool:
     """Return whether a server without recent answers may be dead, although it does not count as silent."""
-    health = evaluation.snapshot[HEALTH]
-    if health.failure is None or is_unresponsive(evaluation.snapshot):
+    health = judged.snapshot[HEALTH]
+    if health.failure is None or is_unresponsive(judged.snapshot):
         return False
     if health.answered:
         return True
     # Other failures from the start are mistakes in the configuration, but these can stand for a dead agent.
     may_hide_death = health.failure.reason is FailureReason.CONNECTION_LIMIT or health.failure.is_foreign
-    if not may_hide_death or Role.SERVER not in evaluation.snapshot.known_roles:
+    if not may_hide_death or Role.SERVER not in judged.snapshot.known_roles:
         return False
-    since = since_last_change(situation.timeline_of_agent(evaluation), situation.now)
+    since = since_last_change(situation.timeline_of_agent(judged), situation.now)
     return since is not None and situation.now.wall - since.time > DOUBT_SECONDS

@@ -146,11 +146,11 @@ def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situatio
 def _unlisted_clients(region: RegionKey, situation: Situation, read_at: float) -> Iterator[Problem]:
     """Yield the loss of each cut-off client without a node. It has never registered, or Nomad has removed the node."""
     for client in _cut_off_in(region, situation):
-        snapshot = client.evaluation.snapshot
+        snapshot = client.judged_agent.snapshot
         node_id = node_id_of(snapshot)
         if client.judged or not node_id or snapshot.may_be_server:
             continue
-        since = since_last_change(situation.timeline_of_agent(client.evaluation), situation.now)
+        since = since_last_change(situation.timeline_of_agent(client.judged_agent), situation.now)
         seconds = read_at - since.time if since else 0.0
         if seconds < REGISTRATION_SECONDS:
             continue
@@ -174,7 +174,7 @@ def _cut_off_in(region: RegionKey, situation: Situation) -> list[CutOffClient]:
 
 def _tell_cut_off(client: CutOffClient) -> str:
     """Return the words that follow the subject in the description of a client that is cut off."""
-    unreached = "leader" if client.evaluation.snapshot.may_be_server else "server"
+    unreached = "leader" if client.judged_agent.snapshot.may_be_server else "server"
     return f"runs, but reaches no {unreached}. {client.finding}".rstrip()
 
 

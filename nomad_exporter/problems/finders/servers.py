@@ -60,10 +60,10 @@ _ADVICE = {
 def problems_of_servers(situation: Situation) -> Iterator[Problem]:
     """Yield the problems of the servers of each region."""
     by_region: dict[RegionKey, list[Snapshot]] = defaultdict(list)
-    for evaluation in situation.agents:
-        region = evaluation.snapshot.server_region
+    for judged in situation.agents:
+        region = judged.snapshot.server_region
         if region:
-            by_region[region].append(evaluation.snapshot)
+            by_region[region].append(judged.snapshot)
     now = situation.now
     all_servers = [server for servers in by_region.values() for server in servers]
     with_key = {server.agent.cluster for server in all_servers if _stat(server, "serf.encrypted", now)}

@@ -2,5 +2,5 @@
 
 ``recorder.py`` runs the finders on a schedule, and ``record.py`` makes the next record from their result.
 ``recurrence.py`` and ``confirmation.py`` decide which problems are more than normal work, and ``all_clear.py`` decides
-when the alert about an ended problem may end. ``findings.py`` and ``events.py`` word the record for alerts and the log.
+when the alert about an ended problem may end. ``exported.py`` and ``events.py`` word the record for alerts and the log.
 """

@@ -17,8 +17,8 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.problem import PendingAllClear, Problem, ProblemKey, SymptomGroupKey
-from nomad_exporter.problems.record.findings import Finding, title_of
-from nomad_exporter.problems.traits import Fault, Severity
+from nomad_exporter.problems.record.exported import ExportedProblem, title_of
+from nomad_exporter.problems.traits import FaultyPart, Severity
 
 SETTLE = 90.0
 """The seconds from the repair of a whole fault to its all-clear. The alerts that it inhibits end in this time."""
@@ -30,7 +30,7 @@ LONGEST = 300.0
 """The longest time for which a repaired problem keeps its series. In a large fleet, repairs never pause."""
 
 
-_Group = tuple[RegionKey, Fault, str]
+_Group = tuple[RegionKey, FaultyPart, str]
 
 
 def next_all_clears(
@@ -73,7 +73,7 @@ def next_all_clears(
 
 def _may_need_all_clear(problem: Problem, old: Container[SymptomGroupKey]) -> bool:
     # The rules of 0.5.0 take a series about the monitoring as proof that the exporter is blind, so it must end at once.
-    if problem.kind.value.fault is Fault.MONITORING or problem.about.is_muted or problem.repeats_its_cause:
+    if problem.kind.value.fault is FaultyPart.MONITORING or problem.about.is_muted or problem.repeats_its_cause:
         return False
     if problem.is_confirmed:
         return True
@@ -116,7 +116,7 @@ def _time_of_repair(problem: Problem, now: Instant) -> Instant:
 
 def _group_of(pending: PendingAllClear) -> _Group:
     """Return what the problems of one notification have in common, as in ``alertmanager.yml``."""
-    own_name = pending.problem.name if pending.fault is Fault.JOB else ""
+    own_name = pending.problem.name if pending.fault is FaultyPart.JOB else ""
     return pending.problem.region, pending.fault, own_name
 
 
@@ -130,10 +130,10 @@ def _due(group: Sequence[PendingAllClear], now: Instant) -> list[Problem]:
     return []
 
 
-def ended_findings(pending: Iterable[PendingAllClear]) -> list[Finding]:
-    """Return a finding for each of the problems that have left the list."""
+def export_ended(pending: Iterable[PendingAllClear]) -> list[ExportedProblem]:
+    """Return the problems that have left the list, as they are exported."""
     return [
-        Finding(
+        ExportedProblem(
             replace(each.problem, has_ended=True),
             fault=each.fault,
             summary=printable(f"Ended: {title_of(each.problem, is_first=False)}."),

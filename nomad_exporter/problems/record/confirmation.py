@@ -16,14 +16,14 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, ProblemKey
-from nomad_exporter.problems.traits import Fault, Severity
+from nomad_exporter.problems.traits import FaultyPart, Severity
 
 TOGETHER = 60.0
 """Problems with the same fault that begin within so many seconds are one incident, such as the loss of a rack."""
 
-_SHARED_FAULTS = frozenset({Fault.CLIENTS, Fault.DRIVERS, Fault.CAPACITY})
+_SHARED_FAULTS = frozenset({FaultyPart.CLIENTS, FaultyPart.DRIVERS, FaultyPart.CAPACITY})
 
-_Incident = tuple[RegionKey, Fault]
+_Incident = tuple[RegionKey, FaultyPart]
 
 
 def confirm(problems: Sequence[Problem], now: float, before: Container[ProblemKey] = ()) -> list[Problem]:

@@ -6,7 +6,7 @@ import logging
 
 from nomad_exporter.output.events.event import Category, Entity, Event, EventKind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.findings import title_of
+from nomad_exporter.problems.record.exported import title_of
 from nomad_exporter.problems.record.record import Step
 
 _PROBLEMS = Category("problem")

@@ -16,9 +16,9 @@ from nomad_exporter.problems.alerts.lifecycle import Alerts
 from nomad_exporter.problems.finders.all_problems import worst_first
 from nomad_exporter.problems.kinds import BLIND, REBOOT, Kind
 from nomad_exporter.problems.problem import PendingAllClear, Problem, ProblemKey, SymptomGroupKey
-from nomad_exporter.problems.record.all_clear import ended_findings, next_all_clears
+from nomad_exporter.problems.record.all_clear import export_ended, next_all_clears
 from nomad_exporter.problems.record.confirmation import confirm
-from nomad_exporter.problems.record.findings import Finding, to_findings
+from nomad_exporter.problems.record.exported import ExportedProblem, to_exported
 from nomad_exporter.problems.record.recurrence import ProblemHistories, follow, with_histories
 from nomad_exporter.problems.traits import Severity
 
@@ -81,8 +81,8 @@ class Record:
     histories: ProblemHistories = field(default_factory=dict)
     all_clears: Mapping[ProblemKey, PendingAllClear] = field(default_factory=dict)
 
-    findings: Sequence[Finding] = ()
-    """The problems that ``/metrics`` exports, as ``exported`` returns them."""
+    exported: Sequence[ExportedProblem] = ()
+    """The problems that ``/metrics`` exports, as ``all_exported`` returns them."""
 
     alerts: Alerts | None = None
     """The alerts that follow from the problems. The recorder adds them to each record."""
@@ -158,15 +158,17 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
         ongoing_problems=ongoing_problems,
         histories=histories,
         all_clears=all_clears,
-        findings=exported(problems, all_clears),
+        exported=all_exported(problems, all_clears),
         first_look_began=before.first_look_began if _is_first_look_open(before, problems, now) else None,
     )
     return Step(record, confirmed, ended)
 
 
-def exported(problems: Sequence[Problem], all_clears: Mapping[ProblemKey, PendingAllClear]) -> list[Finding]:
-    """Return the findings among the present ``problems``, and among those whose all-clear is not due yet."""
-    return [*to_findings(problems), *ended_findings(all_clears.values())]
+def all_exported(
+    problems: Sequence[Problem], all_clears: Mapping[ProblemKey, PendingAllClear]
+) -> list[ExportedProblem]:
+    """Return what is exported of the present ``problems``, and of those whose all-clear is not due yet."""
+    return [*to_exported(problems), *export_ended(all_clears.values())]
 
 
 def _is_first_look_open(before: Record, problems: Iterable[Problem], now: Instant) -> bool:

@@ -16,7 +16,7 @@ from nomad_exporter.problems.finders.all_problems import find_problems, worst_fi
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, as_last_seen, since_instant, with_causes_from
 from nomad_exporter.problems.record.events import step_events
-from nomad_exporter.problems.record.record import Record, Step, exported, first_record, next_step
+from nomad_exporter.problems.record.record import Record, Step, all_exported, first_record, next_step
 from nomad_exporter.problems.record.steady_state import SteadyState, find_steady_state
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.situation import Situation, reduced_situation
@@ -73,7 +73,7 @@ class Recorder:
     def step(self) -> None:
         """Find and record the problems, unless the pause after the previous step still lasts.
 
-        The watch must have checked just before, because it selects the clients that are worth a look.
+        The watch must have ticked just before, because it selects the clients that are worth a look.
         """
         now = self._clock()
         if now.since(self._record.at) < _pause_after(self._record):
@@ -108,7 +108,7 @@ class Recorder:
     @property
     def is_calm(self) -> bool:
         """Whether the last step has found no fault, and no all-clear is waiting."""
-        return not self._trouble and not self._record.findings
+        return not self._trouble and not self._record.exported
 
     def record(self, known: Knowledge, now: Instant) -> Record:
         """Return the newest record. If that is missing or out of date, return a record that says so."""
@@ -120,7 +120,7 @@ class Recorder:
             return _as_unknown(record, trouble, known, now)
         if _is_starting(record, known, now):
             # The findings stay, because the rules of 0.5.0 need to know what a restarted exporter has not read yet.
-            return replace(_as_unknown(record, _NOT_YET, known, now), findings=record.findings)
+            return replace(_as_unknown(record, _NOT_YET, known, now), exported=record.exported)
         return record
 
 
@@ -158,4 +158,4 @@ def _as_unknown(record: Record, message: str, known: Knowledge, now: Instant) ->
     ]
     faults = {problem.key: problem for problem in as_last_seen(record.problems, record.at.wall)}
     problems = worst_first([*unknown, *with_causes_from(faults, faults.values())])
-    return replace(record, problems=problems, findings=exported(problems, record.all_clears))
+    return replace(record, problems=problems, exported=all_exported(problems, record.all_clears))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
@@ -19,29 +19,29 @@ from nomad_exporter.problems.situation.cut_off_servers import advise_servers, ma
 from nomad_exporter.problems.situation.silent_clients import advise_silent, find_silent_clients
 
 
-def needs_advice(evaluation: Evaluation) -> bool:
+def needs_advice(judged: JudgedAgent) -> bool:
     """Return whether ``with_advice`` may change the texts about an agent."""
-    return evaluation.is_silent or is_cut_off(evaluation) or may_be_cut_off(evaluation)
+    return judged.is_silent or is_cut_off(judged) or may_be_cut_off(judged)
 
 
 def with_advice(
-    evaluations: Sequence[Evaluation],
+    judged_agents: Sequence[JudgedAgent],
     nodes: Mapping[RegionKey, JudgedNodes],
     servers_of: ServersOf,
     now: Instant,
     thresholds: Thresholds,
-) -> list[Evaluation]:
-    """Return the evaluations with the texts that fit each silent or cut-off agent. All answers and reasons stay."""
-    evaluations = advise_servers(evaluations, servers_of, now, thresholds)
-    silent = find_silent_clients(evaluations, nodes, now)
-    cut_off = find_cut_off_clients(evaluations, nodes, servers_of)
+) -> list[JudgedAgent]:
+    """Return the judged agents with the texts that fit each silent or cut-off agent. All answers and reasons stay."""
+    judged_agents = advise_servers(judged_agents, servers_of, now, thresholds)
+    silent = find_silent_clients(judged_agents, nodes, now)
+    cut_off = find_cut_off_clients(judged_agents, nodes, servers_of)
 
-    def advise(evaluation: Evaluation) -> Evaluation:
-        key = evaluation.snapshot.agent.key
+    def advise(judged: JudgedAgent) -> JudgedAgent:
+        key = judged.snapshot.agent.key
         if key in silent:
-            return advise_silent(evaluation, silent[key])
+            return advise_silent(judged, silent[key])
         if key in cut_off:
             return advise_cut_off(cut_off[key])
-        return evaluation
+        return judged
 
-    return [advise(evaluation) for evaluation in evaluations]
+    return [advise(judged) for judged in judged_agents]

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.agents.attribution import is_rebuilt
-from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.reasons import LEADERLESS_REASONS, Question, VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cluster.nodes.judge.conditions import MISSING
@@ -30,7 +30,7 @@ ServersOf = Callable[[RegionKey], Iterable[Snapshot]]
 class CutOffClient(NamedTuple):
     """A client that runs and reaches no server."""
 
-    evaluation: Evaluation
+    judged_agent: JudgedAgent
     region: RegionKey | None
     """The region of its servers, if their list of nodes is known. The client itself may report another region."""
 
@@ -44,38 +44,38 @@ class CutOffClient(NamedTuple):
 CutOffClients = Mapping[AgentKey, CutOffClient]
 
 
-def is_cut_off(evaluation: Evaluation) -> bool:
+def is_cut_off(judged_agent: JudgedAgent) -> bool:
     """Return whether an agent is a client that responds, but cannot send its heartbeats."""
-    ready = evaluation.verdicts.get(Question.READY)
+    ready = judged_agent.verdicts.get(Question.READY)
     if ready is None:
         return False
-    if ready.reason in LEADERLESS_REASONS or is_rebuilt(evaluation.snapshot):
-        return Role.CLIENT in evaluation.snapshot.roles
+    if ready.reason in LEADERLESS_REASONS or is_rebuilt(judged_agent.snapshot):
+        return Role.CLIENT in judged_agent.snapshot.roles
     return ready.reason in CUT_OFF_REASONS
 
 
 def find_cut_off_clients(
-    evaluations: Iterable[Evaluation], nodes: Mapping[RegionKey, JudgedNodes], servers_of: ServersOf
+    judged_agents: Iterable[JudgedAgent], nodes: Mapping[RegionKey, JudgedNodes], servers_of: ServersOf
 ) -> CutOffClients:
     """Return the clients that reach no server, each with its node and the cause. The number of nodes adds no cost."""
-    cut_off = list(filter(is_cut_off, evaluations))
+    cut_off = list(filter(is_cut_off, judged_agents))
     if not cut_off:
         return {}
     servers = {region: [each.server_answer for each in servers_of(region) if each.server_answer] for region in nodes}
-    return {evaluation.snapshot.agent.key: _examine(evaluation, nodes, servers) for evaluation in cut_off}
+    return {judged_agent.snapshot.agent.key: _examine(judged_agent, nodes, servers) for judged_agent in cut_off}
 
 
 def _examine(
-    evaluation: Evaluation, nodes: Mapping[RegionKey, JudgedNodes], servers: Mapping[RegionKey, Sequence[AgentSelf]]
+    judged_agent: JudgedAgent, nodes: Mapping[RegionKey, JudgedNodes], servers: Mapping[RegionKey, Sequence[AgentSelf]]
 ) -> CutOffClient:
-    snapshot = evaluation.snapshot
+    snapshot = judged_agent.snapshot
     region = _find_region(snapshot, nodes, servers)
     judged = nodes[region].by_id.get(node_id_of(snapshot)) if region else None
-    remedy = evaluation.verdicts[Question.READY].remedy
+    remedy = judged_agent.verdicts[Question.READY].remedy
     if is_rebuilt(snapshot):
-        return CutOffClient(evaluation, region, judged, evaluation.verdicts[Question.READY].finding, remedy)
+        return CutOffClient(judged_agent, region, judged, judged_agent.verdicts[Question.READY].finding, remedy)
     if snapshot.may_be_server:
-        return CutOffClient(evaluation, region, judged, "", remedy)  # The advice about the server repairs both roles.
+        return CutOffClient(judged_agent, region, judged, "", remedy)  # The advice about the server repairs both roles.
 
     explanation = explain_cut_off(snapshot, region.name, servers[region]) if region else explain_cut_off(snapshot)
     is_missing = judged is not None and judged.condition in MISSING
@@ -83,7 +83,7 @@ def _examine(
     # The verdict's own remedy covers both cases.
     if explanation.advice or is_missing:
         remedy = cut_off_remedy(explanation.advice)
-    return CutOffClient(evaluation, region, judged, explanation.finding, remedy)
+    return CutOffClient(judged_agent, region, judged, explanation.finding, remedy)
 
 
 def _find_region(
@@ -101,11 +101,11 @@ def _find_region(
     return next((region for region in regions if answer and tries_one_of(answer, servers[region])), None)
 
 
-def advise_cut_off(client: CutOffClient) -> Evaluation:
-    """Return the client's evaluation with the cause and its remedy in the verdict ``ready``."""
-    if is_rebuilt(client.evaluation.snapshot):
-        return client.evaluation  # The verdict already says so.
-    verdicts = client.evaluation.verdicts
+def advise_cut_off(client: CutOffClient) -> JudgedAgent:
+    """Return the judged client with the cause and its remedy in the verdict ``ready``."""
+    if is_rebuilt(client.judged_agent.snapshot):
+        return client.judged_agent  # The verdict already says so.
+    verdicts = client.judged_agent.verdicts
     ready = verdicts[Question.READY]
     advised = replace(ready, message=f"{ready.message} {client.finding}".rstrip(), own_remedy=client.remedy)
-    return client.evaluation._replace(verdicts={**verdicts, Question.READY: advised})
+    return client.judged_agent._replace(verdicts={**verdicts, Question.READY: advised})

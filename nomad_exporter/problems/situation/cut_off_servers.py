@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+from nomad_exporter.agents.judge.all_agents import JudgedAgent, judge_agents
 from nomad_exporter.agents.judge.cluster import cluster_states
-from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
 from nomad_exporter.agents.judge.live import may_listen_elsewhere
 from nomad_exporter.agents.judge.quorum.remedies import blocked_leader_remedy, duplicates_remedy, unreachable_remedy
 from nomad_exporter.agents.judge.quorum.state import QuorumState
@@ -39,32 +39,32 @@ _CHECK_CATCHING_UP = (
 )
 
 
-def may_be_cut_off(evaluation: Evaluation) -> bool:
+def may_be_cut_off(judged: JudgedAgent) -> bool:
     """Return whether an agent is a server that does not respond, does not follow a leader, or does not vote."""
-    server = evaluation.snapshot
+    server = judged.snapshot
     if not server.may_be_server or server.other_agent:
         return False
-    ready = evaluation.verdicts.get(Question.READY)
+    ready = judged.verdicts.get(Question.READY)
     return is_unresponsive(server) or (ready is not None and ready.reason in REASONS_OF_OUTSIDERS)
 
 
 def advise_servers(
-    evaluations: Sequence[Evaluation], servers_of: ServersOf, now: Instant, thresholds: Thresholds
-) -> list[Evaluation]:
-    """Return the evaluations with what the other servers say about each server that may be cut off."""
-    regions = {each.snapshot.agent.key: _region_of(each.snapshot) for each in evaluations if may_be_cut_off(each)}
+    judged_agents: Sequence[JudgedAgent], servers_of: ServersOf, now: Instant, thresholds: Thresholds
+) -> list[JudgedAgent]:
+    """Return the judged agents with what the other servers say about each server that may be cut off."""
+    regions = {each.snapshot.agent.key: _region_of(each.snapshot) for each in judged_agents if may_be_cut_off(each)}
     quorums = {region: _working_quorum(servers_of(region), now, thresholds) for region in set(regions.values())}
 
-    def advise(evaluation: Evaluation) -> Evaluation:
-        server = evaluation.snapshot
+    def advise(judged: JudgedAgent) -> JudgedAgent:
+        server = judged.snapshot
         region = regions.get(server.agent.key)
         quorum = quorums[region] if region else None
         if quorum is None:
-            return evaluation
-        verdicts = {question: _advise(verdict, server, quorum) for question, verdict in evaluation.verdicts.items()}
-        return evaluation._replace(verdicts=verdicts)
+            return judged
+        verdicts = {question: _advise(verdict, server, quorum) for question, verdict in judged.verdicts.items()}
+        return judged._replace(verdicts=verdicts)
 
-    return [advise(evaluation) for evaluation in evaluations]
+    return [advise(judged) for judged in judged_agents]
 
 
 def _region_of(server: Snapshot) -> RegionKey:
@@ -74,8 +74,8 @@ def _region_of(server: Snapshot) -> RegionKey:
 def _working_quorum(servers: Iterable[Snapshot], now: Instant, thresholds: Thresholds) -> QuorumState | None:
     """Return the state of a region's voters if the region has a leader and a quorum."""
     snapshots = list(servers)
-    evaluations = evaluate(snapshots, snapshots, now, thresholds, [Question.QUORUM])
-    for cluster in cluster_states(evaluations, (), now, thresholds):
+    judged_agents = judge_agents(snapshots, snapshots, now, thresholds, [Question.QUORUM])
+    for cluster in cluster_states(judged_agents, (), now, thresholds):
         if cluster.has_leader and cluster.quorum and not cluster.quorum.is_quorum_lost:
             return cluster.quorum
     return None

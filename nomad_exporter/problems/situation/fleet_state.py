@@ -8,8 +8,8 @@ from collections.abc import Container, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
+from nomad_exporter.agents.judge.all_agents import AgentState, judge_agent, judge_agents
 from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus, cluster_states
-from nomad_exporter.agents.judge.evaluate import AgentState, evaluate, evaluate_agent
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.verdict import Verdict
@@ -31,23 +31,23 @@ LOGGED_QUESTIONS = (Question.LIVE, Question.READY)
 """The verdicts that are logged for each agent. ``quorum`` is left out, because it changes for all servers at once."""
 
 READY_INTERVALS = 4
-"""For how many health intervals the evaluation of a ready agent is reused.
+"""For how many health intervals the verdicts about a ready agent are reused.
 
-By default, ``self`` is polled every three health intervals, and each of its readings causes a new evaluation.
+By default, ``self`` is polled every three health intervals, and each of its readings causes new verdicts.
 """
 
 
 class KnownAgent(NamedTuple):
-    """The result of an agent's newest evaluation."""
+    """The newest verdicts about an agent."""
 
     agent: Agent
     verdicts: Mapping[Question, Verdict]
     """The newest verdicts, ignoring those with the reason ``starting`` and those that are ok only for lack of polls."""
     timeline: Timeline = UNSEEN
     reading: Reading[Any] | None = None
-    """The snapshot's ``last_significant_reading`` at the evaluation. Any later one causes a new evaluation."""
+    """The snapshot's ``last_significant_reading`` when it was judged. Any later one causes new verdicts."""
     expires_at: float = -math.inf
-    """When to evaluate the agent again even without a new reading, in monotonic time. Verdicts also depend on ages."""
+    """When to judge the agent again even without a new reading, in monotonic time. Verdicts also depend on ages."""
     is_client: bool = False
     profile: ClientProfile | None = None
     """None unless the agent is a healthy client."""
@@ -59,7 +59,7 @@ KnownAgents = Mapping[AgentKey, KnownAgent]
 
 @dataclass(frozen=True, slots=True)
 class KnownCluster:
-    """The evaluation of a cluster (``state``), and the single word that sums it up (``status``).
+    """The ``state`` of a cluster, and the single word that sums it up (``status``).
 
     If the status becomes unknown, ``state`` and ``status`` keep their previous values for a short time.
     """
@@ -117,7 +117,7 @@ class FleetState:
         return timelines.by_key.get(key, UNSEEN) if timelines else UNSEEN
 
     def profile_at(self, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> ClientProfile | None:
-        """Return the profile of a client that was healthy at the last check, if it is certain to be healthy now.
+        """Return the profile of a client that was healthy at the watch's last tick, if it is certain to be healthy now.
 
         That is so if the client has only repeated itself since, and none of its answers is overdue.
         """
@@ -136,7 +136,7 @@ def next_state(
     thresholds: Thresholds,
     listed: Container[str] = (),
 ) -> FleetState:
-    """Return the state of the ``fleet`` at this instant, and reuse the evaluations in ``before`` that are still valid.
+    """Return the state of the ``fleet`` at this instant, and reuse the verdicts in ``before`` that are still valid.
 
     ``polled`` are the names of the clusters in which every agent has been polled.
     ``listed`` are the names of the clusters without discovery.
@@ -172,7 +172,7 @@ def known_about(agent: Agent, known: KnownAgent | None) -> KnownAgent:
 
 
 def _is_still_valid(known: KnownAgent, snapshot: Snapshot, now: Instant) -> bool:
-    """Return whether a new evaluation of the snapshot can be skipped."""
+    """Return whether the snapshot need not be judged again."""
     return (
         known.reading is snapshot.last_significant_reading
         and known.agent is snapshot.agent
@@ -181,14 +181,14 @@ def _is_still_valid(known: KnownAgent, snapshot: Snapshot, now: Instant) -> bool
 
 
 def _update_agent(known: KnownAgent | None, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> KnownAgent:
-    """Evaluate an agent. Keep its known verdict if the new verdict is ``starting``, or ok only for lack of polls."""
+    """Judge an agent. Keep its known verdict if the new verdict is ``starting``, or ok only for lack of polls."""
     before = known_about(snapshot.agent, known)
-    evaluation = evaluate_agent(snapshot, None, now, thresholds, LOGGED_QUESTIONS)
+    judged = judge_agent(snapshot, None, now, thresholds, LOGGED_QUESTIONS)
     verdicts = dict(before.verdicts)
-    for question, verdict in evaluation.verdicts.items():
+    for question, verdict in judged.verdicts.items():
         if not verdict.is_assumed and verdict.reason is not VerdictReason.STARTING:
             verdicts[question] = verdict
-    state = evaluation.state
+    state = judged.state
     timeline = before.timeline
     if snapshot.is_polled:
         timeline = timeline.after(state, state.tone, now)
@@ -197,7 +197,7 @@ def _update_agent(known: KnownAgent | None, snapshot: Snapshot, now: Instant, th
     expires_at = now.monotonic + intervals * thresholds.max_health_interval + snapshot.rest
     if snapshot.last_poll_ended is None:
         expires_at = math.inf  # Nothing has an age yet, and the first polls of a large fleet take minutes.
-    profile = profile_of(evaluation, now)
+    profile = profile_of(judged, now)
     if profile:
         expires_at = min(expires_at, now.monotonic + thresholds.max_age - snapshot[SELF].age_without_rest(now))
     is_client = snapshot.known_roles == {Role.CLIENT}
@@ -221,9 +221,9 @@ def update_clusters(
     # Most agents are clients, and a cluster of clients alone has no status.
     servers = [snapshot for snapshot in fleet if snapshot.known_roles != {Role.CLIENT}]
     polled_servers = [server for server in servers if server.is_polled]
-    evaluations = evaluate(servers, polled_servers, now, thresholds, [Question.QUORUM])
+    judged_agents = judge_agents(servers, polled_servers, now, thresholds, [Question.QUORUM])
     clusters = {}
-    for state in cluster_states(evaluations, polled, now, thresholds, fleet, listed):
+    for state in cluster_states(judged_agents, polled, now, thresholds, fleet, listed):
         status = state.status
         if not state.is_polled or status is None:
             continue

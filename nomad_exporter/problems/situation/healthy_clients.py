@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
+from nomad_exporter.agents.judge.all_agents import AgentState, JudgedAgent
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
@@ -39,10 +39,10 @@ class AgentsToInspect(NamedTuple):
     """The number of the other clients in each region."""
 
 
-def profile_of(evaluation: Evaluation, now: Instant) -> ClientProfile | None:
+def profile_of(judged: JudgedAgent, now: Instant) -> ClientProfile | None:
     """Return the profile of a healthy client, or None for an agent that can have a problem of its own."""
-    snapshot = evaluation.snapshot
-    if snapshot.roles != {Role.CLIENT} or evaluation.state is not AgentState.READY:
+    snapshot = judged.snapshot
+    if snapshot.roles != {Role.CLIENT} or judged.state is not AgentState.READY:
         return None
     agent_self = snapshot[SELF].answer
     if agent_self is None or agent_self.roles != {Role.CLIENT}:

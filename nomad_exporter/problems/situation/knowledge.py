@@ -34,7 +34,7 @@ class Knowledge:
     """The flag or the variable that asks for discovery, if the exporter ignores it. Otherwise an empty text."""
 
     fleet_state: Callable[[], FleetState] = FleetState
-    """Returns the verdicts about all agents and clusters at the last check, including their timelines."""
+    """Returns the verdicts about all agents and clusters at the watch's last tick, including their timelines."""
 
     failed_reloads: Callable[[], Collection[str]] = tuple
     """Returns the kinds of configuration files whose last reload has failed."""

@@ -10,7 +10,7 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple
 
-from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.ready import HEARTBEAT_TTL
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
@@ -94,14 +94,14 @@ def node_id_of(snapshot: Snapshot) -> str:
 
 
 def find_silent_clients(
-    evaluations: Iterable[Evaluation], nodes: Mapping[RegionKey, JudgedNodes], now: Instant
+    judged_agents: Iterable[JudgedAgent], nodes: Mapping[RegionKey, JudgedNodes], now: Instant
 ) -> SilentClients:
     """Return why clients do not respond, as far as the ``nodes`` explain it. The number of nodes adds no cost."""
     clients = {}
-    for evaluation in evaluations:
-        snapshot = evaluation.snapshot
+    for judged_agent in judged_agents:
+        snapshot = judged_agent.snapshot
         # The quorum may depend on an agent that is more than a client.
-        if evaluation.is_silent and snapshot.known_roles == {Role.CLIENT}:
+        if judged_agent.is_silent and snapshot.known_roles == {Role.CLIENT}:
             client = _look_up(snapshot, nodes, now)
             if client:
                 clients[snapshot.agent.key] = client
@@ -143,13 +143,13 @@ def _seconds_to_notice(client: Snapshot) -> float:
     return max(NOTICE_SECONDS, 2 * ttl + _GRACE_SECONDS)
 
 
-def advise_silent(evaluation: Evaluation, client: SilentClient) -> Evaluation:
-    """Return a client's evaluation with the texts that fit its silence."""
+def advise_silent(judged_agent: JudgedAgent, client: SilentClient) -> JudgedAgent:
+    """Return a judged client with the texts that fit its silence."""
     # A client that has never answered may have died just before the first poll. Its own remedy allows for both.
-    if client.silence is Silence.UNREACHABLE and evaluation.snapshot[HEALTH].answered is None:
-        return evaluation
-    verdicts = {question: _advise(verdict, client) for question, verdict in evaluation.verdicts.items()}
-    return evaluation._replace(verdicts=verdicts)
+    if client.silence is Silence.UNREACHABLE and judged_agent.snapshot[HEALTH].answered is None:
+        return judged_agent
+    verdicts = {question: _advise(verdict, client) for question, verdict in judged_agent.verdicts.items()}
+    return judged_agent._replace(verdicts=verdicts)
 
 
 def _advise(verdict: Verdict, client: SilentClient) -> Verdict:

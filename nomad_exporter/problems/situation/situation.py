@@ -6,8 +6,8 @@ from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from nomad_exporter.agents.judge.all_agents import JudgedAgent, judge_agents
 from nomad_exporter.agents.judge.cluster import ClusterState
-from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry
@@ -20,7 +20,6 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.situation.advice import with_advice
 from nomad_exporter.problems.situation.cut_off_clients import CutOffClients, find_cut_off_clients
-from nomad_exporter.problems.situation.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.problems.situation.fleet_state import FleetState
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.region_jobs import of_clusters
@@ -38,6 +37,7 @@ from nomad_exporter.problems.situation.silent_clients import (
     node_id_of,
 )
 from nomad_exporter.problems.situation.timeline import UNSEEN, Timeline
+from nomad_exporter.problems.situation.verdicts import judge_clusters, judge_with_advice
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,7 +45,7 @@ class Situation:
     """What the judges say at the instant ``now``, about everything or about a part of it."""
 
     now: Instant
-    agents: Sequence[Evaluation]
+    agents: Sequence[JudgedAgent]
     left_out: Mapping[RegionKey, int] = field(default_factory=dict)
     """The number of healthy clients in each region that are not among the ``agents``."""
 
@@ -77,11 +77,11 @@ class Situation:
     """The certificates of the exporter's own port."""
 
     fleet_state: FleetState = field(default_factory=FleetState)
-    """The verdicts at the last check. Only their timelines are used, which show when a state began."""
+    """The verdicts at the watch's last tick. Only their timelines are used, which show when a state began."""
 
-    def silence_of(self, evaluation: Evaluation) -> Silence | None:
+    def silence_of(self, judged_agent: JudgedAgent) -> Silence | None:
         """Return why an agent does not respond, if it is a client whose node explains that."""
-        client = self.silent_clients.get(evaluation.snapshot.agent.key)
+        client = self.silent_clients.get(judged_agent.snapshot.agent.key)
         return client.silence if client else None
 
     @property
@@ -90,12 +90,12 @@ class Situation:
         return sum(map(len, self.left_out_nodes.values()))
 
     @property
-    def agents_in_service(self) -> Sequence[Evaluation]:
+    def agents_in_service(self) -> Sequence[JudgedAgent]:
         """All agents except the clients that were replaced or drained."""
         retired = {key for key, client in self.silent_clients.items() if client.silence in RETIRED}
         if not retired:
             return self.agents
-        return [evaluation for evaluation in self.agents if evaluation.snapshot.agent.key not in retired]
+        return [judged_agent for judged_agent in self.agents if judged_agent.snapshot.agent.key not in retired]
 
     @property
     def has_several_regions(self) -> bool:
@@ -109,7 +109,7 @@ class Situation:
 
     def has_agents_in(self, cluster: str) -> bool:
         """Return whether any agent of a cluster is polled."""
-        return any(evaluation.snapshot.agent.cluster == cluster for evaluation in self.agents)
+        return any(judged_agent.snapshot.agent.cluster == cluster for judged_agent in self.agents)
 
     def region_of(self, snapshot: Snapshot) -> RegionKey:
         """Return the region that an agent has reported, or else the region among whose servers it is counted."""
@@ -125,13 +125,13 @@ class Situation:
         """Return whether the situation is about a node."""
         return self.node_ids is None or judged.node.id in self.node_ids
 
-    def timeline_of_agent(self, evaluation: Evaluation) -> Timeline:
-        """Return the timeline of an agent, whose state may have changed since the last check."""
-        known = self.fleet_state.agents.get(evaluation.snapshot.agent.key)
+    def timeline_of_agent(self, judged_agent: JudgedAgent) -> Timeline:
+        """Return the timeline of an agent, whose state may have changed since the watch's last tick."""
+        known = self.fleet_state.agents.get(judged_agent.snapshot.agent.key)
         timeline = known.timeline if known else UNSEEN
-        if not evaluation.snapshot.is_polled:
+        if not judged_agent.snapshot.is_polled:
             return timeline
-        state = evaluation.state
+        state = judged_agent.state
         return timeline.after(state, state.tone, self.now)
 
     def timeline_of_cluster(self, cluster: ClusterState) -> Timeline:
@@ -146,13 +146,13 @@ class Situation:
 
 def whole_situation(known: Knowledge, now: Instant) -> Situation:
     """Return the situation of all clusters. A cluster has a state only once all its agents have been polled."""
-    return situation_of_fleet(known, evaluate_agents(known, known.store.entries(), now), now)
+    return situation_of_fleet(known, judge_with_advice(known, known.store.entries(), now), now)
 
 
-def situation_of_fleet(known: Knowledge, agents: Sequence[Evaluation], now: Instant) -> Situation:
-    """Return the same as ``whole_situation``, given the evaluations of all agents."""
+def situation_of_fleet(known: Knowledge, agents: Sequence[JudgedAgent], now: Instant) -> Situation:
+    """Return the same as ``whole_situation``, given the verdicts about all agents."""
     situation = _of_agents_alone(known, agents, now)
-    clusters = evaluate_clusters(known, situation.agents_in_service, now)
+    clusters = judge_clusters(known, situation.agents_in_service, now)
     nodes = find_region_nodes(known, clusters, now)
     return replace(
         situation,
@@ -170,7 +170,7 @@ def situation_of_fleet(known: Knowledge, agents: Sequence[Evaluation], now: Inst
 
 
 def reduced_situation(known: Knowledge, now: Instant) -> Situation:
-    """Return the situation of all clusters, nodes and jobs, with only the agents that the last check has selected.
+    """Return the situation of all clusters, nodes and jobs, with only the agents that the watch has selected.
 
     It has the same problems as the whole situation, and its cost does not depend on the number of healthy clients.
     """
@@ -178,8 +178,8 @@ def reduced_situation(known: Knowledge, now: Instant) -> Situation:
     servers = [snapshot for snapshot in to_inspect.snapshots if snapshot.may_be_server]
     clients = [snapshot for snapshot in to_inspect.snapshots if not snapshot.may_be_server]
     agents = [
-        *evaluate(servers, servers, now, known.thresholds),
-        *evaluate((), clients, now, known.thresholds, (Question.LIVE, Question.READY)),
+        *judge_agents(servers, servers, now, known.thresholds),
+        *judge_agents((), clients, now, known.thresholds, (Question.LIVE, Question.READY)),
     ]
     advised = with_advice(agents, known.nodes(now), known.store.servers_of, now, known.thresholds)
     situation = situation_of_fleet(known, advised, now)
@@ -187,13 +187,13 @@ def reduced_situation(known: Knowledge, now: Instant) -> Situation:
 
 
 def situation_of_agents(known: Knowledge, entries: Iterable[Entry[Any]], now: Instant) -> Situation:
-    """Return the situation of some agents and of their nodes. Beside these agents, only servers are evaluated."""
-    situation = _of_agents_alone(known, evaluate_agents(known, entries, now), now)
-    snapshots = [evaluation.snapshot for evaluation in situation.agents]
+    """Return the situation of some agents and of their nodes. Beside these agents, only servers are judged."""
+    situation = _of_agents_alone(known, judge_with_advice(known, entries, now), now)
+    snapshots = [judged_agent.snapshot for judged_agent in situation.agents]
     cluster_names = {snapshot.agent.cluster for snapshot in snapshots}
     fleet = [entry.snapshot for entry in known.store.entries() if entry.snapshot.agent.cluster in cluster_names]
     servers = [snapshot for snapshot in fleet if snapshot.known_roles != {Role.CLIENT}]
-    clusters = evaluate_clusters(known, evaluate(servers, servers, now, known.thresholds, [Question.QUORUM]), now)
+    clusters = judge_clusters(known, judge_agents(servers, servers, now, known.thresholds, [Question.QUORUM]), now)
     return replace(
         situation,
         leaders=_leaders(clusters),
@@ -203,12 +203,12 @@ def situation_of_agents(known: Knowledge, entries: Iterable[Entry[Any]], now: In
     )
 
 
-def _of_agents_alone(known: Knowledge, agents: Sequence[Evaluation], now: Instant) -> Situation:
+def _of_agents_alone(known: Knowledge, agents: Sequence[JudgedAgent], now: Instant) -> Situation:
     silent_clients = find_silent_clients(agents, known.nodes(now), now)
     return Situation(now=now, agents=agents, silent_clients=silent_clients, fleet_state=known.fleet_state())
 
 
-def _find_cut_off(known: Knowledge, agents: Sequence[Evaluation], nodes: RegionNodes) -> CutOffClients:
+def _find_cut_off(known: Knowledge, agents: Sequence[JudgedAgent], nodes: RegionNodes) -> CutOffClients:
     """Return the clients that are cut off. An outdated list of nodes counts, because its problems stay, too."""
     last_known = {region: last_known_nodes(listed) for region, listed in nodes.items()}
     lists = {region: listed for region, listed in last_known.items() if listed}
@@ -225,7 +225,7 @@ def in_clusters(situation: Situation, names: Collection[str]) -> Situation:
         return situation
     return replace(
         situation,
-        agents=[evaluation for evaluation in situation.agents if evaluation.snapshot.agent.cluster in names],
+        agents=[judged_agent for judged_agent in situation.agents if judged_agent.snapshot.agent.cluster in names],
         clusters=[cluster for cluster in situation.clusters if cluster.name in names],
         nodes={region: nodes for region, nodes in situation.nodes.items() if region.cluster in names},
         left_out_nodes={region: ids for region, ids in situation.left_out_nodes.items() if region.cluster in names},
@@ -236,5 +236,5 @@ def in_clusters(situation: Situation, names: Collection[str]) -> Situation:
 
 def with_roles(situation: Situation, roles: frozenset[Role]) -> Situation:
     """Return a situation without the agents that have none of these roles."""
-    agents = [evaluation for evaluation in situation.agents if evaluation.snapshot.known_roles & roles]
+    agents = [judged_agent for judged_agent in situation.agents if judged_agent.snapshot.known_roles & roles]
     return replace(situation, agents=agents)

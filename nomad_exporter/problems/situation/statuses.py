@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from enum import Enum
 
-from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
+from nomad_exporter.agents.judge.all_agents import AgentState, JudgedAgent
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
@@ -106,15 +106,15 @@ _BY_NODE_CONDITION: Mapping[NodeCondition, MachineStatus] = {
 }
 
 
-def agent_status(evaluation: Evaluation, silence: Silence | None) -> MachineStatus:
+def agent_status(judged_agent: JudgedAgent, silence: Silence | None) -> MachineStatus:
     """Return the status of a machine by its agent. ``silence`` is why a client does not respond, if that is known."""
-    if evaluation.first_no is None:
+    if judged_agent.first_no is None:
         return MachineStatus.READY
     if silence in _BY_SILENCE:
         return _BY_SILENCE[silence]
-    if evaluation.is_silent:
+    if judged_agent.is_silent:
         return MachineStatus.NOT_RESPONDING
-    return _BY_AGENT_STATE[evaluation.state]
+    return _BY_AGENT_STATE[judged_agent.state]
 
 
 def node_status(judged: JudgedNode, *, is_outdated: bool, is_failing: bool = False) -> MachineStatus:

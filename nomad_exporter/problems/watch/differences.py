@@ -37,7 +37,7 @@ def verdict_events(before: KnownAgents, after: KnownAgents) -> Iterator[Event]:
     """Yield an event for each verdict whose reason changed. A first verdict counts only if it shows a problem."""
     for key, new in after.items():
         old = before.get(key)
-        if new is old:  # The agent was not evaluated again.
+        if new is old:  # The agent was not judged again.
             continue
         old_verdicts = known_about(new.agent, old).verdicts
         for question, verdict in new.verdicts.items():

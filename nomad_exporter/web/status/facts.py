@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from nomad_exporter.agents.chains import chain_of_agent, chain_of_proxy
-from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.ready import apply_lag
 from nomad_exporter.agents.judge.verdict import humanize
 from nomad_exporter.agents.nomad_names import nomad_name
@@ -45,12 +45,12 @@ def machine_facts(site: Site, machine: Machine, now: Instant) -> MachineFacts:
     return MachineFacts(facts, stats)
 
 
-def _find_leader(site: Site, evaluation: Evaluation) -> Snapshot | None:
+def _find_leader(site: Site, judged_agent: JudgedAgent) -> Snapshot | None:
     """Return the leader of an agent's region, or None if the leader is unknown or not monitored."""
-    quorum = evaluation.quorum_state
+    quorum = judged_agent.quorum_state
     if quorum is None or quorum.elected is None:
         return None
-    entry = site.store.get(quorum.elected.agent, evaluation.snapshot.agent.cluster)
+    entry = site.store.get(quorum.elected.agent, judged_agent.snapshot.agent.cluster)
     return entry.snapshot if entry else None
 
 

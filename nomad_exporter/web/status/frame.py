@@ -24,7 +24,7 @@ _REFRESH_CHOICES = {"off": "off", "5": "5 s", "15": "15 s", "60": "60 s"}
 
 
 @dataclass(frozen=True, slots=True)
-class Frame:
+class PageFrame:
     """The frame of the page that answers one request. Its foot links to the ``routes``."""
 
     routes: Sequence[Route]
@@ -47,10 +47,10 @@ class Frame:
         return page if self.refresh == "off" else page.with_header("Refresh", self.refresh)
 
 
-def build_frame(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Frame:
+def build_frame(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> PageFrame:
     """Return the frame for a request. Raises HTTPError for an invalid ``?refresh``."""
     links = Links(site, request, all_regions(site.store, site.discoveries))
-    return Frame(routes, links, _refresh(request), now)
+    return PageFrame(routes, links, _refresh(request), now)
 
 
 def _refresh(request: Request) -> str:

@@ -15,7 +15,7 @@ from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.texts import describe_queued, format_time, join_fragments
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
 from nomad_exporter.cluster.jobs.read.check_results import GroupChecks
-from nomad_exporter.cluster.jobs.read.model import Group, Job, JobKind, Runs, Schedule
+from nomad_exporter.cluster.jobs.read.model import Group, Job, JobKind, PeriodicSchedule, Runs
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.selection import with_causes_and_effects
@@ -23,7 +23,7 @@ from nomad_exporter.problems.traits import Area
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.job_counts import count_check_results, list_numbers
-from nomad_exporter.web.status.jobs import JobRow, ListedJob, job_row
+from nomad_exporter.web.status.jobs import JobRow, ShownJob, job_row
 from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_with_problems
 from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
@@ -72,7 +72,7 @@ class JobPage:
 
 
 def build_job_page(
-    site: Site, listed: ListedJob, now: Instant, *, has_several_regions: bool, has_all_rows: bool
+    site: Site, listed: ShownJob, now: Instant, *, has_several_regions: bool, has_all_rows: bool
 ) -> JobPage:
     """Build the page of a job. ``has_all_rows`` lists more of its ended problems."""
     judged = listed.judged
@@ -147,7 +147,7 @@ def _describe_deployment(judged: JudgedJob) -> str:
     return "Deployments were not read. They need a jobs token with the capability read-job."
 
 
-def _facts(listed: ListedJob) -> Mapping[str, str]:
+def _facts(listed: ShownJob) -> Mapping[str, str]:
     judged = listed.judged
     job = judged.job
     facts = {
@@ -168,7 +168,7 @@ def _facts(listed: ListedJob) -> Mapping[str, str]:
     return {label: text for label, text in facts.items() if text}
 
 
-def _describe_schedule(schedule: Schedule) -> str:
+def _describe_schedule(schedule: PeriodicSchedule) -> str:
     return f"{'; '.join(schedule.crons)} ({schedule.time_zone})" if schedule.crons else ""
 
 

@@ -20,7 +20,7 @@ from nomad_exporter.web.status.strips import JOB_LABELS, Strip, build_strip
 _TONES = (*Tone, None)
 
 
-class ListedJob(NamedTuple):
+class ShownJob(NamedTuple):
     """A job in the newest read of its region."""
 
     read: RegionJobs
@@ -52,11 +52,11 @@ class ListedJob(NamedTuple):
 class JobRow(NamedTuple):
     """The row of a job."""
 
-    job: ListedJob
+    job: ShownJob
     strip: Strip
 
 
-def find_jobs(regions: Sequence[RegionJobs], fleet_state: FleetState, limit: int | None = None) -> list[ListedJob]:
+def find_jobs(regions: Sequence[RegionJobs], fleet_state: FleetState, limit: int | None = None) -> list[ShownJob]:
     """Return the jobs of these regions: by the tone of their status, the worst first, then by region and name.
 
     With a ``limit``, return only the first so many jobs.
@@ -64,15 +64,15 @@ def find_jobs(regions: Sequence[RegionJobs], fleet_state: FleetState, limit: int
     return list(islice(_worst_first(regions, fleet_state), limit))
 
 
-def _worst_first(regions: Sequence[RegionJobs], fleet_state: FleetState) -> Iterator[ListedJob]:
+def _worst_first(regions: Sequence[RegionJobs], fleet_state: FleetState) -> Iterator[ShownJob]:
     statuses = [job_statuses(fleet_state, entry) for entry in regions]
     for tone in _TONES:
         for entry, by_key in zip(regions, statuses, strict=True):
             jobs = entry.last_known.by_key if entry.last_known else {}
-            yield from (ListedJob(entry, jobs[key], status) for key, status in by_key.items() if status.tone is tone)
+            yield from (ShownJob(entry, jobs[key], status) for key, status in by_key.items() if status.tone is tone)
 
 
-def job_row(job: ListedJob, fleet_state: FleetState, now: Instant) -> JobRow:
+def job_row(job: ShownJob, fleet_state: FleetState, now: Instant) -> JobRow:
     """Return the row of a job, whose status may have changed since the check that made ``fleet_state``."""
     timeline = fleet_state.timeline_of(job.region, JOBS, job.judged.job.key)
     timeline = timeline.after(job.status.text, job.status.tone, now)

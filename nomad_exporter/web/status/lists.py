@@ -21,8 +21,8 @@ from nomad_exporter.problems.situation.statuses import JobStatus, MachineStatus,
 from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import enum_parameter, first_value, is_number_in, selected_clusters
 from nomad_exporter.web.site import Site
-from nomad_exporter.web.status.frame import Frame, build_frame
-from nomad_exporter.web.status.jobs import JobRow, ListedJob, find_jobs, job_row
+from nomad_exporter.web.status.frame import PageFrame, build_frame
+from nomad_exporter.web.status.jobs import JobRow, ShownJob, find_jobs, job_row
 from nomad_exporter.web.status.links import Link
 from nomad_exporter.web.status.machines import Machine, find_machines
 from nomad_exporter.web.status.matching import matching_jobs, matching_machines, split_words
@@ -33,7 +33,7 @@ from nomad_exporter.web.templates import accepts_html
 
 ROWS_PER_PAGE = 100
 
-Member = TypeVar("Member", Machine, ListedJob)
+Member = TypeVar("Member", Machine, ShownJob)
 Row = TypeVar("Row", MachineRow, JobRow)
 
 
@@ -92,7 +92,7 @@ def search(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
 
 
 def list_jobs(
-    site: Site, regions: Sequence[RegionJobs], jobs: Sequence[ListedJob], page: int, now: Instant
+    site: Site, regions: Sequence[RegionJobs], jobs: Sequence[ShownJob], page: int, now: Instant
 ) -> RowList[JobRow]:
     """Return a page of some ``jobs`` of these ``regions``."""
     page, shown = _slice(jobs, page)
@@ -119,7 +119,7 @@ def list_machines(situation: Situation, machines: Sequence[Machine], page: int) 
 
 
 def respond_with_lists(
-    frame: Frame,
+    frame: PageFrame,
     heading: str,
     *,
     jobs: RowList[JobRow] | None = None,
@@ -135,9 +135,9 @@ def respond_with_lists(
 
 
 def _text_sections(
-    frame: Frame, jobs: RowList[JobRow] | None, machines: RowList[MachineRow] | None
+    frame: PageFrame, jobs: RowList[JobRow] | None, machines: RowList[MachineRow] | None
 ) -> Iterator[tuple[str, list[str]]]:
-    def name(member: Machine | ListedJob) -> str:
+    def name(member: Machine | ShownJob) -> str:
         return f"{member.name} in {member.region.place}" if frame.links.has_several_regions else member.name
 
     if jobs:
@@ -154,7 +154,7 @@ def _slice(members: Sequence[Member], page: int) -> tuple[int, Sequence[Member]]
     return page, members[(page - 1) * ROWS_PER_PAGE : page * ROWS_PER_PAGE]
 
 
-def _status_choices(frame: Frame, members: Sequence[Member]) -> list[Link]:
+def _status_choices(frame: PageFrame, members: Sequence[Member]) -> list[Link]:
     texts = {count.status.label: str(count) for count in ranked_counts(Counter(member.status for member in members))}
     return frame.links.choices("state", {"": f"all {len(members):,}", **texts})
 

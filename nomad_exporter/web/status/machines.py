@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from typing import NamedTuple
 
-from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
 from nomad_exporter.cluster.nodes.read.source import NODES_LIMIT
@@ -47,7 +47,7 @@ class Machine(NamedTuple):
     """The name of the agent, or else of the node."""
     region: RegionKey
     status: MachineStatus
-    agent: Evaluation | None
+    agent: JudgedAgent | None
     node: ListedNode | None
 
     @property
@@ -74,19 +74,21 @@ def find_machines(situation: Situation) -> list[Machine]:
     nodes = {(node.region.cluster, node.judged.node.id): node for node in _listed_nodes(situation)}
     machines = []
     unidentified = []
-    for evaluation in situation.agents:
-        node_id = node_id_of(evaluation.snapshot)
+    for judged_agent in situation.agents:
+        node_id = node_id_of(judged_agent.snapshot)
         if node_id:
-            machines.append(_join(evaluation, nodes.pop((evaluation.snapshot.agent.cluster, node_id), None), situation))
+            machines.append(
+                _join(judged_agent, nodes.pop((judged_agent.snapshot.agent.cluster, node_id), None), situation)
+            )
         else:
-            unidentified.append(evaluation)
+            unidentified.append(judged_agent)
 
     keys_by_name = _keys_by_name(nodes) if unidentified else {}
-    for evaluation in unidentified:
+    for judged_agent in unidentified:
         # An agent that has never answered has no node ID, so only its name can lead to its node.
-        key = keys_by_name.get(evaluation.snapshot.agent.key)
-        node = nodes.pop(key) if key and not evaluation.snapshot.roles else None
-        machines.append(_join(evaluation, node, situation))
+        key = keys_by_name.get(judged_agent.snapshot.agent.key)
+        node = nodes.pop(key) if key and not judged_agent.snapshot.roles else None
+        machines.append(_join(judged_agent, node, situation))
 
     machines += [Machine(node.judged.node.name, node.region, node.status, None, node) for node in nodes.values()]
     return sorted(machines, key=_order)
@@ -106,17 +108,17 @@ def _keys_by_name(nodes: Mapping[tuple[str, str], ListedNode]) -> Mapping[tuple[
     return {(node.region.cluster, node.judged.node.name): key for key, node in nodes.items()}
 
 
-def _join(evaluation: Evaluation, node: ListedNode | None, situation: Situation) -> Machine:
-    snapshot = evaluation.snapshot
-    status = agent_status(evaluation, situation.silence_of(evaluation))
+def _join(judged_agent: JudgedAgent, node: ListedNode | None, situation: Situation) -> Machine:
+    snapshot = judged_agent.snapshot
+    status = agent_status(judged_agent, situation.silence_of(judged_agent))
     if node is None:
         region = RegionKey(snapshot.agent.cluster, snapshot.known_region or UNKNOWN_REGION)
-        return Machine(snapshot.agent.name, region, status, evaluation, None)
+        return Machine(snapshot.agent.name, region, status, judged_agent, None)
     # The agent's own answers are newer than a list that is out of date. A fault stays until a newer list ends it.
     of_node = node.status
     if of_node.rank < status.rank and (of_node.is_fault or not node.is_outdated):
         status = of_node
-    return Machine(snapshot.agent.name, node.region, status, evaluation, node)
+    return Machine(snapshot.agent.name, node.region, status, judged_agent, node)
 
 
 def _order(machine: Machine) -> tuple[int, bool, str]:

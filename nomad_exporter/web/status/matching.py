@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TypeVar
 
 from nomad_exporter.http_server.http import HTTPError
-from nomad_exporter.web.status.jobs import ListedJob
+from nomad_exporter.web.status.jobs import ShownJob
 from nomad_exporter.web.status.machines import Machine
 
 T = TypeVar("T")
@@ -31,7 +31,7 @@ def split_words(text: str) -> Sequence[str]:
     return list(dict.fromkeys(fold(text).split()))
 
 
-def matching_jobs(jobs: Sequence[ListedJob], words: Sequence[str]) -> Sequence[ListedJob]:
+def matching_jobs(jobs: Sequence[ShownJob], words: Sequence[str]) -> Sequence[ShownJob]:
     """Return the jobs that match all ``words``. A word is a part of an ID or a name, or a cluster or a region."""
     return _matching(jobs, words, _names_of_job, lambda job: job.region)
 
@@ -41,7 +41,7 @@ def matching_machines(machines: Sequence[Machine], words: Sequence[str]) -> Sequ
     return _matching(machines, words, lambda machine: machine.names, _facts_of_machine)
 
 
-def _names_of_job(listed: ListedJob) -> Iterator[str]:
+def _names_of_job(listed: ShownJob) -> Iterator[str]:
     job = listed.judged.job
     for name in filter(None, (job.key.id, job.name)):
         yield name

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
+from nomad_exporter.agents.judge.all_agents import AgentState, JudgedAgent
 from nomad_exporter.agents.judge.tone import Tone, worst_tone
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
@@ -21,7 +21,7 @@ from nomad_exporter.problems.situation.statuses import JobStatus
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.headline import Headline, headline
 from nomad_exporter.web.status.job_counts import describe_jobs
-from nomad_exporter.web.status.jobs import JobRow, ListedJob, find_jobs, job_row
+from nomad_exporter.web.status.jobs import JobRow, ShownJob, find_jobs, job_row
 from nomad_exporter.web.status.machines import Machine, find_machines
 from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_of_worst
 from nomad_exporter.web.status.rows import ClusterRow, MachineRow, cluster_rows, machine_row
@@ -54,7 +54,7 @@ class Overview:
 
     is_filtered: bool
     """Whether only some of the machines of the clusters are selected."""
-    agents: Sequence[Evaluation]
+    agents: Sequence[JudgedAgent]
     """The agents in the selected states."""
     machine_count: int
     machine_rows: Sequence[MachineRow]
@@ -125,7 +125,7 @@ def build_overview(
         job_count=all_job_numbers.total(),
         job_rows=[job_row(job, situation.fleet_state, situation.now) for job in first_jobs],
         is_filtered=bool(states) or not is_whole,
-        agents=[evaluation for evaluation in situation.agents if not states or evaluation.state in states],
+        agents=[judged for judged in situation.agents if not states or judged.state in states],
         machine_count=len(selected) + situation.left_out_node_count,
         machine_rows=[machine_row(machine, situation) for machine in (selected if has_all_rows else _first(selected))],
     )
@@ -155,7 +155,7 @@ def _select_problems(
     return is_on_page
 
 
-def _has_faulty_row(clusters: Sequence[ClusterRow], machines: Sequence[Machine], jobs: Sequence[ListedJob]) -> bool:
+def _has_faulty_row(clusters: Sequence[ClusterRow], machines: Sequence[Machine], jobs: Sequence[ShownJob]) -> bool:
     """Return whether a cluster, a machine or a job is not well. The worst of each list comes first."""
     tones: list[Tone | None] = [row.tone for row in clusters[:1]]
     tones += [machine.status.tone for machine in machines[:1]]

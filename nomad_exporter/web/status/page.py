@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from nomad_exporter.agents.judge.evaluate import AgentState
+from nomad_exporter.agents.judge.all_agents import AgentState
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.http_server.http import Request, Response
@@ -20,9 +20,9 @@ from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import enum_parameter, first_value, select_agents, selected_clusters
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.facts import MachineFacts, machine_facts
-from nomad_exporter.web.status.frame import Frame, build_frame
+from nomad_exporter.web.status.frame import PageFrame, build_frame
 from nomad_exporter.web.status.job_page import build_job_page
-from nomad_exporter.web.status.jobs import ListedJob, find_jobs
+from nomad_exporter.web.status.jobs import ShownJob, find_jobs
 from nomad_exporter.web.status.lists import list_jobs, list_machines, respond_with_lists
 from nomad_exporter.web.status.machine_page import build_machine_page, machines_named
 from nomad_exporter.web.status.machines import find_machines
@@ -55,7 +55,7 @@ def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
     return page.with_header("Vary", "Accept")
 
 
-def _first_page(frame: Frame, site: Site, clusters: Collection[str]) -> Response:
+def _first_page(frame: PageFrame, site: Site, clusters: Collection[str]) -> Response:
     request = frame.links.request
     now = frame.now
     states = enum_parameter(AgentState, "state", request.query_params)
@@ -68,7 +68,7 @@ def _first_page(frame: Frame, site: Site, clusters: Collection[str]) -> Response
 
     named_agents = set()
     if request.query_params.get("agent"):
-        named_agents = {evaluation.snapshot.agent.key for evaluation in situation.agents}
+        named_agents = {judged.snapshot.agent.key for judged in situation.agents}
     names = Names(entry.snapshot for entry in site.store.entries())
     changes = recent_changes(site.recent_events(), named_agents, names, now)
     row = overview.only_agent_row
@@ -94,7 +94,7 @@ def _selected_situation(site: Site, request: Request, clusters: Collection[str],
     return in_clusters(situation, clusters)
 
 
-def _machine_page(frame: Frame, site: Site, clusters: Collection[str], name: str, region: str) -> Response:
+def _machine_page(frame: PageFrame, site: Site, clusters: Collection[str], name: str, region: str) -> Response:
     """Return the page of the machine with this name, or else a list of the machines that the reader may mean."""
     situation = whole_situation(site, frame.now)
     machines = find_machines(situation)
@@ -108,7 +108,7 @@ def _machine_page(frame: Frame, site: Site, clusters: Collection[str], name: str
     return page._replace(status_code=400 if found else 404)
 
 
-def _job_page(frame: Frame, site: Site, clusters: Collection[str], selection: JobSelection) -> Response:
+def _job_page(frame: PageFrame, site: Site, clusters: Collection[str], selection: JobSelection) -> Response:
     """Return the page of the selected job, or else a list of the jobs that the reader may mean."""
     regions = [entry for entry in of_clusters(site.jobs(frame.now), clusters) if selection.includes(entry.region)]
     jobs = find_jobs(regions, site.fleet_state())
@@ -129,7 +129,7 @@ def _job_page(frame: Frame, site: Site, clusters: Collection[str], selection: Jo
     return page._replace(status_code=400 if found else 404)
 
 
-def _jobs_named(jobs: Sequence[ListedJob], selection: JobSelection) -> list[ListedJob]:
+def _jobs_named(jobs: Sequence[ShownJob], selection: JobSelection) -> list[ShownJob]:
     """Return the jobs with the selected ID. Otherwise, accept ``namespace/ID`` as the page shows it, in any case."""
     candidates = [job for job in jobs if selection.namespace in ("", job.judged.job.key.namespace)]
     folded = fold(selection.job)

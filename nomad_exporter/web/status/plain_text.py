@@ -47,8 +47,8 @@ def render_text(
     A page with only one agent has the ``facts`` and the ``endpoints`` of that agent before the notices.
     """
     reports = [
-        build_report(evaluation, Question.READY, now, is_proven=evaluation.is_readiness_known, shared=shared_names)
-        for evaluation in overview.agents
+        build_report(judged, Question.READY, now, is_proven=judged.is_readiness_known, shared=shared_names)
+        for judged in overview.agents
     ]
     sections = [
         [_status_line(overview.tone, str(overview.headline))],

@@ -10,12 +10,12 @@ from typing import Any
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.problems.situation.evaluations import evaluate_agents
 from nomad_exporter.problems.situation.failing_clients import failing_node_ids
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.region_timelines import node_statuses
 from nomad_exporter.problems.situation.situation import Situation, situation_of_fleet
 from nomad_exporter.problems.situation.statuses import MachineStatus
+from nomad_exporter.problems.situation.verdicts import judge_with_advice
 from nomad_exporter.web.status.machines import sortable_name
 
 
@@ -27,7 +27,7 @@ def situation_with_few_ready_clients(known: Knowledge, now: Instant, number: int
         first = nsmallest(number, by_id.values(), key=lambda entry: sortable_name(entry.snapshot.agent.name))
         entries += first
         left_out[region] = by_id.keys() - {entry.snapshot.agent.id for entry in first}
-    situation = situation_of_fleet(known, evaluate_agents(known, entries, now), now)
+    situation = situation_of_fleet(known, judge_with_advice(known, entries, now), now)
     return replace(situation, left_out_nodes=left_out)
 
 

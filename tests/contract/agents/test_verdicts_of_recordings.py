@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 
 import pytest
 
-from nomad_exporter.agents.judge.evaluate import evaluate
+from nomad_exporter.agents.judge.all_agents import judge_agents
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.nomad.agent import Credentials, Secret
 from tests.support.pages import AT, replay
@@ -128,7 +128,7 @@ def test_verdicts_equal_the_table(fleet: tuple[str, ...]) -> None:
     snapshots = [entry.snapshot for entry in replay(agents, credentials)]
     found = {
         agents[each.snapshot.agent.name].name: tuple(str(verdict.reason) for verdict in each.verdicts.values())
-        for each in evaluate(snapshots, snapshots, AT, Thresholds())
+        for each in judge_agents(snapshots, snapshots, AT, Thresholds())
     }
 
     assert found == {situation.name: EXPECTED.get(situation.name) for situation in agents.values()}

@@ -146,7 +146,7 @@ def is_about(alert: Labels, problem: Problem) -> bool:
 
 def confirmed_problems(record: Record) -> list[Problem]:
     """Return the confirmed problems that have a series. That includes those that await their all-clear."""
-    return [finding.problem for finding in record.findings if finding.problem.is_confirmed]
+    return [each.problem for each in record.exported if each.problem.is_confirmed]
 
 
 KEPT_MINUTES = {alert["alert"]: int(alert.get("keep_firing_for", "0m").removesuffix("m")) for alert in load_alerts()}

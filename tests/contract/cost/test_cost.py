@@ -71,7 +71,7 @@ ATTEMPTS: Mapping[str, Callable[[int], Bodies]] = {
 
 
 def poll_and_serve(bodies: Bodies) -> None:
-    """Decode the answers of three agents twice, and evaluate and render every page."""
+    """Decode the answers of three agents twice, and judge and render every page."""
     store: Store[Any] = Store(FLEET, render_agent)
     regions = region_store()
     known = FleetState()

@@ -3,7 +3,7 @@
 import pytest
 
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.traits import Fault
+from nomad_exporter.problems.traits import FaultyPart
 from tests.support.dashboards import assert_results, queries, readings, with_letters
 
 QUERIES = {query.title.removeprefix("Nomad / "): query.expr for query in readings()}
@@ -114,7 +114,7 @@ def test_causes_come_before_their_effects(tmp_path):
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("fault", [Fault.SERVERS, Fault.MONITORING])
+@pytest.mark.parametrize("fault", [FaultyPart.SERVERS, FaultyPart.MONITORING])
 def test_every_kind_of_problem_has_one_row(tmp_path, fault):
     series = {}
     for kind in Kind:

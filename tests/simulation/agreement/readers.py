@@ -14,7 +14,7 @@ from unittest.mock import patch
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.reads import READ_SECONDS, JobReader, JobsRead
-from nomad_exporter.cli.check.jobs.regions import Access
+from nomad_exporter.cli.check.jobs.regions import RegionAccess
 from nomad_exporter.cluster.jobs.checks.options import CheckOptions
 from nomad_exporter.cluster.jobs.checks.source import Checks, read_checks
 from nomad_exporter.cluster.jobs.checks.summary import sum_checks
@@ -86,7 +86,7 @@ class Readers:
     def read_as_check(self) -> Findings:
         """Return what ``check jobs`` finds, which knows nothing of the past."""
         reader = JobReader(JobSelection(), lambda _: cast(Any, self), self._clock)
-        access = Access(RegionKey("", "global"), [fleets.cluster(1)["s1"]])
+        access = RegionAccess(RegionKey("", "global"), [fleets.cluster(1)["s1"]])
         read = reader.read(access, None, self._clock() + READ_SECONDS)
         assert isinstance(read, JobsRead), read
         read = Readers(copied(self._api.cluster)).add_checks(read)

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from nomad_exporter.agents.budget import Budget
+from nomad_exporter.agents.budget import ValueBudget
 from tests.support.answers import START
 
-TWO_A_MINUTE: Budget[str] = Budget(2, 60.0)
+TWO_A_MINUTE: ValueBudget[str] = ValueBudget(2, 60.0)
 
 
 def test_values_up_to_limit_are_admitted() -> None:

@@ -69,7 +69,7 @@ def test_leader_that_waits_for_its_followers_does_not_hang():
 
 @pytest.mark.parametrize(("monitored", "is_quorum_lost"), [([2], False), ([2, 3], True)])
 def test_followers_show_the_fault_if_the_leader_is_not_monitored(monitored, is_quorum_lost):
-    follower = standing(75, monitored).evaluations()["s2"]
+    follower = standing(75, monitored).judged_agents()["s2"]
 
     assert "check the leader's disk first" in str(follower.verdicts[Question.READY].remedy)
     assert follower.quorum_state.is_quorum_lost is is_quorum_lost
@@ -120,6 +120,6 @@ def test_witness_whose_log_stands_still_proves_no_quorum():
     for at in range(15, 90, 15):
         timeline.poll(3, at, 20)
 
-    verdict = timeline.evaluations()["s3"].verdicts[Question.QUORUM]
+    verdict = timeline.judged_agents()["s3"].verdicts[Question.QUORUM]
     assert verdict.reason is VerdictReason.QUORUM_LOST
     assert "check the leader's disk first" in str(verdict.remedy)

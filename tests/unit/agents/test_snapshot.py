@@ -18,7 +18,7 @@ from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import RESPONSIVE, UNRESPONSIVE, Failure, FailureReason
 from nomad_exporter.nomad.models import Autopilot, Health, Members, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.nomad.stats import Kind
+from nomad_exporter.nomad.stats import StatKind
 from tests.support.answers import AGENT, HEALTHY, REFUSED, START, health, self_answer
 from tests.support.certificates import yearly
 
@@ -275,13 +275,13 @@ def test_first_unambiguous_value_fixes_the_kind() -> None:
     values = ("0", "12ms", "7")
     snapshot = after(*(reading(SELF, self_answer(unknown={"raft.waits": text})) for text in values))
 
-    assert snapshot.kinds == {"raft.waits": Kind.DURATION}
+    assert snapshot.kinds == {"raft.waits": StatKind.DURATION}
 
 
 def test_failure_keeps_kinds() -> None:
     snapshot = after(reading(SELF, self_answer(unknown={"raft.waits": "12ms"})), reading(SELF, REFUSED))
 
-    assert snapshot.kinds == {"raft.waits": Kind.DURATION}
+    assert snapshot.kinds == {"raft.waits": StatKind.DURATION}
 
 
 # Consecutive failures.

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.agents.judge.evaluate import evaluate
+from nomad_exporter.agents.judge.all_agents import judge_agents
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
@@ -46,8 +46,8 @@ def safe_to_stop(store: Store[None], agents: Sequence[Agent], at: float) -> set[
     """Return the names of those ``agents`` that may be stopped."""
     fleet = [entry.snapshot for entry in store.entries()]
     selected = [snapshot for snapshot in fleet if snapshot.agent in agents]
-    evaluations = evaluate(selected, fleet, START + at, THRESHOLDS)
-    return {evaluation.snapshot.agent.name for evaluation in evaluations if evaluation.verdicts[Question.QUORUM].ok}
+    judged_agents = judge_agents(selected, fleet, START + at, THRESHOLDS)
+    return {judged.snapshot.agent.name for judged in judged_agents if judged.verdicts[Question.QUORUM].ok}
 
 
 @every_kind_of_client

@@ -120,7 +120,7 @@ def test_end_of_a_reload_is_reported_until_systemd_takes_the_message() -> None:
 @pytest.mark.parametrize(
     ("names", "has_died", "seconds"), [("a", False, 15), ("a", True, 5), ("ab", False, 5)], ids=["calm", "dead", "two"]
 )
-def test_only_a_single_healthy_agent_is_checked_less_often(names, has_died, seconds):
+def test_only_a_single_healthy_agent_is_judged_less_often(names, has_died, seconds):
     answers = REFUSED if has_died else situation("2.0.5/healthy/c1-client")
     with closing(SimulatedExporter(dict.fromkeys(names, answers))) as exporter:
         exporter.run(60.5)

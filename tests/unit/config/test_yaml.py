@@ -11,7 +11,7 @@ import pytest
 
 from nomad_exporter.config import yaml, yaml_syntax
 from nomad_exporter.config.errors import DocumentError
-from nomad_exporter.config.yaml import MAX_BYTES, Node
+from nomad_exporter.config.yaml import MAX_BYTES, YamlNode
 from tests.support.sentences import NO_ALIASES, NOT_A_LIST, NOT_A_SINGLE_VALUE
 
 
@@ -28,7 +28,7 @@ def file(tmp_path: Path) -> Path:
     return tmp_path / "fleet.yml"
 
 
-def parse(file: Path, text: str) -> Node:
+def parse(file: Path, text: str) -> YamlNode:
     file.write_text(text)
     return yaml.read(file)
 

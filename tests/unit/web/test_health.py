@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from msgspec import structs
 
-from nomad_exporter.agents.judge.evaluate import evaluate
+from nomad_exporter.agents.judge.all_agents import judge_agents
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.verdict import Verdict
@@ -60,8 +60,8 @@ def report(target: str, snapshots: Iterable[Snapshot]) -> dict[str, Any]:
 
 def verdict_of(fleet: Iterable[Snapshot], name: str, question: Question) -> Verdict:
     """Return the verdict about one agent of the fleet."""
-    [evaluation] = [each for each in evaluate(fleet, [*fleet], AT, THRESHOLDS) if each.snapshot.agent.name == name]
-    return evaluation.verdicts[question]
+    [judged] = [each for each in judge_agents(fleet, [*fleet], AT, THRESHOLDS) if each.snapshot.agent.name == name]
+    return judged.verdicts[question]
 
 
 def test_ok_verdict_is_200_with_details_and_ages() -> None:

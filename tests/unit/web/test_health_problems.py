@@ -15,7 +15,7 @@ from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, site_of
 from tests.support.region_jobs import deploying, gap, given_up, read, service, site_with
 from tests.support.situations import problems_of
-from tests.unit.problems.record.test_findings import lasting, lost, stranded
+from tests.unit.problems.record.test_exported import lasting, lost, stranded
 
 FINE = service("shop/fine")
 BROKEN = lasting(FINE, given_up("shop/pay"), given_up("lab/test"), muted=("lab/*",))

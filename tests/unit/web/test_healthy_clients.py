@@ -1,4 +1,4 @@
-"""Clients that the last check has found healthy are not judged again, and no output shows a difference."""
+"""Clients that the watch's last tick has found healthy are not judged again, and no output shows a difference."""
 
 from dataclasses import replace
 from functools import partial
@@ -28,19 +28,19 @@ def few_rows(monkeypatch):
     monkeypatch.setattr(overview, "MAX_ROWS", ROWS)
 
 
-class Checked:
-    """A discovered cluster with some clients, and a check of it."""
+class Ticked:
+    """A discovered cluster with some clients, and a tick of its watch."""
 
     def __init__(self, clients=5, listed=()):
         self.watcher = Watcher(cluster=calm_cluster(clients=clients), listed=listed).run(2)
         self.now = self.watcher.now()
         record = record_of(situation_of())
         self.site = replace(self.watcher.site, record_of=lambda *_: record)
-        self.check()
+        self.tick()
 
-    def check(self):
+    def tick(self):
         watch = Watch(EventLog(lambda: self.now), lambda: self.site, lambda: self.now, lambda: None)
-        watch.check()
+        watch.tick()
         self.state = watch.fleet_state()
 
     def record(self, name, reading):
@@ -61,27 +61,27 @@ def nothing(_):
     pass
 
 
-def failed_poll(checked):
-    checked.record("c4", Reading(HEALTH, failed(HEALTH).outcome, checked.now, 0.0))
+def failed_poll(ticked):
+    ticked.record("c4", Reading(HEALTH, failed(HEALTH).outcome, ticked.now, 0.0))
 
 
-def overdue_answer(overdue, checked):
-    """One answer of one client becomes too old, just after a check."""
-    checked.now += 43
-    for entry in checked.watcher.store.entries():
+def overdue_answer(overdue, ticked):
+    """One answer of one client becomes too old, just after a tick."""
+    ticked.now += 43
+    for entry in ticked.watcher.store.entries():
         name = entry.snapshot.agent.name
         for source in (HEALTH, SELF):
             if (name, source) != ("c4", overdue):
-                checked.record(name, Reading(source, entry.snapshot[source].answer, checked.now, 0.0))
-    checked.check()
-    checked.now += 3
+                ticked.record(name, Reading(source, entry.snapshot[source].answer, ticked.now, 0.0))
+    ticked.tick()
+    ticked.now += 3
 
 
-def drained_node(checked):
-    checked.watcher.cluster.drain("c4")
-    checked.watcher.run()
-    checked.now = checked.watcher.now()
-    checked.check()
+def drained_node(ticked):
+    ticked.watcher.cluster.drain("c4")
+    ticked.watcher.run()
+    ticked.now = ticked.watcher.now()
+    ticked.tick()
 
 
 CHANGES = {
@@ -97,20 +97,20 @@ CHANGES = {
 @pytest.mark.parametrize("path", OUTPUTS)
 @pytest.mark.parametrize("change", CHANGES.values(), ids=CHANGES)
 def test_output_is_the_same_as_if_all_clients_were_judged(change, path):
-    checked = Checked()
+    ticked = Ticked()
 
-    change(checked)
+    change(ticked)
 
-    checked.assert_same_as_if_all_were_judged(path)
+    ticked.assert_same_as_if_all_were_judged(path)
 
 
 def test_client_with_the_name_of_a_server_does_not_share_the_yes_of_other_clients():
     listed = [
         Agent(name, Address("http", host, 4646)) for name, host in {"a": "127.0.1.101", "s1": "127.0.1.102"}.items()
     ]
-    checked = Checked(listed=listed)
+    ticked = Ticked(listed=listed)
 
-    lines = checked.lines("/metrics", checked.state)
+    lines = ticked.lines("/metrics", ticked.state)
 
     assert 'nomad_agent_safe_to_stop{agent="a",nomad_cluster="default"} 1' in lines
     assert 'nomad_agent_safe_to_stop{agent="s1",nomad_cluster="default"} 0' in lines
@@ -119,9 +119,9 @@ def test_client_with_the_name_of_a_server_does_not_share_the_yes_of_other_client
 @pytest.mark.ci
 @pytest.mark.parametrize("path", OUTPUTS)
 def test_healthy_clients_are_not_judged_again(path):
-    few, many = Checked(clients=3), Checked(clients=6)
+    few, many = Ticked(clients=3), Ticked(clients=6)
 
-    def judging(checked):
-        return work(partial(checked.lines, path, checked.state), package="nomad_exporter.agents.judge.ready")
+    def judging(ticked):
+        return work(partial(ticked.lines, path, ticked.state), package="nomad_exporter.agents.judge.ready")
 
     assert judging(many) == judging(few)

@@ -8,7 +8,7 @@ from grafana_foundation_sdk.models.dashboard import Panel
 from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.metrics import PROBLEMS
-from nomad_exporter.problems.record.findings import ENDED
+from nomad_exporter.problems.record.exported import ENDED
 from nomad_exporter.problems.traits import SymptomGroup
 from tools.dashboards.links import Link
 from tools.dashboards.panels.frame import BELOW

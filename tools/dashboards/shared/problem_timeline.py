@@ -13,7 +13,7 @@ from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.problems.kinds import DEPENDENCIES, OUTAGES, Kind
 from nomad_exporter.problems.metrics import PROBLEMS
-from nomad_exporter.problems.traits import NEVER, Fault
+from nomad_exporter.problems.traits import NEVER, FaultyPart
 from tools.dashboards.panels.graphs import all_but_highest, highest, timeline
 from tools.dashboards.queries import (
     AGENT,
@@ -126,7 +126,7 @@ _OUTAGES: _Lines = {
 
 # The kinds that say that the exporter cannot see something. They get no line for a region, because the summaries are
 # grey then. They are selected by kind, because during an outage their label nomad_fault is "servers".
-_OF_MONITORING = [kind for kind in Kind if kind.value.fault is Fault.MONITORING and kind.value.wait != NEVER]
+_OF_MONITORING = [kind for kind in Kind if kind.value.fault is FaultyPart.MONITORING and kind.value.wait != NEVER]
 
 _REGIONS: _Lines = {
     **_OUTAGES,

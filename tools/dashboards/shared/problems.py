@@ -12,7 +12,7 @@ from grafana_foundation_sdk.models.dashboard import Panel
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.metrics import PROBLEMS
-from nomad_exporter.problems.record.findings import ENDED, RECURRING
+from nomad_exporter.problems.record.exported import ENDED, RECURRING
 from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
 from nomad_exporter.problems.traits import Severity
 from nomad_exporter.web.status.runbooks import RUNBOOK_OF_KIND, RUNBOOK_OF_UNREADY_SERVER

@@ -13,7 +13,7 @@ from nomad_exporter.agents.judge.quorum.group import find_raft_groups
 from nomad_exporter.agents.judge.quorum.server import quorum_verdict, server_verdict
 from nomad_exporter.agents.judge.quorum.state import QuorumState, build_quorum_state
 from nomad_exporter.agents.judge.quorum.view import UnseenServer, View, build_unseen_server, build_view
-from nomad_exporter.agents.judge.ready import find_identity_problem
+from nomad_exporter.agents.judge.ready import judge_identity
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.server_health import find_lockout
 from nomad_exporter.agents.judge.thresholds import Thresholds
@@ -94,12 +94,12 @@ def agent_verdict(
 
     ``server`` is None unless the agent is a server with a view. ``known_servers`` matters only for a client.
     """
-    problem = find_missing_polls(Question.QUORUM, snapshot, now, thresholds)
-    if problem:
-        return problem
-    problem = find_identity_problem(Question.QUORUM, snapshot)
-    if problem:
-        return problem
+    no = find_missing_polls(Question.QUORUM, snapshot, now, thresholds)
+    if no:
+        return no
+    no = judge_identity(Question.QUORUM, snapshot)
+    if no:
+        return no
     if snapshot.roles == {Role.CLIENT}:
         return client_verdict(snapshot, known_servers)
     if snapshot[SELF].last is None:

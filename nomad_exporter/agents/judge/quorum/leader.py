@@ -13,7 +13,7 @@ from nomad_exporter.nomad.stats import Number
 
 
 @dataclass(frozen=True, slots=True)
-class Leader:
+class TermLeader:
     """The leader of a term."""
 
     agent: str
@@ -55,7 +55,9 @@ def _find_leader_by_claim(view: View, group: RaftGroup) -> RaftServer | None:
     return None
 
 
-def find_elected_leader(group: RaftGroup, lookup: ServerLookup, unreachable: Container[RaftServer]) -> Leader | None:
+def find_elected_leader(
+    group: RaftGroup, lookup: ServerLookup, unreachable: Container[RaftServer]
+) -> TermLeader | None:
     """Return the leader of the newest term for which a responding server reports a leader.
 
     Return None if no such server exists, or if that leader does not respond and is not merely ``unreachable``.
@@ -70,4 +72,4 @@ def find_elected_leader(group: RaftGroup, lookup: ServerLookup, unreachable: Con
         return None
     if leader not in unreachable and any(view.is_unresponsive for view in lookup.views_of(leader)):
         return None
-    return Leader(lookup.name(leader), newest.leader, newest.term)
+    return TermLeader(lookup.name(leader), newest.leader, newest.term)

@@ -49,9 +49,9 @@ def server_verdict(server: View, state: QuorumState | None, thresholds: Threshol
     if state is None:
         return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)
     for possible_state in (state, *state.alternatives):
-        problem = _find_server_problem(server, possible_state, thresholds)
-        if problem:
-            return problem
+        no = _judge_in_state(server, possible_state, thresholds)
+        if no:
+            return no
 
     if _is_hanging_leader(server, state):
         effect = "this server leads and applies nothing, so the cluster takes no writes until it is stopped"
@@ -67,19 +67,19 @@ def server_verdict(server: View, state: QuorumState | None, thresholds: Threshol
     return quorum_verdict(VerdictReason.OK, message)
 
 
-def _find_server_problem(server: View, state: QuorumState, thresholds: Thresholds) -> Verdict | None:
+def _judge_in_state(server: View, state: QuorumState, thresholds: Thresholds) -> Verdict | None:
     """Return why ``server`` may not be stopped in this state, or None if it may be stopped."""
     is_healthy_voter = state.is_healthy_voter(server, thresholds.trust_gossip)
     effect = "stopping this server would lose quorum" if is_healthy_voter else "too few voters are healthy already"
-    problem = find_problem(
+    no = judge_stop(
         state,
         effect,
         is_healthy_voter=is_healthy_voter,
         may_be_healthy_voter=state.may_be_healthy_voter(server),
         is_hanging_leader=_is_hanging_leader(server, state),
     )
-    if problem:
-        return problem
+    if no:
+        return no
     if is_healthy_voter:
         return None
     return _find_outdated_evidence(server, state)
@@ -89,7 +89,7 @@ def _is_hanging_leader(server: View, state: QuorumState) -> bool:
     return state.hanging_leader is not None and server.is_view_of(state.hanging_leader)
 
 
-def find_problem(
+def judge_stop(
     state: QuorumState,
     effect: str,
     *,
@@ -106,13 +106,13 @@ def find_problem(
     - ``may_be_healthy_voter``: the server is a voter that no source reports unhealthy.
     - ``is_hanging_leader``: the server leads, but hangs. Only its stop lets another server lead.
     """
-    problem = _find_group_problem(state)
-    if problem:
-        return problem
+    no = _judge_group(state)
+    if no:
+        return no
     if not is_hanging_leader:
-        problem = _find_leader_problem(state)
-        if problem:
-            return problem
+        no = _judge_leader(state)
+        if no:
+            return no
 
     count = state.count
     if is_safe(count.healthy, count.quorum_size, is_healthy_voter):
@@ -128,8 +128,8 @@ def find_problem(
     return quorum_verdict(VerdictReason.WOULD_LOSE_QUORUM, message, shortage_remedy(state))
 
 
-def _find_group_problem(state: QuorumState) -> Verdict | None:
-    """Return a problem that forbids the stop of every server, or None."""
+def _judge_group(state: QuorumState) -> Verdict | None:
+    """Return a no that forbids the stop of every server, or None."""
     if state.has_conflict:
         message = "Do not stop: healthy servers report different leaders or voters."
         return quorum_verdict(VerdictReason.CONFLICTING_VIEWS, message)
@@ -155,8 +155,8 @@ def _depends_on_unreachable(state: QuorumState) -> bool:
     return is_leader_unreachable or state.count.margin < 0
 
 
-def _find_leader_problem(state: QuorumState) -> Verdict | None:
-    """Return a problem if the group has no leader that works, or None."""
+def _judge_leader(state: QuorumState) -> Verdict | None:
+    """Return a no if the group has no leader that works, or None."""
     if state.hanging_leader:
         leader = state.names[state.hanging_leader]
         message = f"The leader {leader} responds but applies nothing, so the cluster takes no writes."
@@ -172,7 +172,7 @@ def _find_leader_problem(state: QuorumState) -> Verdict | None:
 
 
 def _find_outdated_evidence(server: View, state: QuorumState) -> Verdict | None:
-    """Return a problem unless a majority was confirmed healthy after ``server`` stopped counting as a healthy voter.
+    """Return a no unless a majority was confirmed healthy after ``server`` stopped counting as a healthy voter.
 
     Stopping a voter that is not proven healthy seems to cost nothing. But the voter may be in trouble only because
     another voter has just died, and the exporter learns of that death only with the next poll of the other voter.

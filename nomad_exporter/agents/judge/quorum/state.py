@@ -34,7 +34,7 @@ from nomad_exporter.agents.judge.quorum.group import (
     credible_views,
     other_views,
 )
-from nomad_exporter.agents.judge.quorum.leader import Leader, find_elected_leader, find_leader
+from nomad_exporter.agents.judge.quorum.leader import TermLeader, find_elected_leader, find_leader
 from nomad_exporter.agents.judge.quorum.lookup import ServerLookup, build_lookup
 from nomad_exporter.agents.judge.quorum.reach import find_unreachable, has_witness_since, is_leader_blocked
 from nomad_exporter.agents.judge.quorum.view import UnseenServer, View
@@ -105,7 +105,7 @@ class QuorumState:
     """The names of the group's monitored servers."""
     absent: tuple[str, ...] = ()
     """Those of ``agents`` that are neither healthy nor voters, as after autopilot has removed a dead server."""
-    elected: Leader | None = None
+    elected: TermLeader | None = None
     """The leader of the newest term that a server reports. This leader may be unhealthy."""
     oldest_evidence_age: float | None = None
     """The age in seconds of the oldest answer to ``health`` that proves a server healthy."""

@@ -23,7 +23,7 @@ from nomad_exporter.cluster.jobs.read.session import JobSession, is_denied
 from nomad_exporter.cluster.jobs.report.answer import report_jobs
 from nomad_exporter.cluster.jobs.report.deployment import DeploymentAnswer, report_deployment
 from nomad_exporter.cluster.jobs.report.entries import SelectionReason, gap_report, job_labels, job_name
-from nomad_exporter.cluster.jobs.report.progress import Progress
+from nomad_exporter.cluster.jobs.report.progress import DeploymentProgress
 from nomad_exporter.cluster.jobs.report.selection import JobSelection, PlacedJob, find_job
 from nomad_exporter.cluster.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import Agent
@@ -134,7 +134,7 @@ class DeploymentCheck:
         self._followed = self._followed or rollout.version
         read_at = read.ended.wall - read.ended.since(began)
         judged = self._judge(read, key, rollout, read_at)
-        progress = Progress(
+        progress = DeploymentProgress(
             region=placed.region, followed=self._followed, rollout=rollout, judged=judged, read_at=read_at
         )
         return report_deployment(progress)

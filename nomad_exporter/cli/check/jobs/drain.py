@@ -13,7 +13,7 @@ from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import list_known
 from nomad_exporter.cli.check.jobs.finder import RegionFinder
 from nomad_exporter.cli.check.jobs.reads import job_options
-from nomad_exporter.cli.check.jobs.regions import Access
+from nomad_exporter.cli.check.jobs.regions import RegionAccess
 from nomad_exporter.cli.check.jobs.run import JUDGING_SHARE, explain_obstacle
 from nomad_exporter.cluster.drain.read.layout import CONNECTIONS, read_layout
 from nomad_exporter.cluster.drain.report import DrainReport, report_drain
@@ -43,7 +43,7 @@ class ClientReason(StrEnum):
 
 
 class _Found(NamedTuple):
-    access: Access
+    access: RegionAccess
     nodes: Nodes
     node: Node
 
@@ -77,12 +77,12 @@ class DrainCheck:
             return DrainReport(self._failed(access, layout))
         return report_drain(access.region, layout)
 
-    def _session(self, access: Access, deadline: Instant, number: int = 0) -> Session:
+    def _session(self, access: RegionAccess, deadline: Instant, number: int = 0) -> Session:
         """Return a session on the connection with this ``number``."""
         wire = self._wire(access.agents[0].agent, number)
         return Session(wire.get, self._clock, round(deadline.since(self._clock()), 2))
 
-    def _find_client(self, regions: Sequence[Access], deadline: Instant) -> _Found | Report:
+    def _find_client(self, regions: Sequence[RegionAccess], deadline: Instant) -> _Found | Report:
         """Return the client that ``--agent`` names.
 
         The nodes of every selected region must be read, because two regions can have clients of the same name.
@@ -120,13 +120,13 @@ class DrainCheck:
         remedy = Remedy("Give --agent the name or the ID that Nomad has for the client.", "nomad node status")
         return self._no_answer(ClientReason.UNKNOWN_AGENT, message, remedy)
 
-    def _failed(self, access: Access, failure: Failure) -> Report:
+    def _failed(self, access: RegionAccess, failure: Failure) -> Report:
         gap = failure_gap(failure.at(access.agents[0].agent.name))
         if failure.reason is FailureReason.TIMEOUT:
             gap = replace(gap, remedy=_TIMEOUT_REMEDY)
         return self._unread(access, gap)
 
-    def _unread(self, access: Access, gap: JobsGap) -> Report:
+    def _unread(self, access: RegionAccess, gap: JobsGap) -> Report:
         message = f"The clients and allocations of {access.region.place} are not known: {gap.cause}."
         return self._no_answer(GapReason.UNREAD, message, gap.remedy)
 

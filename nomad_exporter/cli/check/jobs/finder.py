@@ -12,7 +12,7 @@ from nomad_exporter.base.clock import Clock
 from nomad_exporter.base.text import format_list
 from nomad_exporter.cli.check.budget import plan_budget
 from nomad_exporter.cli.check.collect import Collector
-from nomad_exporter.cli.check.jobs.regions import SOURCES, Access, choose_candidates, find_access, find_unplaced
+from nomad_exporter.cli.check.jobs.regions import SOURCES, RegionAccess, choose_candidates, find_access, find_unplaced
 from nomad_exporter.cli.check.search import Search
 from nomad_exporter.cli.check.selection import Selection
 from nomad_exporter.nomad.agent import Agent
@@ -35,7 +35,7 @@ class RegionFinder:
         self._clock = clock
         self._warn = warn
 
-    def find(self, attempt_seconds: float) -> Sequence[Access]:
+    def find(self, attempt_seconds: float) -> Sequence[RegionAccess]:
         """Return the way to each region, within a part of the time of an attempt. Discovery may fail."""
         seconds = min(self._poll_timeout, attempt_seconds * SEARCH_SHARE)
         seconds_left = self._search.run(seconds, self._warn)

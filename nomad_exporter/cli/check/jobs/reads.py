@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.cli.check.jobs.regions import Access, is_server
+from nomad_exporter.cli.check.jobs.regions import RegionAccess, is_server
 from nomad_exporter.cluster.jobs.checks.source import Checks
 from nomad_exporter.cluster.jobs.read.endpoints.copies import region_request
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
@@ -68,7 +68,7 @@ class JobReader:
     connect: Callable[[Agent], Wire]
     clock: Clock
 
-    def read(self, access: Access, previous: Jobs | None, deadline: Instant) -> JobsRead | Failure:
+    def read(self, access: RegionAccess, previous: Jobs | None, deadline: Instant) -> JobsRead | Failure:
         """Read the jobs of a region before the ``deadline``. After a failure, ask the next agent.
 
         Only what has changed since the ``previous`` answer is requested. If all agents fail, return the first failure.

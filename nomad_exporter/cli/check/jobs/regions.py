@@ -42,7 +42,7 @@ _SEVERAL_LEADERS = JobsGap(
 
 
 @dataclass(frozen=True, slots=True)
-class Access:
+class RegionAccess:
     """The way to the jobs of one region."""
 
     region: RegionKey
@@ -74,7 +74,7 @@ def is_server(snapshot: Snapshot) -> bool:
     return snapshot.may_be_server and Role.SERVER in snapshot.roles
 
 
-def find_access(fleet: Iterable[Snapshot]) -> list[Access]:
+def find_access(fleet: Iterable[Snapshot]) -> list[RegionAccess]:
     """Return the way to each region of the polled agents."""
     return [access for cluster, agents in group_by_cluster(fleet).items() for access in _of_cluster(cluster, agents)]
 
@@ -88,14 +88,14 @@ def find_unplaced(fleet: Iterable[Snapshot]) -> list[str]:
     return names
 
 
-def _of_cluster(cluster: str, agents: Sequence[Snapshot]) -> Iterator[Access]:
+def _of_cluster(cluster: str, agents: Sequence[Snapshot]) -> Iterator[RegionAccess]:
     groups_by_region = _group_by_leader(agents)
     for name, groups in groups_by_region.items():
         region = RegionKey(cluster, name or UNKNOWN_REGION)
         if name and len(groups) > 1:
-            yield Access(region, gap=_SEVERAL_LEADERS)
+            yield RegionAccess(region, gap=_SEVERAL_LEADERS)
         else:
-            yield from (Access(region, group) for group in groups)
+            yield from (RegionAccess(region, group) for group in groups)
     guessed_region = guess_region(agents)
     cut_off: dict[str, list[Snapshot]] = defaultdict(list)
     for agent in agents:
@@ -106,7 +106,7 @@ def _of_cluster(cluster: str, agents: Sequence[Snapshot]) -> Iterator[Access]:
             continue
         if not name and groups_by_region:
             continue  # These agents may belong to a region that has a leader. ``find_unplaced`` names them.
-        yield Access(RegionKey(cluster, name or UNKNOWN_REGION), gap=_explain_cut_off(members))
+        yield RegionAccess(RegionKey(cluster, name or UNKNOWN_REGION), gap=_explain_cut_off(members))
 
 
 def _group_by_leader(agents: Iterable[Snapshot]) -> dict[str, list[list[Snapshot]]]:

@@ -12,7 +12,7 @@ from nomad_exporter.base.clock import Clock, Instant, skewed
 from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.finder import RegionFinder
 from nomad_exporter.cli.check.jobs.reads import OUT_OF_TIME, JobReader, JobsRead
-from nomad_exporter.cli.check.jobs.regions import Access, is_server
+from nomad_exporter.cli.check.jobs.regions import RegionAccess, is_server
 from nomad_exporter.cli.check.polls import GRACE_SECONDS
 from nomad_exporter.cli.check.selection import Selection
 from nomad_exporter.cli.check.threads import run_until
@@ -72,7 +72,7 @@ class JobsCheck:
         self._connect = connect
         self._clock = clock
         self._warn = warn
-        self._regions: list[Access] = []
+        self._regions: list[RegionAccess] = []
         self._reads: dict[int, JobsRead | Failure] = {}
         """The outcome of the newest read of each selected region, by the region's position in ``_regions``."""
 
@@ -138,7 +138,9 @@ class JobsCheck:
         run_until(deadline + GRACE_SECONDS, self._clock, reads, len(reads))
         return dict(outcomes)  # A thread that is still busy must not change the result.
 
-    def _read_safely(self, access: Access, before: JobsRead | Failure | None, deadline: Instant) -> JobsRead | Failure:
+    def _read_safely(
+        self, access: RegionAccess, before: JobsRead | Failure | None, deadline: Instant
+    ) -> JobsRead | Failure:
         """Read one region. Return an internal error as a failure, too."""
         previous = before.jobs if isinstance(before, JobsRead) else None
         previous_checks = before.checks if isinstance(before, JobsRead) else None
@@ -152,7 +154,7 @@ class JobsCheck:
             _log.internal_error(error, during="poll", source="jobs")
             return Failure(FailureReason.INTERNAL, f"internal error: {type(error).__name__}")
 
-    def _judge(self, access: Access, read: JobsRead | Failure | None, now: Instant) -> RegionJobs:
+    def _judge(self, access: RegionAccess, read: JobsRead | Failure | None, now: Instant) -> RegionJobs:
         """Return the verdicts about the jobs of a region, or why there are none."""
         if read is None:
             return RegionJobs(access.region, access.gap or _NOT_SELECTED)

@@ -55,7 +55,7 @@ class Starter:
     def check_deployment(self, job: JobSelection, environment: Mapping[str, str]) -> int:
         """Ask whether the newest version of a ``job`` works. While waiting, print the progress."""
         from nomad_exporter.cli.check.jobs.deployment import DeploymentCheck
-        from nomad_exporter.cli.check.result import Result, format_json, format_text
+        from nomad_exporter.cli.check.result import CommandResult, format_json, format_text
 
         show = None if self._wait_seconds is None else print_line
         check = DeploymentCheck(
@@ -63,7 +63,7 @@ class Starter:
         )
         report = ask(check.attempt, self._attempt_seconds, self._wait_seconds, is_final=lambda: check.is_final)
         as_lines = partial(format_text, DEPLOYMENT_QUESTION)
-        return self._output.show(Result([report]), as_lines, partial(format_json, DEPLOYMENT_QUESTION))
+        return self._output.show(CommandResult([report]), as_lines, partial(format_json, DEPLOYMENT_QUESTION))
 
     def check_drain(self, client: str, region: str) -> int:
         """Ask whether the services on a ``client`` have a place elsewhere. An empty ``region`` selects all regions."""

@@ -18,7 +18,7 @@ from nomad_exporter.cluster.drain.judge.groups import GroupState
 from nomad_exporter.cluster.drain.judge.needs import Need
 from nomad_exporter.cluster.drain.judge.requirements import requirements_of
 from nomad_exporter.cluster.drain.judge.rooms import Resource, find_rooms, size_of
-from nomad_exporter.cluster.drain.read.allocations import BATCH_TYPES, Allocation
+from nomad_exporter.cluster.drain.read.allocations import BATCH_TYPES, PlacedAllocation
 from nomad_exporter.cluster.drain.read.layout import Layout
 from nomad_exporter.cluster.jobs.judge.cron import next_launch
 
@@ -47,7 +47,7 @@ def fits_beside(demand: Demand[Resource], number: int, claims: Sequence[Claim], 
     return must_fit(demand, number, known, rooms, sum(each.count for each in unknown if each.possible & demand.sure))
 
 
-def find_replaced(state: GroupState, layout: Layout) -> list[Allocation]:
+def find_replaced(state: GroupState, layout: Layout) -> list[PlacedAllocation]:
     """Return the allocations on other clients that Nomad may stop and place again."""
     # If the regular allocations still have the stable version, a rollback only stops the canaries.
     regular = [each for each in state.allocations if not state.is_extra(each)]
@@ -83,7 +83,7 @@ def find_claims(needs: Mapping[GroupState, Need], layout: Layout, rooms: Rooms[R
 
 
 def _claims_on_any_client(
-    state: GroupState, need: Need, clients: frozenset[str], replaced: list[Allocation], *, is_growing: bool
+    state: GroupState, need: Need, clients: frozenset[str], replaced: list[PlacedAllocation], *, is_growing: bool
 ) -> Iterator[Claim]:
     if state.here:
         yield Claim(state, _demand(len(state.here), need, clients), is_move=True)
@@ -127,7 +127,7 @@ def _find_clients(state: GroupState, need: Need, layout: Layout, rooms: Rooms[Re
     return frozenset(found)
 
 
-def _growth(need: Need, replaced: Allocation) -> Need:
+def _growth(need: Need, replaced: PlacedAllocation) -> Need:
     """Return what a replacement on the same client takes beyond what the ``replaced`` allocation gives back."""
     held = size_of(replaced)
     return {

@@ -23,7 +23,7 @@ from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.output.reports.report import OK_REASON
 
 
-class Outcome(StrEnum):
+class DrainOutcome(StrEnum):
     """What a drain does to a job, the worst first. The value is the ``reason`` of a report."""
 
     DOWN = "down"
@@ -37,14 +37,14 @@ class Outcome(StrEnum):
     @property
     def rank(self) -> int:
         """The position among all outcomes. The worst outcome has the rank 0."""
-        return list(Outcome).index(self)
+        return list(DrainOutcome).index(self)
 
 
 class Forecast(NamedTuple):
     """What a drain does to a job, or to one of its task groups."""
 
     job: JobKey
-    outcome: Outcome
+    outcome: DrainOutcome
     explanation: str
     """A fragment, such as ``will be down: no other client is eligible``."""
     is_caused_by_deployment: bool = False
@@ -55,7 +55,7 @@ class Forecast(NamedTuple):
     @property
     def rank(self) -> tuple[int, bool]:
         """The key that sorts the worst forecast first. A possible loss of allocations comes after a certain loss."""
-        worst = Outcome.FEWER_ALLOCATIONS if self.is_sure_to_run else self.outcome
+        worst = DrainOutcome.FEWER_ALLOCATIONS if self.is_sure_to_run else self.outcome
         return worst.rank, self.is_sure_to_run
 
 
@@ -78,7 +78,7 @@ def forecast_drain(layout: Layout) -> list[Forecast]:
     shortages = _shortages_by_demand(move)
     known = {(moving.state.job, moving.state.name) for moving in move.moving_groups}
     shrinking = {each.job for each in layout.leaving if (each.job, each.task_group) not in known}
-    of_groups = [Forecast(job, Outcome.NOT_JUDGED, _SHRINKING) for job in shrinking]
+    of_groups = [Forecast(job, DrainOutcome.NOT_JUDGED, _SHRINKING) for job in shrinking]
     for moving in move.moving_groups:
         own_unrest = unrest or _find_jam(moving.state, layout)
         of_groups.append(_judge(moving, move, own_unrest, shortages.get(moving.demand, "")))
@@ -137,8 +137,8 @@ def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forec
 
     def loss(verb: str, why: str) -> Forecast:
         if moving.runs_elsewhere or (places and has_place(1)):
-            return _about(moving.state, Outcome.FEWER_ALLOCATIONS, f"{verb} run with fewer allocations: {why}")
-        return _about(moving.state, Outcome.DOWN, f"{'may' if places else verb} be down: {why}")
+            return _about(moving.state, DrainOutcome.FEWER_ALLOCATIONS, f"{verb} run with fewer allocations: {why}")
+        return _about(moving.state, DrainOutcome.DOWN, f"{'may' if places else verb} be down: {why}")
 
     dropped = find_dropped(moving.state)
     if dropped.number:
@@ -149,7 +149,9 @@ def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forec
         return _with_place(moving)
     if shortage:
         return loss("may", shortage)
-    unknown = _about(moving.state, Outcome.NOT_JUDGED, f"cannot be judged: {hazard or _describe_doubt(moving, move)}")
+    unknown = _about(
+        moving.state, DrainOutcome.NOT_JUDGED, f"cannot be judged: {hazard or _describe_doubt(moving, move)}"
+    )
     # Another drain, or an update that starts again, can also stop the allocations on the other clients.
     is_left_alone = not unrest and (moving.state.deployment is not None or not moving.state.is_job_outdated)
     return unknown._replace(is_sure_to_run=is_left_alone and (moving.runs_elsewhere or has_place(1)))
@@ -159,19 +161,19 @@ def _judge_return(endangered: EndangeredReturn, layout: Layout) -> Forecast:
     state = endangered.state
     is_down = state.newest.type == "service" and not any(map(layout.is_working, state.elsewhere))
     if not endangered.is_certain and not endangered.is_crowded_out:
-        return _about(state, Outcome.NOT_JUDGED, _ENDANGERED)._replace(is_sure_to_run=not is_down)
+        return _about(state, DrainOutcome.NOT_JUDGED, _ENDANGERED)._replace(is_sure_to_run=not is_down)
     verb, why = ("will", _STRANDED) if endangered.is_certain else ("may", _CROWDED)
     if is_down:
-        return _about(state, Outcome.DOWN, f"{verb} {'be' if state.here else 'stay'} down: {why}")
-    return _about(state, Outcome.FEWER_ALLOCATIONS, f"{verb} run with fewer allocations: {why}")
+        return _about(state, DrainOutcome.DOWN, f"{verb} {'be' if state.here else 'stay'} down: {why}")
+    return _about(state, DrainOutcome.FEWER_ALLOCATIONS, f"{verb} run with fewer allocations: {why}")
 
 
 def _with_place(moving: MovingGroup) -> Forecast:
     remarks = list(_remarks(moving))
     if moving.steady_elsewhere or _count_first_stops(moving) < moving.steady_here:
-        return _about(moving.state, Outcome.HAS_PLACE, join_fragments("has a place", *remarks))
+        return _about(moving.state, DrainOutcome.HAS_PLACE, join_fragments("has a place", *remarks))
     explanation = join_fragments("has a place, but is interrupted while it moves", *remarks)
-    return _about(moving.state, Outcome.INTERRUPTED, explanation)
+    return _about(moving.state, DrainOutcome.INTERRUPTED, explanation)
 
 
 def _count_first_stops(moving: MovingGroup) -> int:
@@ -224,7 +226,7 @@ def _describe_doubt(moving: MovingGroup, move: Move) -> str:
     return "room is tight, so its place depends on the order in which Nomad moves the allocations"
 
 
-def _about(state: GroupState, outcome: Outcome, explanation: str) -> Forecast:
+def _about(state: GroupState, outcome: DrainOutcome, explanation: str) -> Forecast:
     if len(state.newest.task_groups) > 1:
         explanation = f"group {shown(state.name)} {explanation}"
     return Forecast(state.job, outcome, explanation)
@@ -242,8 +244,8 @@ def _worst_of_each_job(of_groups: Sequence[Forecast]) -> Iterator[Forecast]:
 def _other_than_services(layout: Layout) -> Iterator[Forecast]:
     for job, job_type in {allocation.job: allocation.job_type for allocation in layout.on_drained}.items():
         if job_type in BATCH_TYPES:
-            yield Forecast(job, Outcome.DELAYS_DRAIN, _BATCH)
+            yield Forecast(job, DrainOutcome.DELAYS_DRAIN, _BATCH)
         elif job_type == "system":
-            yield Forecast(job, Outcome.STOPS_WITH_CLIENT, _SYSTEM)
+            yield Forecast(job, DrainOutcome.STOPS_WITH_CLIENT, _SYSTEM)
         elif job_type != "service":
-            yield Forecast(job, Outcome.NOT_JUDGED, "cannot be judged: its type of job is not known")
+            yield Forecast(job, DrainOutcome.NOT_JUDGED, "cannot be judged: its type of job is not known")

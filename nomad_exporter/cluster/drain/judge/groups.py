@@ -8,18 +8,18 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
-from nomad_exporter.cluster.drain.read.allocations import Allocation
-from nomad_exporter.cluster.drain.read.deployments import Deployment, Progress
+from nomad_exporter.cluster.drain.read.allocations import PlacedAllocation
+from nomad_exporter.cluster.drain.read.deployments import DeployedGroup, DeploymentEntry
 from nomad_exporter.cluster.drain.read.layout import Layout
-from nomad_exporter.cluster.drain.read.specifications import Group, Specification
+from nomad_exporter.cluster.drain.read.specifications import GroupDemand, JobDemand
 from nomad_exporter.cluster.jobs.read.model import JobKey
 
 
 class Variant(NamedTuple):
     """A task group in one version of its job."""
 
-    specification: Specification
-    group: Group
+    specification: JobDemand
+    group: GroupDemand
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -28,29 +28,29 @@ class GroupState:
 
     job: JobKey
     name: str
-    versions: Sequence[Specification]
+    versions: Sequence[JobDemand]
     """The versions of the job, the newest first."""
-    deployments: Sequence[Deployment]
+    deployments: Sequence[DeploymentEntry]
     """The deployments of the job, the newest first."""
-    here: Sequence[Allocation]
+    here: Sequence[PlacedAllocation]
     """The allocations on the client that the question is about."""
-    elsewhere: Sequence[Allocation]
+    elsewhere: Sequence[PlacedAllocation]
     """The allocations on the other clients that are connected."""
     is_job_outdated: bool
     """Whether an allocation of any task group of the job does not have the newest version."""
 
     @property
-    def newest(self) -> Specification:
+    def newest(self) -> JobDemand:
         """The newest version of the job."""
         return self.versions[0]
 
     @property
-    def allocations(self) -> list[Allocation]:
+    def allocations(self) -> list[PlacedAllocation]:
         """The allocations ``here`` and ``elsewhere``."""
         return [*self.here, *self.elsewhere]
 
     @cached_property
-    def deployment(self) -> Deployment | None:
+    def deployment(self) -> DeploymentEntry | None:
         """The deployment that the scheduler obeys. A failed deployment stays in force until the next version."""
         if not self.deployments:
             return None
@@ -59,10 +59,10 @@ class GroupState:
         return latest if is_current else None
 
     @cached_property
-    def progress(self) -> Progress:
+    def progress(self) -> DeployedGroup:
         """The state of the task group in the ``deployment``."""
         progress = self.deployment.progress_of(self.name) if self.deployment else None
-        return progress or Progress()
+        return progress or DeployedGroup()
 
     @property
     def is_halted(self) -> bool:
@@ -80,7 +80,7 @@ class GroupState:
         is_running = self.deployment is not None and self.deployment.status == "running"
         return is_running and self.progress.awaits_promotion and not self.progress.placed_canaries
 
-    def may_update(self, allocation: Allocation) -> bool:
+    def may_update(self, allocation: PlacedAllocation) -> bool:
         """Return whether Nomad may replace an allocation with another version, if nobody resumes or promotes."""
         if self.deployment and self.deployment.status == "paused":
             return False
@@ -89,21 +89,21 @@ class GroupState:
         # A failed deployment is no obstacle, because the update starts again once Nomad has collected it as garbage.
         return not self.progress.awaits_manual_promotion and not self.newest.is_version_of(allocation)
 
-    def is_canary(self, allocation: Allocation) -> bool:
+    def is_canary(self, allocation: PlacedAllocation) -> bool:
         """Return whether the ``deployment`` has placed an allocation as a canary, even if it was promoted since."""
         return allocation.id in (self.progress.placed_canaries or ())
 
-    def is_extra(self, allocation: Allocation) -> bool:
+    def is_extra(self, allocation: PlacedAllocation) -> bool:
         """Return whether an allocation runs on top of the count, as a canary does until its promotion."""
         return self.progress.awaits_promotion and self.is_canary(allocation)
 
     @cached_property
-    def outdated(self) -> list[Allocation]:
+    def outdated(self) -> list[PlacedAllocation]:
         """The allocations that do not have the newest version."""
         return [each for each in self.allocations if not self.newest.is_version_of(each)]
 
     @cached_property
-    def rollback(self) -> Specification | None:
+    def rollback(self) -> JobDemand | None:
         """The version to which ``auto_revert`` may yet take the job."""
         may_fail = self.deployment.is_active if self.deployment else self.is_job_outdated
         if not may_fail or not any(group.update.has_auto_revert for group in self.newest.task_groups):
@@ -156,7 +156,7 @@ class GroupState:
 
 def find_groups(layout: Layout) -> Iterator[GroupState]:
     """Yield the task groups that the jobs of a layout have in any of their versions."""
-    by_job: dict[JobKey, list[Allocation]] = defaultdict(list)
+    by_job: dict[JobKey, list[PlacedAllocation]] = defaultdict(list)
     for allocation in layout.allocations:
         if allocation.is_wanted and (allocation.node_id == layout.drained.id or layout.is_connected(allocation)):
             by_job[allocation.job].append(allocation)

@@ -15,7 +15,7 @@ from nomad_exporter.cluster.drain.judge.replacement import find_dropped
 from nomad_exporter.cluster.drain.judge.requirements import Requirement, not_understood, requirements_of
 from nomad_exporter.cluster.drain.judge.rooms import Resource, find_rooms
 from nomad_exporter.cluster.drain.read.layout import Layout
-from nomad_exporter.cluster.drain.read.specifications import Group
+from nomad_exporter.cluster.drain.read.specifications import GroupDemand
 from nomad_exporter.cluster.jobs.read.endpoints.node import Client
 
 
@@ -37,7 +37,7 @@ class MovingGroup:
     """Whether the task group keeps working without the client."""
 
     @property
-    def group(self) -> Group:
+    def group(self) -> GroupDemand:
         """The task group in the newest version of its job."""
         return self.state.variants[0].group
 

@@ -20,7 +20,7 @@ from nomad_exporter.cluster.drain.judge.rooms import (
     size_of,
 )
 from nomad_exporter.cluster.drain.read.allocations import role_of_task
-from nomad_exporter.cluster.drain.read.specifications import Group
+from nomad_exporter.cluster.drain.read.specifications import GroupDemand
 
 Need = Mapping[Resource, Span]
 
@@ -63,7 +63,7 @@ def _need_of_variant(state: GroupState, variant: Variant) -> Need:
     return need
 
 
-def _specified_size(group: Group) -> Need:
+def _specified_size(group: GroupDemand) -> Need:
     cpu: Counter[str] = Counter()
     memory: Counter[str] = Counter()
     for task in group.tasks:

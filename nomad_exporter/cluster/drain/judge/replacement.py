@@ -8,7 +8,7 @@ from typing import NamedTuple
 from nomad_exporter.cluster.drain.judge.groups import GroupState
 
 
-class Dropped(NamedTuple):
+class DroppedAllocations(NamedTuple):
     """The allocations that a drain certainly stops without a replacement."""
 
     number: int = 0
@@ -18,19 +18,19 @@ class Dropped(NamedTuple):
 _BLOCKED = "its deployment finds no place for a canary, and until it does, Nomad replaces no drained allocation"
 
 
-def find_dropped(state: GroupState) -> Dropped:
+def find_dropped(state: GroupState) -> DroppedAllocations:
     """Return how many allocations Nomad will not replace because of the task group's deployment, and why."""
     # Nomad places the canary first. If that fails, it skips the other placements of the task group.
     if state.is_canary_blocked and _stays_outdated(state):
-        return Dropped(len(state.here), _BLOCKED)
+        return DroppedAllocations(len(state.here), _BLOCKED)
     # Nomad does not migrate a canary, even after its promotion. It adds a new one, unless the deployment is halted.
     deployment = state.deployment
     if deployment is None or not deployment.is_halted:
-        return Dropped()
+        return DroppedAllocations()
     if deployment.is_active and state.progress.is_promoted:
-        return Dropped()  # Even a paused deployment succeeds as soon as all its allocations are healthy.
+        return DroppedAllocations()  # Even a paused deployment succeeds as soon as all its allocations are healthy.
     cause = f"the client has a canary of its {deployment.status} deployment, which Nomad stops and does not replace"
-    return Dropped(sum(map(state.is_canary, state.here)), cause)
+    return DroppedAllocations(sum(map(state.is_canary, state.here)), cause)
 
 
 def _stays_outdated(state: GroupState) -> bool:

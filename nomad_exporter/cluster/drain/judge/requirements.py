@@ -7,7 +7,7 @@ from functools import partial
 from typing import NamedTuple
 
 from nomad_exporter.base.text import truncate
-from nomad_exporter.cluster.drain.read.specifications import Group, Specification, Task, Volume
+from nomad_exporter.cluster.drain.read.specifications import GroupDemand, JobDemand, TaskDemand, Volume
 from nomad_exporter.cluster.jobs.read.constraints import (
     DISTINCT_HOSTS,
     DISTINCT_PROPERTY,
@@ -33,9 +33,9 @@ class Requirement(NamedTuple):
     """The constraint, if it limits only the allocations of this task group. ``is_met`` does not count them."""
 
 
-def requirements_of(job: Specification, group: Group) -> list[Requirement]:
+def requirements_of(job: JobDemand, group: GroupDemand) -> list[Requirement]:
     """Return the requirements of a task group, in about the order in which Nomad tests them."""
-    owners: list[Specification | Group | Task] = [job, group, *group.tasks]
+    owners: list[JobDemand | GroupDemand | TaskDemand] = [job, group, *group.tasks]
     constraints = [constraint for owner in owners for constraint in owner.constraints or ()]
     # The distinct_property of a job counts the allocations of all its task groups.
     of_job = job.constraints or []
@@ -71,7 +71,7 @@ def _of_constraint(constraint: Constraint, *, is_of_group: bool) -> Requirement:
     return Requirement(subject, partial(meets, constraint), constraint if is_countable else None)
 
 
-def _of_task(task: Task) -> Iterator[Requirement]:
+def _of_task(task: TaskDemand) -> Iterator[Requirement]:
     yield Requirement(f"the driver {task.driver}", lambda client: client.has_healthy_driver(task.driver))
     if task.resources.devices:
         yield not_understood("a device")
@@ -104,7 +104,7 @@ def _has_host_volume(volume: Volume, client: Client) -> bool | None:
     return volume.read_only or not offered.read_only
 
 
-def _of_networks(group: Group) -> Iterator[Requirement]:
+def _of_networks(group: GroupDemand) -> Iterator[Requirement]:
     # Nomad compares the mode only for the network of the group itself.
     for network in group.own_networks or ():
         mode = network.mode or "host"

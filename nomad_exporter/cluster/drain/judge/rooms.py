@@ -7,9 +7,9 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from nomad_exporter.cluster.drain.judge.arithmetic import Rooms, Span
-from nomad_exporter.cluster.drain.read.allocations import LASTING_ROLES, Allocation
+from nomad_exporter.cluster.drain.read.allocations import LASTING_ROLES, PlacedAllocation
 from nomad_exporter.cluster.drain.read.layout import Layout
-from nomad_exporter.cluster.jobs.read.endpoints.node import Address, Client
+from nomad_exporter.cluster.jobs.read.endpoints.node import Client, ClientAddress
 
 
 class Amount(NamedTuple):
@@ -52,7 +52,7 @@ PORTS = Amount("a lack of dynamic ports")
 _PORTS_OF_ADDRESS = 65_536
 
 
-def size_of(allocation: Allocation) -> Mapping[Resource, Span]:
+def size_of(allocation: PlacedAllocation) -> Mapping[Resource, Span]:
     """Return the amounts that an allocation holds."""
     cpu: Counter[str] = Counter()
     memory: Counter[str] = Counter()
@@ -90,7 +90,7 @@ def find_rooms(layout: Layout, resources: Collection[Resource], ending: Collecti
 
     An allocation that is stopping, or whose ID is in ``ending``, may or may not have ended when Nomad looks for room.
     """
-    by_client: dict[str, list[Allocation]] = defaultdict(list)
+    by_client: dict[str, list[PlacedAllocation]] = defaultdict(list)
     for allocation in layout.allocations:
         by_client[allocation.node_id].append(allocation)
     rooms = {}
@@ -104,9 +104,9 @@ def find_rooms(layout: Layout, resources: Collection[Resource], ending: Collecti
 
 def _room_of(
     client: Client,
-    addresses: Sequence[Address],
-    allocations: Sequence[Allocation],
-    staying: Sequence[Allocation],
+    addresses: Sequence[ClientAddress],
+    allocations: Sequence[PlacedAllocation],
+    staying: Sequence[PlacedAllocation],
     resources: Collection[Resource],
 ) -> Mapping[Resource, Span]:
     room = _free_amounts(client, allocations, staying)
@@ -123,15 +123,15 @@ def _room_of(
     return room
 
 
-def _first_of_each_network(addresses: Sequence[Address]) -> list[Address]:
-    first: dict[str, Address] = {}
+def _first_of_each_network(addresses: Sequence[ClientAddress]) -> list[ClientAddress]:
+    first: dict[str, ClientAddress] = {}
     for address in addresses:
         first.setdefault(address.alias, address)
     return list(first.values())
 
 
 def _free_amounts(
-    client: Client, allocations: Sequence[Allocation], staying: Sequence[Allocation]
+    client: Client, allocations: Sequence[PlacedAllocation], staying: Sequence[PlacedAllocation]
 ) -> dict[Resource, Span]:
     capacity = client.capacity
     reserved = client.reserved
@@ -163,7 +163,7 @@ def _count_dynamic_ports(client: Client) -> int:
     return len(dynamic) - sum(map(len, overlaps))
 
 
-def _free_place(place: Exclusive, allocations: Sequence[Allocation], staying: Sequence[Allocation]) -> Span:
+def _free_place(place: Exclusive, allocations: Sequence[PlacedAllocation], staying: Sequence[PlacedAllocation]) -> Span:
     # Old versions of Nomad compare only the IDs of the jobs, and not their namespaces.
     similar = [each for each in allocations if each.job_id == place.job_id and place.group in (None, each.task_group)]
     is_taken = any(each in staying and each.namespace == place.namespace for each in similar)

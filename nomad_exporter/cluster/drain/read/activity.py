@@ -15,8 +15,8 @@ import msgspec
 from msgspec import Struct
 from msgspec.json import Decoder
 
-from nomad_exporter.cluster.drain.read.allocations import BODY_LIMIT, HAS_NOT_ENDED, Allocation, OfJob
-from nomad_exporter.cluster.drain.read.deployments import DEPLOYMENTS, Deployment
+from nomad_exporter.cluster.drain.read.allocations import BODY_LIMIT, HAS_NOT_ENDED, OfJob, PlacedAllocation
+from nomad_exporter.cluster.drain.read.deployments import DEPLOYMENTS, DeploymentEntry
 from nomad_exporter.cluster.jobs.read.endpoints.allocation_lists import read_filtered
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, Nanoseconds, escape, to_seconds
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
@@ -58,7 +58,7 @@ class Activity:
     now: float
     """The Unix time, by the server's clock."""
     evaluations: Sequence[Evaluation]
-    deployments: Mapping[JobKey, Sequence[Deployment]]
+    deployments: Mapping[JobKey, Sequence[DeploymentEntry]]
     """The deployments of each job, the newest first."""
     restarts: Mapping[str, float]
     """The Unix time at which a task was last restarted after a failure, by the ID of its allocation."""
@@ -69,14 +69,14 @@ class Activity:
         """The jobs that Nomad is about to place again."""
         return {each.job for each in self.evaluations if each.is_return}
 
-    def is_unstable(self, allocation: Allocation) -> bool:
+    def is_unstable(self, allocation: PlacedAllocation) -> bool:
         """Return whether an allocation, or the allocation that it replaces, has crashed lately."""
         crashes = [*allocation.reschedule_times]
         if allocation.id in self.restarts:
             crashes.append(self.restarts[allocation.id])
         return any(self.now - crash < CRASH_SECONDS for crash in crashes)
 
-    def busy_jobs(self, allocations: Sequence[Allocation]) -> Iterator[OfJob]:
+    def busy_jobs(self, allocations: Sequence[PlacedAllocation]) -> Iterator[OfJob]:
         """Yield the jobs that have an evaluation, an active deployment or one of the unstable ``allocations``."""
         yield from self.evaluations
         yield from (newest for newest, *_ in self.deployments.values() if newest.is_active)

@@ -19,7 +19,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import (
     job_key,
     to_seconds,
 )
-from nomad_exporter.cluster.jobs.read.endpoints.node import Cpu, Memory
+from nomad_exporter.cluster.jobs.read.endpoints.node import Cpu, MemoryAmount
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.sizes import MIB
@@ -45,7 +45,7 @@ class Port(Struct, frozen=True, gc=False, rename="pascal"):
     ignore_collision: bool = False
 
 
-class Network(Struct, frozen=True, gc=False, rename="pascal"):
+class NetworkBlock(Struct, frozen=True, gc=False, rename="pascal"):
     """A network of an allocation, or a ``network`` block of a job."""
 
     mode: str = ""
@@ -60,14 +60,14 @@ class Network(Struct, frozen=True, gc=False, rename="pascal"):
         return [*(self.reserved_ports or ()), *(self.dynamic_ports or ())]
 
 
-class Lifecycle(Struct, frozen=True, gc=False, rename="pascal"):
+class LifecycleBlock(Struct, frozen=True, gc=False, rename="pascal"):
     """The ``lifecycle`` block of a task."""
 
     hook: str = ""
     sidecar: bool = False
 
 
-def role_of_task(lifecycle: Lifecycle | None) -> str:
+def role_of_task(lifecycle: LifecycleBlock | None) -> str:
     """Return ``main``, ``sidecar`` for a sidecar that starts before the main tasks, or else the task's hook."""
     if lifecycle is None or lifecycle.hook not in ("prestart", "poststart", "poststop"):
         return "main"
@@ -76,20 +76,20 @@ def role_of_task(lifecycle: Lifecycle | None) -> str:
 
 class _TaskResources(Struct, frozen=True, gc=False, rename="pascal"):
     cpu: Cpu
-    memory: Memory
-    networks: list[Network] | None = None
+    memory: MemoryAmount
+    networks: list[NetworkBlock] | None = None
 
 
 class _SharedResources(Struct, frozen=True, gc=False, rename="pascal"):
     disk_megabytes: int = msgspec.field(name="DiskMB")
-    networks: list[Network] | None = None
+    networks: list[NetworkBlock] | None = None
     ports: list[Port] | None = None
 
 
 class _Resources(Struct, frozen=True, gc=False, rename="pascal"):
     tasks: dict[str, _TaskResources]
     shared: _SharedResources
-    task_lifecycles: dict[str, Lifecycle | None] | None = None
+    task_lifecycles: dict[str, LifecycleBlock | None] | None = None
 
 
 class _Health(Struct, frozen=True, gc=False, rename="pascal"):
@@ -120,7 +120,7 @@ class OfJob(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
         return job_key(self.namespace, self.job_id)
 
 
-class Allocation(OfJob, frozen=True, kw_only=True):
+class PlacedAllocation(OfJob, frozen=True, kw_only=True):
     """An allocation that has not ended."""
 
     id: Name = msgspec.field(name="ID", default="")
@@ -178,7 +178,7 @@ class Allocation(OfJob, frozen=True, kw_only=True):
         return [(network.ip, port.value) for network in networks for port in network.ports]
 
 
-_BODY = Decoder(list[Allocation])
+_BODY = Decoder(list[PlacedAllocation])
 
 ALLOCATIONS = JobRequest(
     f"{ALLOCATIONS_PATH}&resources=true&filter={escape(HAS_NOT_ENDED)}",

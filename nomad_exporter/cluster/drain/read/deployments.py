@@ -15,7 +15,7 @@ from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
 
 
-class Progress(Struct, frozen=True, gc=False, rename="pascal"):
+class DeployedGroup(Struct, frozen=True, gc=False, rename="pascal"):
     """The state of a task group in a deployment."""
 
     desired_canaries: int = 0
@@ -35,14 +35,14 @@ class Progress(Struct, frozen=True, gc=False, rename="pascal"):
         return self.awaits_promotion and not self.has_auto_promote
 
 
-class Deployment(OfJob, frozen=True, kw_only=True):
+class DeploymentEntry(OfJob, frozen=True, kw_only=True):
     """A deployment."""
 
     status: str
     job_version: int
     job_create_index: int = 0
     create_index: int = 0
-    task_groups: dict[str, Progress | None] | None = None
+    task_groups: dict[str, DeployedGroup | None] | None = None
 
     @property
     def is_active(self) -> bool:
@@ -54,15 +54,15 @@ class Deployment(OfJob, frozen=True, kw_only=True):
         """Whether the deployment keeps Nomad from updating allocations, and from adding those that are missing."""
         return self.status in ("failed", "paused", "pending", "initializing")
 
-    def progress_of(self, group: str) -> Progress | None:
+    def progress_of(self, group: str) -> DeployedGroup | None:
         """Return the state of a task group, or None if the deployment is not about that group."""
         return (self.task_groups or {}).get(group)
 
 
-_BODY = Decoder(list[Deployment])
+_BODY = Decoder(list[DeploymentEntry])
 
 
-def _decode(reply: Reply) -> Mapping[JobKey, Sequence[Deployment]]:
+def _decode(reply: Reply) -> Mapping[JobKey, Sequence[DeploymentEntry]]:
     by_job = defaultdict(list)
     for deployment in sorted(_BODY.decode(reply.body), key=lambda each: each.create_index, reverse=True):
         by_job[deployment.job].append(deployment)

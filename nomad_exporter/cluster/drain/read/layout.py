@@ -12,12 +12,12 @@ from nomad_exporter.cluster.drain.read.allocations import (
     ACCESS_TO_ALL_NAMESPACES,
     ALLOCATIONS,
     LASTING_ROLES,
-    Allocation,
     OfJob,
+    PlacedAllocation,
     crashed_jobs_request,
 )
 from nomad_exporter.cluster.drain.read.namespaces import NAMESPACES_WITH_QUOTA
-from nomad_exporter.cluster.drain.read.specifications import Specification, versions_request
+from nomad_exporter.cluster.drain.read.specifications import JobDemand, versions_request
 from nomad_exporter.cluster.drain.read.tasks import IdleTasks, idle_tasks_request
 from nomad_exporter.cluster.jobs.read.endpoints.node import Client, client_request
 from nomad_exporter.cluster.jobs.read.model import JobKey
@@ -65,12 +65,12 @@ class Layout:
     silent_ids: frozenset[str]
     """The IDs of the clients that are down or disconnected."""
     activity: Activity
-    allocations: Sequence[Allocation]
-    on_drained: Sequence[Allocation]
+    allocations: Sequence[PlacedAllocation]
+    on_drained: Sequence[PlacedAllocation]
     """The ``allocations`` on ``drained`` that are not stopping anyway."""
     crashed_on_drained: frozenset[JobKey] = frozenset()
     """The jobs with a failed allocation on ``drained``. They are read only if a job returns."""
-    jobs: Mapping[JobKey, Sequence[Specification]]
+    jobs: Mapping[JobKey, Sequence[JobDemand]]
     """The versions of the jobs that are on ``drained``, busy or periodic. They are read only if ``others`` are."""
     namespaces_with_quota: frozenset[str]
     idle_tasks: IdleTasks
@@ -79,15 +79,15 @@ class Layout:
     """Whether Nomad may look for a static port beyond the first address of a host network, as 1.8.4 and later do."""
 
     @property
-    def leaving(self) -> list[Allocation]:
+    def leaving(self) -> list[PlacedAllocation]:
         """The allocations of services among those ``on_drained``."""
         return [each for each in self.on_drained if each.job_type == "service"]
 
-    def is_connected(self, allocation: Allocation) -> bool:
+    def is_connected(self, allocation: PlacedAllocation) -> bool:
         """Return whether the servers hear from an allocation. Otherwise they may replace it."""
         return not allocation.is_unknown and allocation.node_id not in self.silent_ids
 
-    def is_working(self, allocation: Allocation) -> bool:
+    def is_working(self, allocation: PlacedAllocation) -> bool:
         """Return whether an allocation of a service on ``drained`` runs its main tasks and its prestart sidecars."""
         idle_roles = map(allocation.role_of, self.idle_tasks.get(allocation.id, ()))
         return allocation.client_status == "running" and not any(role in LASTING_ROLES for role in idle_roles)

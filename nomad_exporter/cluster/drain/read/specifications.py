@@ -6,7 +6,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.json import Decoder
 
-from nomad_exporter.cluster.drain.read.allocations import Allocation, Lifecycle, Network
+from nomad_exporter.cluster.drain.read.allocations import LifecycleBlock, NetworkBlock, PlacedAllocation
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, job_path
 from nomad_exporter.cluster.jobs.read.endpoints.specification import PeriodicBlock
 from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Constraint
@@ -40,17 +40,17 @@ class _Resources(Struct, frozen=True, gc=False, rename="pascal"):
     secrets_megabytes: int = msgspec.field(name="SecretsMB", default=0)
     cores: int = 0
     devices: list[_Block] | None = None
-    networks: list[Network] | None = None
+    networks: list[NetworkBlock] | None = None
 
 
-class Task(Struct, frozen=True, gc=False, rename="pascal"):
+class TaskDemand(Struct, frozen=True, gc=False, rename="pascal"):
     """A ``task`` block."""
 
     driver: Name
     resources: _Resources
     constraints: list[Constraint] | None = None
     secrets: list[_Secret] | None = None
-    lifecycle: Lifecycle | None = None
+    lifecycle: LifecycleBlock | None = None
     csi_plugin: _Block | None = msgspec.field(name="CSIPluginConfig", default=None)
 
 
@@ -71,15 +71,15 @@ class _Disk(Struct, frozen=True, gc=False, rename="pascal"):
     megabytes: int = msgspec.field(name="SizeMB", default=0)
 
 
-class Group(Struct, frozen=True, gc=False, rename="pascal"):
+class GroupDemand(Struct, frozen=True, gc=False, rename="pascal"):
     """A ``group`` block."""
 
     name: Name
     count: int
-    tasks: list[Task]
+    tasks: list[TaskDemand]
     constraints: list[Constraint] | None = None
     volumes: dict[str, Volume] | None = None
-    own_networks: list[Network] | None = msgspec.field(name="Networks", default=None)
+    own_networks: list[NetworkBlock] | None = msgspec.field(name="Networks", default=None)
     migrate: _Migrate | None = None
     ephemeral_disk: _Disk = _Disk()
     own_update: Update | None = msgspec.field(name="Update", default=None)
@@ -100,13 +100,13 @@ class Group(Struct, frozen=True, gc=False, rename="pascal"):
         return any(task.resources.cores for task in self.tasks)
 
     @property
-    def networks(self) -> list[Network]:
+    def networks(self) -> list[NetworkBlock]:
         """The networks of the group and of its tasks."""
         of_tasks = [network for task in self.tasks for network in task.resources.networks or ()]
         return [*(self.own_networks or ()), *of_tasks]
 
 
-class Specification(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
+class JobDemand(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
     """A version of a job."""
 
     namespace: Name
@@ -117,7 +117,7 @@ class Specification(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"
     is_stopped: bool = msgspec.field(name="Stop", default=False)
     is_stable: bool = msgspec.field(name="Stable", default=False)
     datacenters: list[str]
-    task_groups: list[Group]
+    task_groups: list[GroupDemand]
     node_pool: str | None = None
     """None before Nomad 1.6."""
     constraints: list[Constraint] | None = None
@@ -128,29 +128,29 @@ class Specification(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"
         """Whether the job gets an allocation on each suitable client, instead of a count of allocations."""
         return self.type in ("system", "sysbatch")
 
-    def group(self, name: str) -> Group | None:
+    def group(self, name: str) -> GroupDemand | None:
         """Return the task group with this name, if the version has it."""
         return next((group for group in self.task_groups if group.name == name), None)
 
-    def is_version_of(self, allocation: Allocation) -> bool:
+    def is_version_of(self, allocation: PlacedAllocation) -> bool:
         """Return whether an allocation of the job has this version. After a purge, the numbers begin again."""
         return allocation.job_version == self.version and allocation.create_index >= self.create_index
 
 
 class _VersionsBody(Struct, rename="pascal"):
-    versions: list[Specification]
+    versions: list[JobDemand]
 
 
 _BODY = Decoder(_VersionsBody)
 
 
-def versions_request(namespace: str, job_id: str) -> JobRequest[list[Specification]]:
+def versions_request(namespace: str, job_id: str) -> JobRequest[list[JobDemand]]:
     """Return the request for the versions of a job, the newest first. A job that was purged has no version."""
     path = job_path(namespace, job_id, "/versions")
     return JobRequest(path, _decode, Capability.READ_JOB, statuses=(200, 404), accepts_gzip=True)
 
 
-def _decode(reply: Reply) -> list[Specification]:
+def _decode(reply: Reply) -> list[JobDemand]:
     # The 404 of a proxy must not make the job disappear.
     if reply.status == 404 and reply.body.startswith(NO_SUCH_JOB):
         return []

@@ -29,7 +29,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.task_groups import OnUpdate
 from nomad_exporter.nomad.consul_failures import CONSUL_POLICY, consul_failure
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.session import NoLeader, Request, Session
+from nomad_exporter.nomad.session import NoLeader, NomadRequest, Session
 from nomad_exporter.nomad.sizes import MIB
 
 CONSUL_SECONDS = 4.0
@@ -258,9 +258,9 @@ class _Listed:
 _BODY = Decoder(list[_ConsulResult])
 
 
-def _request(expression: str) -> Request[_Listed]:
+def _request(expression: str) -> NomadRequest[_Listed]:
     path = f"/v1/health/state/any?stale&filter={escape(expression)}"
-    return Request(path, _decode, body_limit=BODY_LIMIT, accepts_gzip=True)
+    return NomadRequest(path, _decode, body_limit=BODY_LIMIT, accepts_gzip=True)
 
 
 def _decode(reply: Reply) -> _Listed:

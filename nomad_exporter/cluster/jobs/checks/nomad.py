@@ -30,7 +30,7 @@ from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.session import has_time_for_single
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.session import Request, Session
+from nomad_exporter.nomad.session import NomadRequest, Session
 from nomad_exporter.nomad.statuses import classify_status
 
 MAX_REQUESTS = 500
@@ -161,10 +161,10 @@ def _blame_client(failure: Failure, client: str) -> Failure:
     return failure
 
 
-def _request(target: Target) -> Request[ReportedChecks | Failure | None]:
+def _request(target: Target) -> NomadRequest[ReportedChecks | Failure | None]:
     allocation = target.allocation
     path = f"/v1/client/allocation/{escape(allocation.id)}/checks?namespace={escape(allocation.namespace)}"
-    return Request(path, partial(_decode, target.definition.ending_tasks), statuses=(200, 404))
+    return NomadRequest(path, partial(_decode, target.definition.ending_tasks), statuses=(200, 404))
 
 
 class _NomadResult(Struct, gc=False, kw_only=True, rename="pascal"):

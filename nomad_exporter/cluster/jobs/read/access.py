@@ -24,7 +24,7 @@ RECHECK_SECONDS = 300.0
 """How long the result for a namespace is used before it is checked again."""
 
 
-class Access(NamedTuple):
+class NamespaceAccess(NamedTuple):
     """Whether the token has ``read-job`` in a namespace."""
 
     is_granted: bool
@@ -33,7 +33,9 @@ class Access(NamedTuple):
     """If the namespace was deleted, the Raft index of the newest version of its jobs."""
 
 
-def check_access(session: JobSession, jobs: Sequence[ListedJob], previous: Mapping[str, Access]) -> dict[str, Access]:
+def check_access(
+    session: JobSession, jobs: Sequence[ListedJob], previous: Mapping[str, NamespaceAccess]
+) -> dict[str, NamespaceAccess]:
     """Return the access to the namespace of each job. Leave out a namespace that could never be checked."""
     newest: dict[str, int] = {}
     for job in jobs:
@@ -55,11 +57,11 @@ def check_access(session: JobSession, jobs: Sequence[ListedJob], previous: Mappi
             break
         outcome = session.get_single(access_request(namespace))
         if is_denied(outcome):
-            access[namespace] = Access(is_granted=False, checked=session.began)
+            access[namespace] = NamespaceAccess(is_granted=False, checked=session.began)
         elif not isinstance(outcome, Failure):
             is_deleted = namespace in doubtful and _is_deleted(session, namespace)
             deleted_after = newest[namespace] if is_deleted else None
-            access[namespace] = Access(is_granted=True, checked=session.began, deleted_after=deleted_after)
+            access[namespace] = NamespaceAccess(is_granted=True, checked=session.began, deleted_after=deleted_after)
     return access
 
 

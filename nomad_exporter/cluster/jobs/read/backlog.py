@@ -44,7 +44,7 @@ _NOTHING_PENDING = Pending()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Queue:
+class EvaluationQueue:
     """What is known about the evaluations that wait for the scheduler."""
 
     backlog: Backlog | None = None
@@ -65,15 +65,15 @@ def read_queue(
     session: JobSession,
     namespaces: frozenset[str],
     jobs: Collection[JobKey],
-    previous: Queue,
+    previous: EvaluationQueue,
     *,
     is_anything_queued: bool,
-) -> Queue:
+) -> EvaluationQueue:
     """Return the queue of the region with these ``jobs``. After a failure, report it and return ``previous``."""
     queue = _read_waiting_work(session, namespaces, jobs, previous)
     # The list of failures costs the server another pass over all evaluations, so it is read only after a sign.
     # The delivery limit leaves a pending retry, and rejected plans leave queued allocations.
-    if isinstance(queue, Queue) and (queue.pending.retried or is_anything_queued or previous.completions):
+    if isinstance(queue, EvaluationQueue) and (queue.pending.retried or is_anything_queued or previous.completions):
         queue = _with_failed_work(session, queue, jobs, previous)
     if isinstance(queue, Failure):
         session.report(queue)
@@ -82,14 +82,14 @@ def read_queue(
 
 
 def _read_waiting_work(
-    session: JobSession, namespaces: frozenset[str], jobs: Collection[JobKey], previous: Queue
-) -> Queue | Failure:
+    session: JobSession, namespaces: frozenset[str], jobs: Collection[JobKey], previous: EvaluationQueue
+) -> EvaluationQueue | Failure:
     pending = read_pending(session, namespaces, previous.pending)
     if isinstance(pending, Failure):
         return pending
     now = session.began.wall
     overdue = frozenset(id_ for id_, evaluation in pending.by_id.items() if now - evaluation.due >= OVERDUE_SECONDS)
-    queue = Queue(pending=pending, overdue=overdue, pause_denied=previous.pause_denied)
+    queue = EvaluationQueue(pending=pending, overdue=overdue, pause_denied=previous.pause_denied)
     if not overdue:
         return queue
 
@@ -113,7 +113,9 @@ def _backlog(pending: Pending, jobs: Collection[JobKey], last_progress: float, n
     return Backlog(since=since, evaluations=len(due), jobs=owners)
 
 
-def _with_failed_work(session: JobSession, queue: Queue, jobs: Collection[JobKey], previous: Queue) -> Queue | Failure:
+def _with_failed_work(
+    session: JobSession, queue: EvaluationQueue, jobs: Collection[JobKey], previous: EvaluationQueue
+) -> EvaluationQueue | Failure:
     is_unchanged = queue.pending is previous.pending
     failed = _get_unless_known(session, FAILED, previous.failed if is_unchanged else None)
     if isinstance(failed, Failure):
@@ -145,7 +147,7 @@ def _get_unless_known(session: JobSession, request: JobRequest[T], known: T | No
     return known
 
 
-def _failing_backlog(by_job: FailuresByJob, queue: Queue, jobs: Collection[JobKey]) -> Backlog:
+def _failing_backlog(by_job: FailuresByJob, queue: EvaluationQueue, jobs: Collection[JobKey]) -> Backlog:
     failures = [failure for of_job in by_job.values() for failure in of_job]
     overdue = [queue.pending.by_id[id_].key for id_ in queue.overdue]
     return Backlog(
@@ -175,7 +177,7 @@ def _owner(key: JobKey, jobs: Collection[JobKey]) -> JobKey:
     return key
 
 
-def _with_pause(session: JobSession, queue: Queue) -> Queue:
+def _with_pause(session: JobSession, queue: EvaluationQueue) -> EvaluationQueue:
     """Return the queue with whether the broker is paused, if there is a backlog and the token may read that."""
     if queue.backlog is None:
         return queue

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from nomad_exporter.cluster.jobs.read.access import Access, check_access
-from nomad_exporter.cluster.jobs.read.backlog import Queue, read_queue
+from nomad_exporter.cluster.jobs.read.access import NamespaceAccess, check_access
+from nomad_exporter.cluster.jobs.read.backlog import EvaluationQueue, read_queue
 from nomad_exporter.cluster.jobs.read.endpoints.deployments import DEPLOYMENTS_INDEX, Deployments, deployments_request
 from nomad_exporter.cluster.jobs.read.endpoints.evaluations import PlacementReasons, placement_reasons_request
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
@@ -29,14 +29,14 @@ MAX_SAMPLES = 20
 
 _NO_DEPLOYMENTS = Deployments()
 _NO_UNSTABLE = UnstableJobs()
-_NO_QUEUE = Queue()
+_NO_QUEUE = EvaluationQueue()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RegionDetails:
     """What ``read-job`` shows about all jobs of a region."""
 
-    access: Mapping[str, Access] = field(default_factory=dict)
+    access: Mapping[str, NamespaceAccess] = field(default_factory=dict)
     """The access by namespace. A namespace is missing until it has been checked."""
     deleted_namespaces: frozenset[str] = frozenset()
     deployments: Deployments = _NO_DEPLOYMENTS
@@ -44,7 +44,7 @@ class RegionDetails:
     placement_reasons: PlacementReasons = field(default_factory=dict)
     placement_path: str = ""
     """The path of the request that has returned the ``placement_reasons``. Empty if there was none."""
-    queue: Queue = _NO_QUEUE
+    queue: EvaluationQueue = _NO_QUEUE
     is_token_accepted: bool = False
     """Whether the token has ``read-job`` in any namespace."""
 
@@ -68,7 +68,7 @@ def read_details(
         if session.has_jobs_token:
             session.report(replace(index, detail=f"jobs token: {index.detail}", remedy=_DENIAL_REMEDY))
         namespaces = {job.key.namespace for job in jobs}
-        return RegionDetails(access=dict.fromkeys(namespaces, Access(is_granted=False, checked=session.began)))
+        return RegionDetails(access=dict.fromkeys(namespaces, NamespaceAccess(is_granted=False, checked=session.began)))
 
     access = check_access(session, jobs, previous.access if previous.is_token_accepted else {})
     granted = frozenset(namespace for namespace, known in access.items() if known.is_granted)

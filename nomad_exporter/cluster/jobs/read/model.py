@@ -180,7 +180,7 @@ class Ending(Struct, frozen=True, gc=False):
     """Why it went wrong, if its allocations show that."""
 
 
-class Schedule(Struct, frozen=True, kw_only=True, gc=False):
+class PeriodicSchedule(Struct, frozen=True, kw_only=True, gc=False):
     """The block ``periodic`` of a job."""
 
     crons: tuple[str, ...]
@@ -261,7 +261,7 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     """The runs of a periodic or parameterized job."""
     has_schedule: bool = False
     """Whether the job has the block ``periodic``. Each dispatch of such a parameterized job registers a schedule."""
-    schedule: Schedule | None = None
+    schedule: PeriodicSchedule | None = None
     client_symptoms: tuple[ClientSymptom, ...] = ()
     """What the allocations of the job or of its runs have met on their clients, even if they were replaced since."""
 

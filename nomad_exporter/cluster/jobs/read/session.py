@@ -12,7 +12,7 @@ from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.regions.headers import has_leader
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.session import NoLeader, Request, Session
+from nomad_exporter.nomad.session import NoLeader, NomadRequest, Session
 from nomad_exporter.nomad.sizes import MIB
 
 T = TypeVar("T")
@@ -37,7 +37,7 @@ _AFFECTS_ONE_REQUEST = (FailureReason.STATUS, FailureReason.DECODE, FailureReaso
 
 
 @dataclass(frozen=True, eq=False)
-class JobRequest(Request[T]):
+class JobRequest(NomadRequest[T]):
     """A request about jobs, and the capability that it needs. Its path must have a query."""
 
     capability: Capability
@@ -78,7 +78,7 @@ class JobSession:
             self._needs_agent_token.add(request.capability)
         return fallback
 
-    def get_with_agent_token(self, request: Request[T]) -> T | Failure:
+    def get_with_agent_token(self, request: NomadRequest[T]) -> T | Failure:
         """Send a request that is not about jobs, and so must not have the jobs token."""
         return self._session.get(request)
 

@@ -22,7 +22,7 @@ from nomad_exporter.cluster.jobs.read.model import DeploymentStatus, JobKind
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Trouble
 from nomad_exporter.cluster.jobs.report.entries import job_report, trouble_details
 from nomad_exporter.cluster.jobs.report.progress import (
-    Progress,
+    DeploymentProgress,
     count_running,
     mention_left_behind,
     summarize,
@@ -63,7 +63,7 @@ class DeploymentAnswer(NamedTuple):
     is_final: bool = False
 
 
-class _Finding(NamedTuple):
+class _Conclusion(NamedTuple):
     state: CheckState
     reason: str
     message: str
@@ -71,25 +71,25 @@ class _Finding(NamedTuple):
     trouble: Trouble | None = None
 
 
-def report_deployment(progress: Progress) -> DeploymentAnswer:
+def report_deployment(progress: DeploymentProgress) -> DeploymentAnswer:
     """Return the answer about the followed version. Its labels and details are those of ``check jobs``."""
     final = next(filter(None, (rule(progress) for rule in _RULES)), None)
-    finding = final or _not_yet(progress)
+    conclusion = final or _not_yet(progress)
     about_job = job_report(PlacedJob(progress.region, progress.judged), with_region=False)
     details = {**about_job.details, "version": progress.followed.number}
-    if finding.trouble:
-        details.update(trouble_details(finding.trouble))
+    if conclusion.trouble:
+        details.update(trouble_details(conclusion.trouble))
     report = about_job._replace(
-        state=finding.state,
-        reason=finding.reason,
-        message=f"{finding.message}.",
-        remedy=finding.remedy,
+        state=conclusion.state,
+        reason=conclusion.reason,
+        message=f"{conclusion.message}.",
+        remedy=conclusion.remedy,
         details=details,
     )
     return DeploymentAnswer(report, is_final=final is not None)
 
 
-def _rolled_back(progress: Progress) -> _Finding | None:
+def _rolled_back(progress: DeploymentProgress) -> _Conclusion | None:
     newest = progress.rollout.version
     deployment = progress.judged.job.deployment
     failed = newest.rolled_back_from
@@ -103,10 +103,10 @@ def _rolled_back(progress: Progress) -> _Finding | None:
     message = join_fragments(f"version {failed} has failed and was rolled back", describe_trouble(trouble))
     remedy = _remedy(progress, JobState.ROLLED_BACK, trouble)
     remedy = replace(remedy, advice=f"{remedy.advice} {_ANOTHER_VERSION_ADVICE}")
-    return _Finding(CheckState.CRITICAL, JobState.ROLLED_BACK, message, remedy, trouble)
+    return _Conclusion(CheckState.CRITICAL, JobState.ROLLED_BACK, message, remedy, trouble)
 
 
-def _superseded(progress: Progress) -> _Finding | None:
+def _superseded(progress: DeploymentProgress) -> _Conclusion | None:
     newest = progress.rollout.version
     if newest == progress.followed:
         return None
@@ -114,28 +114,28 @@ def _superseded(progress: Progress) -> _Finding | None:
     message = f"version {progress.followed.number} {event} before it was seen to work"
     advice = "Find out who has changed the job. To follow its newest version, ask again."
     remedy = Remedy(advice, _command(progress, "job history"))
-    return _Finding(CheckState.CRITICAL, DeploymentReason.SUPERSEDED, message, remedy)
+    return _Conclusion(CheckState.CRITICAL, DeploymentReason.SUPERSEDED, message, remedy)
 
 
-def _idle(progress: Progress) -> _Finding | None:
+def _idle(progress: DeploymentProgress) -> _Conclusion | None:
     verdict = progress.judged.verdict
     if verdict.state not in IDLE_STATES or verdict.state is JobState.DISABLED:
         return None
     message = f"version {progress.followed.number} runs nothing: {verdict.summary}"
     remedy = Remedy("If that is intended, leave out this check.", _command(progress, "job status"))
-    return _Finding(CheckState.CRITICAL, verdict.state, message, remedy)
+    return _Conclusion(CheckState.CRITICAL, verdict.state, message, remedy)
 
 
-def _not_launched(progress: Progress) -> _Finding | None:
+def _not_launched(progress: DeploymentProgress) -> _Conclusion | None:
     kind = progress.judged.job.kind
     if kind not in (JobKind.PERIODIC, JobKind.PARAMETERIZED):
         return None
     message = f"version {progress.followed.number} is registered, but a {kind} job runs nothing until it is launched"
     remedy = Remedy("Leave out this check for such a job. After a run has ended, check jobs shows whether it failed.")
-    return _Finding(CheckState.UNKNOWN, DeploymentReason.NOT_LAUNCHED, message, remedy)
+    return _Conclusion(CheckState.UNKNOWN, DeploymentReason.NOT_LAUNCHED, message, remedy)
 
 
-def _works(progress: Progress) -> _Finding | None:
+def _works(progress: DeploymentProgress) -> _Conclusion | None:
     judged = progress.judged
     place = f"namespace {judged.job.key.namespace} of region {progress.region.name} (cluster {progress.region.cluster})"
     if judged.job.kind in LASTING_KINDS:
@@ -150,10 +150,10 @@ def _works(progress: Progress) -> _Finding | None:
         result = f"has succeeded in {place}"
     followed = progress.followed
     message = f"version {followed.number}, submitted at {format_time(followed.submitted)}, {result}"
-    return _Finding(CheckState.OK, OK_REASON, message)
+    return _Conclusion(CheckState.OK, OK_REASON, message)
 
 
-def _failed_deployment(progress: Progress) -> _Finding | None:
+def _failed_deployment(progress: DeploymentProgress) -> _Conclusion | None:
     verdict = progress.judged.verdict
     if progress.deployment_status is not DeploymentStatus.FAILED or verdict.state is JobState.RUNNING:
         return None
@@ -162,10 +162,10 @@ def _failed_deployment(progress: Progress) -> _Finding | None:
     message = join_fragments(f"the deployment of version {number} has failed", describe_trouble(trouble))
     remedy = _remedy(progress, JobState.DEPLOYMENT_FAILED, trouble)
     message = join_fragments(message, count_running(progress))
-    return _Finding(CheckState.CRITICAL, JobState.DEPLOYMENT_FAILED, message, remedy, trouble)
+    return _Conclusion(CheckState.CRITICAL, JobState.DEPLOYMENT_FAILED, message, remedy, trouble)
 
 
-def _awaiting_promotion(progress: Progress) -> _Finding | None:
+def _awaiting_promotion(progress: DeploymentProgress) -> _Conclusion | None:
     if progress.deployment_status is not DeploymentStatus.AWAITING_PROMOTION:
         return None
     if progress.judged.verdict.state is JobState.CRASH_LOOPING:
@@ -176,20 +176,22 @@ def _awaiting_promotion(progress: Progress) -> _Finding | None:
         return None
     message = f"the canaries of version {progress.followed.number} are healthy, and wait for promotion"
     remedy = _remedy(progress, JobState.AWAITING_PROMOTION, None)
-    return _Finding(CheckState.WARNING, JobState.AWAITING_PROMOTION, message, remedy)
+    return _Conclusion(CheckState.WARNING, JobState.AWAITING_PROMOTION, message, remedy)
 
 
-def _confirmed_fault(progress: Progress) -> _Finding | None:
+def _confirmed_fault(progress: DeploymentProgress) -> _Conclusion | None:
     verdict = progress.judged.verdict
     if verdict.state in (JobState.STARTING, JobState.NOT_STARTING) and verdict.cause in _SLOW_STARTS:
         return None
     if not is_confirmed(progress.judged, progress.read_at) and not _has_failed_for_good(progress):
         return None
     message = f"version {progress.followed.number} does not work: {summarize(progress)}"
-    return _Finding(CheckState.CRITICAL, verdict.state, message, verdict.remedy_in(progress.region.name) or NO_REMEDY)
+    return _Conclusion(
+        CheckState.CRITICAL, verdict.state, message, verdict.remedy_in(progress.region.name) or NO_REMEDY
+    )
 
 
-def _has_failed_for_good(progress: Progress) -> bool:
+def _has_failed_for_good(progress: DeploymentProgress) -> bool:
     """Return whether a batch job has failed in the followed version, and Nomad has planned no retry."""
     new = progress.rollout.new
     if progress.judged.verdict.state is not JobState.FAILED or not new:
@@ -198,7 +200,7 @@ def _has_failed_for_good(progress: Progress) -> bool:
     return not is_retried and progress.read_at - progress.judged.state_since >= RESULT_SECONDS
 
 
-def _not_rolled_out(progress: Progress) -> _Finding | None:
+def _not_rolled_out(progress: DeploymentProgress) -> _Conclusion | None:
     """Return a no if the job seems well only because of its older version, and Nomad does nothing about that."""
     judged = progress.judged
     if judged.verdict.state not in (JobState.RUNNING, JobState.AWAITING_PROMOTION, JobState.SUCCEEDED):
@@ -212,24 +214,24 @@ def _not_rolled_out(progress: Progress) -> _Finding | None:
         trouble = why_queued(judged.job, queued)
         message = f"version {number} does not work: {count_running(progress)}; {describe_queued(judged.job, queued)}"
         remedy = _remedy(progress, JobState.UNPLACEABLE, trouble)
-        return _Finding(CheckState.CRITICAL, JobState.UNPLACEABLE, message, remedy, trouble)
+        return _Conclusion(CheckState.CRITICAL, JobState.UNPLACEABLE, message, remedy, trouble)
     if any(allocation.is_live or allocation.has_finished for allocation in progress.rollout.new):
         return None
     message = f"Nomad runs no allocation of version {number}, and is not deploying it"
     remedy = Remedy(_NOT_ROLLED_OUT_ADVICE, _command(progress, "job status -evals"))
-    return _Finding(CheckState.CRITICAL, DeploymentReason.NOT_ROLLED_OUT, message, remedy)
+    return _Conclusion(CheckState.CRITICAL, DeploymentReason.NOT_ROLLED_OUT, message, remedy)
 
 
-def _unclear_result(progress: Progress) -> _Finding | None:
+def _unclear_result(progress: DeploymentProgress) -> _Conclusion | None:
     verdict = progress.judged.verdict
     if verdict.state is not JobState.ENDED or not progress.rollout.new:
         return None
     message = f"version {progress.followed.number} has {verdict.summary}"
     remedy = Remedy("Look at the allocations of the job.", _command(progress, "job status"))
-    return _Finding(CheckState.UNKNOWN, verdict.state, message, remedy)
+    return _Conclusion(CheckState.UNKNOWN, verdict.state, message, remedy)
 
 
-_RULES: tuple[Callable[[Progress], _Finding | None], ...] = (
+_RULES: tuple[Callable[[DeploymentProgress], _Conclusion | None], ...] = (
     _rolled_back,
     _superseded,
     _idle,
@@ -243,7 +245,7 @@ _RULES: tuple[Callable[[Progress], _Finding | None], ...] = (
 )
 
 
-def _not_yet(progress: Progress) -> _Finding:
+def _not_yet(progress: DeploymentProgress) -> _Conclusion:
     """Return the answer while the version neither works nor has failed for certain."""
     judged = progress.judged
     verdict = judged.verdict
@@ -254,16 +256,16 @@ def _not_yet(progress: Progress) -> _Finding:
     remedy = verdict.remedy_in(progress.region.name)
     if remedy is None:
         remedy = Remedy(_TOO_EARLY_ADVICE, _command(progress, "job status"))
-        return _Finding(CheckState.CRITICAL, JobState.DEPLOYING, message, remedy)
+        return _Conclusion(CheckState.CRITICAL, JobState.DEPLOYING, message, remedy)
     state = CheckState.UNKNOWN if verdict.condition is Condition.UNKNOWN else CheckState.CRITICAL
-    return _Finding(state, verdict.state, message, remedy)
+    return _Conclusion(state, verdict.state, message, remedy)
 
 
-def _remedy(progress: Progress, state: JobState, trouble: Trouble | None) -> Remedy:
+def _remedy(progress: DeploymentProgress, state: JobState, trouble: Trouble | None) -> Remedy:
     remedy = JobRemedy(state, progress.judged.job.key, advice_for(state, trouble), trouble=trouble)
     return remedy.in_region(progress.region.name)
 
 
-def _command(progress: Progress, subcommand: str) -> str:
+def _command(progress: DeploymentProgress, subcommand: str) -> str:
     key = progress.judged.job.key
     return nomad_command(subcommand, key.id, region=progress.region.name, options={"namespace": key.namespace})

@@ -19,7 +19,7 @@ STEADY_SECONDS = 10.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Progress:
+class DeploymentProgress:
     """What one attempt knows about the version that the check follows."""
 
     region: RegionKey
@@ -38,18 +38,18 @@ class Progress:
         return deployment.status if deployment and deployment.version == self.followed.number else None
 
 
-def count_running(progress: Progress) -> str:
+def count_running(progress: DeploymentProgress) -> str:
     """Return how many allocations run. After "does not work", a bare "2 of 2 running" would seem a contradiction."""
     finding = progress.judged.verdict.finding
     return f"{finding}, counting all versions" if progress.rollout.old else finding
 
 
-def summarize(progress: Progress) -> str:
+def summarize(progress: DeploymentProgress) -> str:
     """Return the verdict about the job as a fragment."""
     return replace(progress.judged.verdict, finding=count_running(progress)).summary
 
 
-def what_is_missing(progress: Progress, except_groups: Container[str] = ()) -> str:
+def what_is_missing(progress: DeploymentProgress, except_groups: Container[str] = ()) -> str:
     """Say what the allocations of a job lack for a yes. Return an empty text if they lack nothing.
 
     The counts of the job include all versions, and Nomad may not have begun the deployment yet.

@@ -21,7 +21,7 @@ from nomad_exporter.cluster.nodes.read.node import DOWN
 from nomad_exporter.cluster.nodes.read.source import read_node_list
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.session import Request, Session
+from nomad_exporter.nomad.session import NomadRequest, Session
 from nomad_exporter.nomad.sources.node import concerns_only_one_node, node_path
 
 MAX_FAILURES = 5
@@ -89,7 +89,7 @@ def _continue_search(search: HistorySearch, session: Session) -> HistorySearch:
     pending = deque(search.pending)
     found = dict(search.found)
     while pending and session.seconds_left > reserved_seconds:
-        history = session.get(Request(node_path(pending[0]), decode_history))
+        history = session.get(NomadRequest(node_path(pending[0]), decode_history))
         if isinstance(history, NodeHistory):
             found[pending[0]] = history
         elif not concerns_only_one_node(history):

@@ -22,7 +22,7 @@ from nomad_exporter.cluster.regions.headers import decode_index, has_leader
 from nomad_exporter.nomad.decoding import LenientDecoder
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.session import NoLeader, Request, Session, TooMany
+from nomad_exporter.nomad.session import NoLeader, NomadRequest, Session, TooMany
 from nomad_exporter.nomad.sizes import MIB
 
 NODES_LIMIT = 40_000
@@ -75,7 +75,7 @@ def _decode_list(reply: Reply, known: Mapping[str, Node] = _NO_NODES) -> Nodes:
     )
 
 
-NODE_LIST = Request(
+NODE_LIST = NomadRequest(
     PATH,
     decode,
     body_limit=64 * MIB,  # The whole list of a Nomad before 1.3 has 1.4 kB a node.
@@ -117,7 +117,7 @@ def read_nodes_index(session: Session) -> Nodes | Failure:
 
 def _read_pages(
     session: Session,
-    request: Request[Nodes],
+    request: NomadRequest[Nodes],
     *,
     query: str = "",
     previous: Nodes | None = None,

@@ -10,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import structs
 
+from nomad_exporter.agents.judge.all_agents import JudgedAgent, judge_agents
 from nomad_exporter.agents.judge.cluster import (
     NAME_EACH_SERVER,
     ClusterState,
@@ -17,7 +18,6 @@ from nomad_exporter.agents.judge.cluster import (
     cluster_states,
     cluster_verdict,
 )
-from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
@@ -33,8 +33,8 @@ from tests.support.fleets import (
     client,
     cluster,
     dead,
-    evaluate_fleet,
     gossip,
+    judge_fleet,
     leaderless,
     member,
     polled_server,
@@ -47,7 +47,7 @@ from tests.support.fleets import (
 
 def states(fleet: Fleet, at: Instant = AT) -> list[ClusterState]:
     snapshots = [*fleet.values()]
-    return cluster_states(evaluate(snapshots, snapshots, at, THRESHOLDS), {"default"}, at, THRESHOLDS)
+    return cluster_states(judge_agents(snapshots, snapshots, at, THRESHOLDS), {"default"}, at, THRESHOLDS)
 
 
 def state(fleet: Fleet, at: Instant = AT) -> ClusterState:
@@ -305,15 +305,15 @@ def test_no_verdict_depends_on_another_cluster(
     }
     west = in_cluster("west", changed(servers, other_changes), "west-")
 
-    together = evaluate_fleet({**east, **west})
+    together = judge_fleet({**east, **west})
     assert {name: _judged(together[name]) for name in east} == {
-        name: _judged(each) for name, each in evaluate_fleet(east).items()
+        name: _judged(each) for name, each in judge_fleet(east).items()
     }
     assert states({**east, **west})[0] == states(east)[0]
 
 
-def _judged(evaluation: Evaluation) -> object:
-    return evaluation.verdicts, evaluation.quorum_state
+def _judged(judged: JudgedAgent) -> object:
+    return judged.verdicts, judged.quorum_state
 
 
 def test_two_servers_at_one_address_conflict_below_raft_protocol_3() -> None:

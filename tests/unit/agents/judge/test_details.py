@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.details import source_ages, verdict_age, verdict_details
-from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.snapshot import Snapshot
@@ -22,8 +22,8 @@ from tests.support.fleets import (
     client,
     cluster,
     dead,
-    evaluate_fleet,
     gossip,
+    judge_fleet,
     polled_server,
     raft,
     self_answer,
@@ -33,11 +33,11 @@ from tests.support.fleets import (
 NEVER = Snapshot(agent("s9"))
 
 
-def of(fleet: Fleet, name: str, thresholds: Thresholds = THRESHOLDS) -> Evaluation:
-    return evaluate_fleet(fleet, thresholds)[name]
+def of(fleet: Fleet, name: str, thresholds: Thresholds = THRESHOLDS) -> JudgedAgent:
+    return judge_fleet(fleet, thresholds)[name]
 
 
-def alone(snapshot: Snapshot) -> Evaluation:
+def alone(snapshot: Snapshot) -> JudgedAgent:
     return of({"alone": snapshot}, snapshot.agent.name)
 
 

@@ -584,7 +584,7 @@ def test_first_problem_decides() -> None:
     assert verdict_on(failing).reason is VerdictReason.UNRESPONSIVE
 
 
-def test_server_that_became_client_is_evaluated_as_client() -> None:
+def test_server_that_became_client_is_judged_as_client() -> None:
     converted = after_poll(SERVER, HEALTH, health({Role.CLIENT: HEALTHY}))
     converted = after_poll(converted, SELF, CLIENT[SELF].answer)
 

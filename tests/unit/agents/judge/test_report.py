@@ -15,25 +15,25 @@ from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.output.reports.report import to_dict
 from tests.support.answers import agent
-from tests.support.fleets import AT, after_poll, client, cluster, dead, evaluate_fleet, leaderless
+from tests.support.fleets import AT, after_poll, client, cluster, dead, judge_fleet, leaderless
 
 EXPIRED = Failure(FailureReason.TLS, "certificate has expired")
 
 FLEET = {**cluster(3), "s2": leaderless(cluster(3)["s2"]), "c1": client()}
-EVALUATIONS = evaluate_fleet(FLEET)
+JUDGED = judge_fleet(FLEET)
 
 
 @pytest.mark.parametrize("question", Question)
 @pytest.mark.parametrize("name", FLEET)
 def test_report_has_verdict_details_and_ages(name: str, question: Question) -> None:
-    evaluation, report = EVALUATIONS[name], build_report(EVALUATIONS[name], question, AT)
-    verdict = evaluation.verdicts[question]
+    judged, report = JUDGED[name], build_report(JUDGED[name], question, AT)
+    verdict = judged.verdicts[question]
 
     assert (report.name, report.ok, report.reason) == (name, verdict.ok, verdict.reason)
     assert (report.message, report.remedy) == (verdict.message, verdict.remedy)
     assert (report.details, report.ages) == (
-        verdict_details(evaluation, question),
-        source_ages(evaluation, question, AT),
+        verdict_details(judged, question),
+        source_ages(judged, question, AT),
     )
 
 
@@ -49,11 +49,11 @@ def test_report_has_verdict_details_and_ages(name: str, question: Question) -> N
     ],
 )
 def test_report_names_the_poll_failure_behind_the_verdict(snapshot: Snapshot, question: Question, failure: str) -> None:
-    assert build_report(evaluate_fleet({"s1": snapshot})["s1"], question, AT).failure == failure
+    assert build_report(judge_fleet({"s1": snapshot})["s1"], question, AT).failure == failure
 
 
 def test_own_remedy_is_in_the_object_and_in_the_summary() -> None:
     verdict = Verdict(Question.READY, VerdictReason.NO_LEADER, "Any message.", Remedy("Renew it."))
-    exact = build_report(EVALUATIONS["s1"], Question.READY, AT, verdict)
+    exact = build_report(JUDGED["s1"], Question.READY, AT, verdict)
 
     assert to_dict(exact)["remedy"] == summarize(Question.READY, 1, 0, [exact])["remedy"] == "Renew it."

@@ -10,7 +10,7 @@ import pytest
 from nomad_exporter.agents.metrics.agent_self import FAMILIES, family_name, unknown
 from nomad_exporter.nomad.models import RAFT_STATES, AgentSelf, Member, RaftServer, Role
 from nomad_exporter.nomad.sources import SELF, Reply
-from nomad_exporter.nomad.stats import STATS, Kind, Number, Stat
+from nomad_exporter.nomad.stats import STATS, Number, Stat, StatKind
 from nomad_exporter.output.metrics.family import Header
 from tests.support.rendering import render_lines
 
@@ -29,25 +29,29 @@ def decoded(group: str, **stats: str) -> AgentSelf:
 @pytest.mark.parametrize(
     ("path", "kind", "name"),
     [
-        pytest.param("raft.commit_index", Kind.NUMBER, "nomad_agent_raft_commit_index", id="group and key"),
-        pytest.param("nomad.known_regions", Kind.NUMBER, "nomad_agent_known_regions", id="the group nomad is omitted"),
-        pytest.param("serf.encrypted", Kind.BOOL, "nomad_agent_serf_encrypted", id="a bool has no unit"),
-        pytest.param("raft.last_contact", Kind.DURATION, "nomad_agent_raft_last_contact_seconds", id="seconds"),
+        pytest.param("raft.commit_index", StatKind.NUMBER, "nomad_agent_raft_commit_index", id="group and key"),
         pytest.param(
-            "vault.token_expire_time", Kind.TIME, "nomad_agent_vault_token_expire_timestamp_seconds", id="a time"
+            "nomad.known_regions", StatKind.NUMBER, "nomad_agent_known_regions", id="the group nomad is omitted"
+        ),
+        pytest.param("serf.encrypted", StatKind.BOOL, "nomad_agent_serf_encrypted", id="a bool has no unit"),
+        pytest.param("raft.last_contact", StatKind.DURATION, "nomad_agent_raft_last_contact_seconds", id="seconds"),
+        pytest.param(
+            "vault.token_expire_time", StatKind.TIME, "nomad_agent_vault_token_expire_timestamp_seconds", id="a time"
         ),
         pytest.param(
-            "serf.member_time", Kind.NUMBER, "nomad_agent_serf_member_time", id="a Lamport clock is not a time"
+            "serf.member_time", StatKind.NUMBER, "nomad_agent_serf_member_time", id="a Lamport clock is not a time"
         ),
-        pytest.param("runtime.cpu_count", Kind.NUMBER, "nomad_agent_runtime_cpus", id="a gauge does not end in _count"),
-        pytest.param("runtime.kernel.age", Kind.NUMBER, "nomad_agent_runtime_kernel_age", id="a key with a dot"),
+        pytest.param(
+            "runtime.cpu_count", StatKind.NUMBER, "nomad_agent_runtime_cpus", id="a gauge does not end in _count"
+        ),
+        pytest.param("runtime.kernel.age", StatKind.NUMBER, "nomad_agent_runtime_kernel_age", id="a key with a dot"),
     ],
 )
-def test_stat_keeps_the_key_of_nomad(path: str, kind: Kind, name: str) -> None:
+def test_stat_keeps_the_key_of_nomad(path: str, kind: StatKind, name: str) -> None:
     assert family_name(path, kind) == name
 
 
-@pytest.mark.parametrize("stat", [stat for stat in STATS if stat.kind is not Kind.TEXT], ids=lambda stat: stat.path)
+@pytest.mark.parametrize("stat", [stat for stat in STATS if stat.kind is not StatKind.TEXT], ids=lambda stat: stat.path)
 def test_number_is_rendered_and_help_names_the_stat(stat: Stat) -> None:
     name = family_name(stat.path, stat.kind)
     family = next(family for family in FAMILIES if family.name == name)
@@ -270,7 +274,7 @@ def test_text_is_the_label_of_an_info(texts: Mapping[str, str], line: str) -> No
     assert render_lines(FAMILIES, AgentSelf(frozenset(), texts=texts), line.partition("{")[0]) == [line]
 
 
-def unknown_values(kinds: Mapping[str, Kind], **stats: str) -> dict[str, Number]:
+def unknown_values(kinds: Mapping[str, StatKind], **stats: str) -> dict[str, Number]:
     """Return the values of unknown Raft stats by the name of their family, for these learned ``kinds``."""
     answer = AgentSelf(frozenset(), unknown={f"raft.{key}": text for key, text in stats.items()})
     return {header.name: number for header, number in unknown(answer, kinds)}
@@ -279,13 +283,13 @@ def unknown_values(kinds: Mapping[str, Kind], **stats: str) -> dict[str, Number]
 @pytest.mark.parametrize(
     ("kind", "text", "name", "number"),
     [
-        pytest.param(Kind.NUMBER, "12", "nomad_agent_raft_new", 12, id="a number"),
-        pytest.param(Kind.BOOL, "true", "nomad_agent_raft_new", 1, id="a bool"),
-        pytest.param(Kind.DURATION, "1.5ms", "nomad_agent_raft_new_seconds", 0.0015, id="a duration"),
-        pytest.param(Kind.DURATION, "0", "nomad_agent_raft_new_seconds", 0, id="a duration that is zero now"),
+        pytest.param(StatKind.NUMBER, "12", "nomad_agent_raft_new", 12, id="a number"),
+        pytest.param(StatKind.BOOL, "true", "nomad_agent_raft_new", 1, id="a bool"),
+        pytest.param(StatKind.DURATION, "1.5ms", "nomad_agent_raft_new_seconds", 0.0015, id="a duration"),
+        pytest.param(StatKind.DURATION, "0", "nomad_agent_raft_new_seconds", 0, id="a duration that is zero now"),
     ],
 )
-def test_unknown_stat_is_named_like_a_known_one(kind: Kind, text: str, name: str, number: Number) -> None:
+def test_unknown_stat_is_named_like_a_known_one(kind: StatKind, text: str, name: str, number: Number) -> None:
     assert unknown_values({"raft.new": kind}, new=text) == {name: number}
 
 
@@ -295,7 +299,7 @@ def test_unknown_zero_of_no_known_kind_is_a_number() -> None:
 
 @pytest.mark.parametrize("text", ["boltdb", "", "never", "true"])
 def test_unknown_text_is_not_rendered(text: str) -> None:
-    assert unknown_values({"raft.new": Kind.NUMBER}, new=text) == {}
+    assert unknown_values({"raft.new": StatKind.NUMBER}, new=text) == {}
 
 
 @pytest.mark.parametrize("suffix", ["total", "count", "sum", "bucket", "info", "created"])

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from nomad_exporter.agents.judge.all_agents import AgentState, judge_agents
 from nomad_exporter.agents.judge.cluster import ClusterState, cluster_states
-from nomad_exporter.agents.judge.evaluate import AgentState, evaluate
 from nomad_exporter.agents.metrics.clusters import CLUSTERS
 from nomad_exporter.output.metrics.formats import render_family
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead
@@ -20,7 +20,7 @@ def lines(cluster: ClusterState) -> list[str]:
 
 def lines_of(fleet: Fleet) -> list[str]:
     snapshots = [*fleet.values()]
-    [state] = cluster_states(evaluate(snapshots, snapshots, AT, THRESHOLDS), {"default"}, AT, THRESHOLDS)
+    [state] = cluster_states(judge_agents(snapshots, snapshots, AT, THRESHOLDS), {"default"}, AT, THRESHOLDS)
     return lines(state)
 
 

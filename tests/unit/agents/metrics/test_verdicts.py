@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.agents.judge.evaluate import evaluate_agent
+from nomad_exporter.agents.judge.all_agents import judge_agent
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.metrics.verdicts import VERDICTS, AgentAtScrape
 from nomad_exporter.agents.snapshot import Reading, Snapshot
@@ -17,7 +17,7 @@ from nomad_exporter.nomad.models import AgentSelf, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
 from tests.support.answers import agent as agent_called
 from tests.support.fleets import AT as FLEET_AT
-from tests.support.fleets import Fleet, after_poll, client, cluster, dead, evaluate_fleet, leaderless
+from tests.support.fleets import Fleet, after_poll, client, cluster, dead, judge_fleet, leaderless
 from tests.support.rendering import render_lines
 
 AT = Instant(wall=1_000_000.0, monotonic=50.0)
@@ -37,8 +37,8 @@ def up(*readings: Reading[Any], at: Instant = AT) -> list[str]:
     snapshot = Snapshot(AGENT)
     for reading in readings:
         snapshot = snapshot.after(reading)
-    evaluation = evaluate_agent(snapshot, None, at, Thresholds())
-    return render_lines(VERDICTS, AgentAtScrape(evaluation, at, MAX_AGE), "nomad_agent_up")
+    judged = judge_agent(snapshot, None, at, Thresholds())
+    return render_lines(VERDICTS, AgentAtScrape(judged, at, MAX_AGE), "nomad_agent_up")
 
 
 @pytest.mark.parametrize(
@@ -68,8 +68,8 @@ def test_agent_with_a_stale_answer_is_not_up() -> None:
 
 
 def lines(fleet: Fleet, agent: str, *names: str, at: Instant = FLEET_AT) -> list[str]:
-    """Return the lines of an agent that is evaluate_fleet with the whole fleet, without the prefix of their names."""
-    state = AgentAtScrape(evaluate_fleet(fleet, at=at)[agent], at, MAX_AGE)
+    """Return the lines of an agent that is judged with the whole fleet, without the prefix of their names."""
+    state = AgentAtScrape(judge_fleet(fleet, at=at)[agent], at, MAX_AGE)
     return [
         line.removeprefix("nomad_agent_")
         for name in names

@@ -9,7 +9,7 @@ from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock
-from nomad_exporter.cli.check.budget import UNLIMITED, Budget
+from nomad_exporter.cli.check.budget import UNLIMITED, CheckBudget
 from nomad_exporter.cli.check.collect import Collector
 from nomad_exporter.cli.check.reports import check
 from nomad_exporter.nomad.agent import Agent
@@ -39,7 +39,7 @@ def collect(
     sources: Collection[Source[Any]],
     clock: Clock,
     seconds: float,
-    budget: Budget = UNLIMITED,
+    budget: CheckBudget = UNLIMITED,
 ) -> list[Snapshot]:
     """Return the snapshots after the first round of polls."""
     collector = Collector(wires.__getitem__, clock, budget)

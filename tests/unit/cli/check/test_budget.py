@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cli.check.budget import Budget, plan_budget, polling_seconds
+from nomad_exporter.cli.check.budget import CheckBudget, plan_budget, polling_seconds
 from nomad_exporter.cli.check.collect import Collector, poll_agents
 from nomad_exporter.cli.check.polls import CUT_SHORT
 from nomad_exporter.cli.check.reports import check
@@ -24,7 +24,7 @@ from tests.unit.cli.check.once import ONCE, TIMED_OUT, collect, failed, report_o
 from tests.unit.cli.check.test_collect import Server
 from tests.unit.cli.check.test_polls import CLIENT, FOLLOWER, NO_HEALTH, replies
 
-ORDINARY = Budget(fair_seconds=2.0, max_threads=1, cpu_clock=lambda: 0.0)
+ORDINARY = CheckBudget(fair_seconds=2.0, max_threads=1, cpu_clock=lambda: 0.0)
 """The budget of a check of four seconds. One thread makes the order of the polls certain."""
 
 ALL_PATHS = {STALE_PATH, HEALTH.path, SELF.path}

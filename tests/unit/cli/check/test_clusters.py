@@ -12,7 +12,7 @@ from msgspec import structs
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cli.check.reports import check
-from nomad_exporter.cli.check.result import Result, format_json, format_text
+from nomad_exporter.cli.check.result import CommandResult, format_json, format_text
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import Members, Role
 from nomad_exporter.output.reports.report import CheckState
@@ -25,7 +25,7 @@ HEALTHY = [server(1), server(2), server(3)]
 DEAD = [failed(number, REFUSED) for number in (1, 2, 3)]
 
 
-def quorum(*fleet: Snapshot) -> Result:
+def quorum(*fleet: Snapshot) -> CommandResult:
     return check("quorum", fleet, [], AT, ONCE)
 
 

@@ -12,7 +12,7 @@ import pytest
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.base.clock import Clock
-from nomad_exporter.cli.check.budget import Budget
+from nomad_exporter.cli.check.budget import CheckBudget
 from nomad_exporter.cli.check.collect import Collector
 from nomad_exporter.cli.check.reports import check
 from nomad_exporter.nomad.agent import Address, Agent
@@ -130,7 +130,7 @@ class Cluster:
         wires = {agent(server): FakeWire({}) for server in answers}
         self._names = {wire: server.name for server, wire in wires.items()}
         # With one thread, the servers are polled in their order.
-        collector = Collector(wires.__getitem__, self.clock, Budget(max_threads=1))
+        collector = Collector(wires.__getitem__, self.clock, CheckBudget(max_threads=1))
         deadline = self.clock() + 60.0
         collector.poll(wires, [HEALTH, SELF, MEMBERS], 60.0)
         collector.poll_servers_behind(deadline, self.clock.advance)

@@ -1,4 +1,4 @@
-"""The evaluation of a check: state, reason and message of each agent after a single poll."""
+"""The reports of a check: state, reason and message of each agent after a single poll."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def test_details_and_ages_equal_those_of_path() -> None:
     assert set(report.ages or ()) == {"poll", "health", "self", "members"}
 
 
-def test_findings_keep_order_of_fleet() -> None:
+def test_reports_keep_order_of_fleet() -> None:
     fleet = snapshots_of(cluster(3))
 
     assert [report.name for report in check("ready", fleet, ["s3", "s1"], AT, ONCE).reports] == ["s1", "s3"]

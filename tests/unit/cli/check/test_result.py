@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, VerdictReason
-from nomad_exporter.cli.check.result import Result, format_json, format_text
+from nomad_exporter.cli.check.result import CommandResult, format_json, format_text
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.output.reports.report import CheckState, Report
 
@@ -38,7 +38,7 @@ def report(agent: str, state: CheckState, message: str = "") -> Report:
 
 
 def format_lines(question: str, agents: list[Report]) -> str:
-    return format_text(question, Result(agents))
+    return format_text(question, CommandResult(agents))
 
 
 def test_line_of_ok_agent_has_no_reason() -> None:
@@ -116,7 +116,7 @@ def test_agents_of_two_clusters_have_no_performance_data() -> None:
 )
 def test_performance_data_of_several_clusters_name_each_cluster(name: str, label: str) -> None:
     clusters = [quorum_report(f"{cluster}/global", CheckState.OK, voters=3) for cluster in (name, "west")]
-    first_line = format_text("quorum", Result([], clusters)).splitlines()[0]
+    first_line = format_text("quorum", CommandResult([], clusters)).splitlines()[0]
 
     assert first_line.endswith(f" | '{label}/global voters'=3 'west/global voters'=3")
 
@@ -142,7 +142,7 @@ def test_line_never_has_control_characters_or_bars(name: str, message: str) -> N
 def test_worst_state_counts(states: tuple[CheckState, ...], worst: CheckState) -> None:
     reports = [report("s1", state) for state in states]
 
-    assert Result(reports).state is Result(reports[::-1]).state is worst
+    assert CommandResult(reports).state is CommandResult(reports[::-1]).state is worst
 
 
 def test_states_are_exit_codes_of_nagios() -> None:
@@ -150,7 +150,7 @@ def test_states_are_exit_codes_of_nagios() -> None:
 
 
 def test_downgrade_changes_only_critical() -> None:
-    result = Result([report("s1", state) for state in CheckState]).downgraded()
+    result = CommandResult([report("s1", state) for state in CheckState]).downgraded()
 
     assert [downgraded.state for downgraded in result.reports] == [
         CheckState.OK,
@@ -161,7 +161,7 @@ def test_downgrade_changes_only_critical() -> None:
 
 
 def test_json_of_one_agent_equals_json_of_path() -> None:
-    result = json.loads(format_json("quorum", Result([report("s1", CheckState.CRITICAL)])))
+    result = json.loads(format_json("quorum", CommandResult([report("s1", CheckState.CRITICAL)])))
 
     assert result == {
         "verdict": "quorum",
@@ -177,7 +177,9 @@ def test_json_of_one_agent_equals_json_of_path() -> None:
 
 
 def test_json_of_several_agents_has_summary_and_each_agent() -> None:
-    result = json.loads(format_json("ready", Result([report("s1", CheckState.OK), report("s2", CheckState.CRITICAL)])))
+    result = json.loads(
+        format_json("ready", CommandResult([report("s1", CheckState.OK), report("s2", CheckState.CRITICAL)]))
+    )
 
     assert (result["verdict"], result["ok"], result["state"], result["reason"]) == (
         "ready",
@@ -191,6 +193,6 @@ def test_json_of_several_agents_has_summary_and_each_agent() -> None:
 
 @pytest.mark.parametrize(("first", "second"), list(product(CheckState, CheckState)))
 def test_several_agents_are_ok_only_together(first: CheckState, second: CheckState) -> None:
-    result = json.loads(format_json("live", Result([report("s1", first), report("s2", second)])))
+    result = json.loads(format_json("live", CommandResult([report("s1", first), report("s2", second)])))
 
     assert result["ok"] is (first is second is CheckState.OK)

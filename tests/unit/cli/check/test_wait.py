@@ -6,7 +6,7 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cli.check.reports import check
-from nomad_exporter.cli.check.result import Result
+from nomad_exporter.cli.check.result import CommandResult
 from nomad_exporter.cli.check.wait import wait
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.output.reports.report import CheckState
@@ -27,7 +27,7 @@ class Checks:
         self.clock = FakeClock()
         self.limits: list[float] = []
 
-    def __call__(self, limit: float) -> Result:
+    def __call__(self, limit: float) -> CommandResult:
         self.limits.append(limit)
         self.clock.advance(self.takes)
         return check("ready", self.fleets.pop(0) if len(self.fleets) > 1 else self.fleets[0], [], AT, ONCE)

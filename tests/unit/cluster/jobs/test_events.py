@@ -29,7 +29,7 @@ class Region(Watched):
         """Check the ``jobs``, and make the two further checks after which no burst is left."""
         self.now += after
         self.jobs = [read(*jobs)]
-        self.watch.check()
+        self.watch.tick()
         self.end_bursts()
         self.end_bursts()
 

@@ -117,12 +117,12 @@ def test_unhealthy_plugin_is_named_in_one_notification_with_its_jobs():
     stack.look()
     stack.look(30)
 
-    assert stack.finding(Kind.CSI_FAILING).summary == (
+    assert stack.exported(Kind.CSI_FAILING).summary == (
         "Jobs in default/global cannot get their volumes: the CSI plugin ebs was unhealthy at their last attempt. "
         "Jobs that are down because of this: default/a, default/b."
     )
-    assert stack.finding(Kind.CSI_FAILING).remedy.command == "nomad plugin status -verbose -region=global ebs"
-    assert [(each.fault, each.problem.is_confirmed) for each in stack.record.findings] == [("csi", True)] * 3
+    assert stack.exported(Kind.CSI_FAILING).remedy.command == "nomad plugin status -verbose -region=global ebs"
+    assert [(each.fault, each.problem.is_confirmed) for each in stack.record.exported] == [("csi", True)] * 3
 
 
 def with_volume(*allocations, running=0, **group):
@@ -148,7 +148,7 @@ def test_hanging_mount_is_confirmed_within_four_minutes(running):
     stack.server.deploy("db", "running")
 
     assert confirmation(stack) == (210, "volume_waiting")
-    assert "seems to wait for a CSI volume" in stack.record.findings[0].summary
+    assert "seems to wait for a CSI volume" in stack.record.exported[0].summary
 
 
 def test_wait_for_a_mount_begins_when_the_previous_allocation_has_ended():

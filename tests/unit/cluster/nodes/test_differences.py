@@ -66,7 +66,7 @@ def lines_after(*reads: JudgedNodes) -> list[dict[str, str]]:
     with recorded_log("nomad_exporter.output.events.log") as records:
         for nodes in reads:
             watched.nodes = {REGION: nodes}
-            watched.watch.check()
+            watched.watch.tick()
         watched.end_bursts()
     return [dict(vars(record)["fields"]) for record in records]
 

@@ -15,7 +15,7 @@ from nomad_exporter.nomad.decoding import ERRORS, TEXT_LIMIT
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.nomad.sources.agent_self import UNKNOWN_LIMIT
-from nomad_exporter.nomad.stats import Kind
+from nomad_exporter.nomad.stats import StatKind
 from tests.support.answers import recorded, self_body
 from tests.support.recordings import situations
 
@@ -334,12 +334,12 @@ def test_stat_of_wrong_type_loses_only_its_value(stat: stats.Stat) -> None:
     assert with_stat(stat, 7) == without_stat(stat)
 
 
-@pytest.mark.parametrize("stat", [s for s in stats.STATS if s.kind is not Kind.TEXT], ids=lambda s: str(s.path))
+@pytest.mark.parametrize("stat", [s for s in stats.STATS if s.kind is not StatKind.TEXT], ids=lambda s: str(s.path))
 def test_invalid_number_loses_only_its_value(stat: stats.Stat) -> None:
     assert with_stat(stat, "NaN") == without_stat(stat)
 
 
-@pytest.mark.parametrize("stat", [s for s in stats.STATS if s.kind is Kind.TEXT], ids=lambda s: str(s.path))
+@pytest.mark.parametrize("stat", [s for s in stats.STATS if s.kind is StatKind.TEXT], ids=lambda s: str(s.path))
 def test_too_long_text_loses_only_its_value(stat: stats.Stat) -> None:
     assert with_stat(stat, "x" * 100_000) == without_stat(stat)
 

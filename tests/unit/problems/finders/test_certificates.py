@@ -17,7 +17,7 @@ from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from nomad_exporter.web.status.facts import agent_facts
 from tests.support.certificates import DAY
 from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead, reading
-from tests.support.situations import findings_of, overview_of, problems_of, situation_of
+from tests.support.situations import exported_of, overview_of, problems_of, situation_of
 
 
 def certificate(days_left, lifetime=365, name="agent"):
@@ -57,7 +57,7 @@ def with_tls(snapshot, *, rpc, http, scheme):
 
 
 def summaries(fleet, **fields):
-    return [finding.summary for finding in findings_of(fleet, **fields)]
+    return [exported.summary for exported in exported_of(fleet, **fields)]
 
 
 @pytest.mark.parametrize(
@@ -94,10 +94,10 @@ def test_severity_follows_the_time_that_is_left(side, kind, chain, severities):
 def test_page_is_critical_while_a_certificate_expires_within_a_day():
     fleet = with_c1(peer=(Certificate("agent", 0.0, 1_800_003_600.0),))
 
-    [finding] = findings_of(fleet)
+    [exported] = exported_of(fleet)
 
     assert overview_of(fleet).tone == "bad"
-    assert (finding.fault, finding.summary) == (
+    assert (exported.fault, exported.summary) == (
         "clients",
         "The certificate of c1 needs renewal in default/global: it expires at 2027-01-15 09:00 UTC.",
     )
@@ -112,10 +112,10 @@ def test_shared_ca_is_one_problem_that_names_the_first_to_expire():
 
 
 def test_remedy_for_an_expired_ca_protects_the_open_connections():
-    [finding] = findings_of(all_with(peer=(LEAF, certificate(-0.1))))
+    [exported] = exported_of(all_with(peer=(LEAF, certificate(-0.1))))
 
-    assert finding.summary.startswith("A CA of default/global has expired")
-    assert finding.remedy.advice.startswith("Do not reload")
+    assert exported.summary.startswith("A CA of default/global has expired")
+    assert exported.remedy.advice.startswith("Do not reload")
 
 
 def test_certificate_that_expires_before_its_ca_is_a_problem_beside_it():
@@ -207,10 +207,10 @@ def test_certificate_that_needs_renewal_is_called_that_of_its_owner(setup, owner
     snapshot = having(client(), **setup)
     [metric] = [family for family in EXPIRY if family.name == "nomad_agent_certificate_expiry_timestamp_seconds"]
 
-    [finding] = findings_of({**cluster(3), "c1": snapshot})
+    [exported] = exported_of({**cluster(3), "c1": snapshot})
     soon = OF_PROXY[0].expires
 
-    assert ("of the proxy" in finding.summary, "of the proxy" in finding.remedy.advice) == (owner == "Proxy",) * 2
+    assert ("of the proxy" in exported.summary, "of the proxy" in exported.remedy.advice) == (owner == "Proxy",) * 2
     assert "2027-01-18" in agent_facts(snapshot, None, AT)[f"{owner}'s certificate"]
     assert (soon in [value for _, value in metric.samples(snapshot)]) is (owner == "Agent")
 

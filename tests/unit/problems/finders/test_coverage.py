@@ -10,7 +10,7 @@ from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.problems.kinds import Kind
 from tests.support.fleets import AT, agent, client, cluster, gossip, leaderless, polled_server, raft, safe, self_answer
 from tests.support.node_lists import REGION, judged, node
-from tests.support.situations import findings_of, problems_of
+from tests.support.situations import exported_of, problems_of
 
 NODES = {REGION: judged(node("c1"))}
 
@@ -46,12 +46,12 @@ def test_hint_is_given_at_most_once_and_never_with_discovery(fleet, kinds):
     ],
 )
 def test_omitted_servers_never_become_a_warning_and_allow_no_stop(fleet):
-    assert findings_of(fleet, at=AT.wall + 86400) == []
+    assert exported_of(fleet, at=AT.wall + 86400) == []
     assert safe(fleet) == set()
 
 
 def test_hint_about_a_client_is_never_exported():
-    assert findings_of({"c1": client()}, at=AT.wall + 86400) == []
+    assert exported_of({"c1": client()}, at=AT.wall + 86400) == []
 
 
 def test_servers_that_discovery_misses_leave_the_cluster_unknown():

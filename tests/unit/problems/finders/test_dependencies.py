@@ -55,7 +55,7 @@ def test_shared_fault_is_confirmed_with_its_first_job_and_names_the_reason_and_t
 
     stack.look()
 
-    vault = stack.finding(Kind.VAULT_FAILING)
+    vault = stack.exported(Kind.VAULT_FAILING)
     assert vault.summary == (
         "Jobs in default/global have failed because of Vault: Vault was sealed at their last attempt. "
         "Jobs that are down because of this: default/b, default/a."
@@ -64,9 +64,9 @@ def test_shared_fault_is_confirmed_with_its_first_job_and_names_the_reason_and_t
     assert vault.problem.remedy.advice.endswith("(nomad job eval -force-reschedule JOB).")
     assert vault.remedy.command == "nomad job status -region=global -namespace=default a"
     assert vault.problem.remedy.command.startswith("nomad alloc status")
-    told = {(each.problem.name, each.fault, each.problem.alert_severity) for each in stack.record.findings}
+    told = {(each.problem.name, each.fault, each.problem.alert_severity) for each in stack.record.exported}
     assert told == {("", "vault", "warning"), ("default/a", "vault", "warning"), ("default/b", "vault", "critical")}
-    assert all(each.problem.is_confirmed for each in stack.record.findings)
+    assert all(each.problem.is_confirmed for each in stack.record.exported)
 
 
 def test_short_outage_that_confirms_no_job_is_not_confirmed():

@@ -126,7 +126,7 @@ def test_client_is_named_with_its_disk_although_the_jobs_have_recovered_elsewher
     stack.look()
     stack.look(Kind.NODE_FAILING.value.wait)
 
-    client = stack.finding(Kind.NODE_FAILING)
+    client = stack.exported(Kind.NODE_FAILING)
     assert (client.problem.is_confirmed, client.fault) == (True, "clients")
     assert client.summary == (
         "Client c1 cannot start allocations in default/global: the client's disk was full. Nomad calls the client "
@@ -251,7 +251,7 @@ def test_alert_finds_the_remedy_for_a_gone_driver_by_its_summary():
     [alert] = [each for each in load_alerts() if each["alert"] == "NomadDriverUnhealthy"]
     [pattern] = re.findall('summary=~"(.+?)"', alert["annotations"]["description"])
 
-    assert re.fullmatch(pattern, after_reboot_without_docker().finding(Kind.DRIVER_UNHEALTHY).summary)
+    assert re.fullmatch(pattern, after_reboot_without_docker().exported(Kind.DRIVER_UNHEALTHY).summary)
 
 
 def test_driver_is_missed_only_while_the_client_is_eligible_and_lacks_it():
@@ -276,4 +276,4 @@ def test_client_that_is_out_of_open_files_is_failing():
         stack.add(job_id, "disk-full-nomad", on="c1", replacing=("no space left on device", "too many open files"))
 
     assert stack.causes() == BOTH
-    assert "LimitNOFILE" in stack.finding(Kind.NODE_FAILING).remedy.advice
+    assert "LimitNOFILE" in stack.exported(Kind.NODE_FAILING).remedy.advice

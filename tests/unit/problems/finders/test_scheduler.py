@@ -16,7 +16,7 @@ from nomad_exporter.problems.problem import Since
 from tests.support.job_facts import HOUR, KEY, deployment, group, hourly, loop, periodic, runs, service, trouble
 from tests.support.pages import NOW
 from tests.support.region_jobs import gap, key_of, read
-from tests.support.situations import findings_of, problems_of
+from tests.support.situations import exported_of, problems_of
 
 SINCE = NOW.wall - 100
 LONG_AGO = SINCE - OLDER_FAULT_SECONDS - 1
@@ -113,7 +113,7 @@ def test_waiting_job_is_an_effect_if_it_only_lacks_allocations(name):
 
 
 def test_waiting_job_and_its_alert_have_the_remedy_for_the_scheduler():
-    job, scheduler = findings_of(jobs=[read(service(group(0, 2)), backlog=BACKLOG)])
+    job, scheduler = exported_of(jobs=[read(service(group(0, 2)), backlog=BACKLOG)])
 
     assert job.remedy == scheduler.remedy == job.problem.remedy
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.record.findings import cause_label
+from nomad_exporter.problems.record.exported import cause_label
 from tests.unit.problems.record.test_record import STEP, UNREAD, Recording, of_job, problem
 
 LOST = problem(Kind.NODE_LOST, "c1", is_confirmed=True)
@@ -15,14 +15,14 @@ STRANDED = replace(MAY_BE_DOWN, cause=LOST)
 
 
 def exported(recording):
-    return {(each.problem.kind.label, cause_label(each.problem)) for each in recording.record.findings}
+    return {(each.problem.kind.label, cause_label(each.problem)) for each in recording.record.exported}
 
 
 def test_series_stays_for_90_seconds_and_says_that_its_problem_has_ended():
     recording = Recording().run(60, DOWN).run(90)
 
-    [finding] = recording.record.findings
-    assert (finding.summary, finding.remedy) == ("Ended: job shop/web is down.", None)
+    [ended] = recording.record.exported
+    assert (ended.summary, ended.remedy) == ("Ended: job shop/web is down.", None)
     assert exported(recording) == {("job_down", "ended")}
     assert exported(recording.run(STEP)) == set()
 
@@ -38,16 +38,16 @@ def test_cause_leaves_together_with_an_effect_that_recovers_later(recovery):
 def test_effect_that_stays_broken_becomes_a_confirmed_problem_of_its_own():
     recording = Recording().run(60, LOST, STRANDED).run(125, MAY_BE_DOWN)
 
-    [finding] = recording.record.findings
-    assert (finding.problem.kind, finding.problem.is_confirmed, finding.problem.cause) == (Kind.JOB_DOWN, True, None)
+    [ended] = recording.record.exported
+    assert (ended.problem.kind, ended.problem.is_confirmed, ended.problem.cause) == (Kind.JOB_DOWN, True, None)
 
 
 def test_parts_that_are_repaired_in_turn_leave_together():
     first, second, third = (replace(LOST, name=name) for name in ("c1", "c2", "c3"))
     recording = Recording().run(60, first, second, third).run(60, second, third).run(120, third)
 
-    assert len(recording.record.findings) == 3
-    assert len(recording.run(STEP, third).record.findings) == 1
+    assert len(recording.record.exported) == 3
+    assert len(recording.run(STEP, third).record.exported) == 1
 
 
 def test_steady_repairs_keep_no_series_for_longer_than_five_minutes():
@@ -55,7 +55,7 @@ def test_steady_repairs_keep_no_series_for_longer_than_five_minutes():
     for number in range(7):
         recording.run(60, replace(LOST, name=f"c{number}"))
 
-    assert {each.problem.name for each in recording.record.findings} == {"c4", "c5", "c6"}
+    assert {each.problem.name for each in recording.record.exported} == {"c4", "c5", "c6"}
 
 
 def test_own_fault_of_a_job_does_not_wait_for_another_job():

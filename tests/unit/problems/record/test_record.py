@@ -10,7 +10,7 @@ from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About, Problem, Since
 from nomad_exporter.problems.record import recurrence
 from nomad_exporter.problems.record.events import step_events
-from nomad_exporter.problems.record.findings import RECURRING, cause_label
+from nomad_exporter.problems.record.exported import RECURRING, cause_label
 from nomad_exporter.problems.record.record import FIRST_LOOK_SECONDS, KEEP_SECONDS, MAX_ENDED, first_record, next_step
 from tests.support.pages import NOW
 
@@ -183,14 +183,14 @@ def test_own_fault_of_a_job_is_not_taken_for_the_effect_of_a_recurring_fault():
 def test_recurring_problem_says_how_often_it_came_back_and_ends_once():
     recording = Recording().repeat(30, 10, 50, SILENT)
 
-    [finding] = recording.record.findings
-    assert finding.problem.message == (
+    [exported] = recording.record.exported
+    assert exported.problem.message == (
         "The fault is gone at the moment, but has come back 29 times. The last time: Measured."
     )
-    assert finding.summary == (
+    assert exported.summary == (
         "s1 does not respond in default/global, again and again. The fault has come back at least 10 times."
     )
-    assert cause_label(finding.problem) == RECURRING
+    assert cause_label(exported.problem) == RECURRING
     assert recording.run(STEP, SILENT).record.problems[0].message == "Measured. The fault has come back 30 times."
 
     assert recording.run(120).record.problems

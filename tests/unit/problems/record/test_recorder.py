@@ -38,12 +38,12 @@ class Recorded:
         self.now = NOW
         self.site = replace(site_of(self.store), fleet_state=lambda: self.state, record_of=self.recorder.record)
 
-    def check(self):
+    def tick(self):
         snapshots = [entry.snapshot for entry in self.store.entries()]
         self.state = next_state(self.state, snapshots, self.store.polled_clusters, self.now, Thresholds())
 
     def step(self):
-        self.check()
+        self.tick()
         self.recorder.step()
         return self
 
@@ -140,7 +140,7 @@ def test_healthy_clients_add_no_work_to_a_step():
     def work_of_step(clients):
         recorded = Recorded(clients, dead=2).step()
         recorded.now += 1
-        recorded.check()
+        recorded.tick()
         return work(recorded.recorder.step)
 
     assert work_of_step(200) == work_of_step(20)

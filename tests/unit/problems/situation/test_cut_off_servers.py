@@ -15,7 +15,7 @@ from tests.support.fleets import (
     self_answer,
     with_blocked_leader,
 )
-from tests.support.situations import findings_of, overview_of, problems_of
+from tests.support.situations import exported_of, overview_of, problems_of
 
 
 def roots(fleet):
@@ -33,7 +33,7 @@ def test_servers_behind_a_firewall_are_one_warning():
 
     assert str(overview_of(fleet).headline) == "s1, s2 cannot be reached by the exporter"
     assert [(problem.name, problem.severity) for problem in roots(fleet)] == [("s1", "warning"), ("s2", "warning")]
-    assert findings_of(fleet)[0].summary == (
+    assert exported_of(fleet)[0].summary == (
         "s1 cannot be reached by the exporter in default/global: the cluster has a quorum, and gossip reports the "
         "server as alive. No other server may stop."
     )

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from nomad_exporter.agents.judge.evaluate import AgentState
+from nomad_exporter.agents.judge.all_agents import AgentState
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant

@@ -48,7 +48,7 @@ def clusters(fleet: Fleet, polled: str = "default") -> KnownClusters:
 
 
 def events_of(*fleets: Fleet, pause: float = 0.0) -> list[Event]:
-    """Return the events of a cluster that goes through these states, which are evaluated with a pause between them."""
+    """Return the events of a cluster that goes through these states, which are judged with a pause between them."""
     thresholds = replace(THRESHOLDS, health_interval=1000.0)
     steps: list[KnownClusters] = [{}]
     for number, fleet in enumerate(fleets):

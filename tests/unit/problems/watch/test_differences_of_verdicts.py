@@ -178,7 +178,7 @@ def test_verdicts_and_clusters_are_compared() -> None:
     ]
 
 
-def test_repeated_health_is_not_evaluated_again():
+def test_repeated_health_is_not_judged_again():
     first = client()
     before = next_state(FleetState(), [first], (), AT, THRESHOLDS)
     after = next_state(before, [after_poll(first, HEALTH, first[HEALTH].answer)], (), AT + 5, THRESHOLDS)
@@ -186,7 +186,7 @@ def test_repeated_health_is_not_evaluated_again():
     assert after.agents["default", "c1"] is before.agents["default", "c1"]
 
 
-def test_late_heartbeat_is_logged_at_the_next_check():
+def test_late_heartbeat_is_logged_at_the_next_tick():
     first, late = client(), client(numbers={"client.heartbeat_ttl": 12.0, "client.last_heartbeat": 60.0})
 
     assert changed([first], [after_poll(first, SELF, late[SELF].answer)]) == ["not_ready servers_unreachable"]

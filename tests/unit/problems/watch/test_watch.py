@@ -75,7 +75,7 @@ def test_log_lines_about_an_agent_are_limited(watch: Watch, fleet: Watched, reco
     assert messages(records) == ["member appeared"] * MAX_LINES
 
     fleet.now += WINDOW_SECONDS
-    watch.check()
+    watch.tick()
 
     assert messages(records)[MAX_LINES:] == [TRUNCATED.message]
     assert fields(records[-1]) == {
@@ -91,7 +91,7 @@ def test_equal_lines_of_many_agents_become_one(watch: Watch, fleet: Watched, rec
         watch.log_changes([failed(each)])
     assert [fields(record)["agent"] for record in records] == [each.name for each in AGENTS[:MAX_EQUAL_LINES]]
     fleet.now += BURST_SECONDS
-    watch.check()
+    watch.tick()
 
     assert records[-1].getMessage() == "poll failed"
     assert fields(records[-1]) == {
@@ -106,7 +106,7 @@ def test_equal_lines_of_many_agents_become_one(watch: Watch, fleet: Watched, rec
 def test_changed_verdict_is_logged(watch: Watch, fleet: Watched, records: list[logging.LogRecord]) -> None:
     for snapshot in (client(), dead(client()), dead(client()), client()):
         fleet.snapshots = [snapshot]
-        watch.check()
+        watch.tick()
 
     assert messages(records) == ["agent not ready", "agent ready"]
 
@@ -115,7 +115,7 @@ def test_changed_cluster_is_logged(watch: Watch, fleet: Watched, records: list[l
     servers = list(cluster(3).values())
     for snapshots in (servers, [servers[0], *map(dead, servers[1:])]):
         fleet.snapshots = snapshots
-        watch.check()
+        watch.tick()
 
     assert messages(records) == ["agent not ready", "agent not ready", "quorum lost"]
     assert fields(records[-1])["voters"] == "3"
@@ -125,9 +125,9 @@ def test_equal_verdicts_of_many_agents_become_one(
     watch: Watch, fleet: Watched, records: list[logging.LogRecord]
 ) -> None:
     fleet.snapshots = [dead(client(each.name)) for each in AGENTS]
-    watch.check()
+    watch.tick()
     fleet.now += BURST_SECONDS
-    watch.check()
+    watch.tick()
 
     assert messages(records) == ["agent not ready"] * (MAX_EQUAL_LINES + 1)
     assert fields(records[-1])["agents"] == "407"
@@ -188,7 +188,7 @@ def test_blocked_log_blocks_no_other_thread(watch: Watch, fleet: Watched) -> Non
             thread.start()
             assert handler.blocked.wait(PATIENCE)
             watch.log_changes([failed(AGENTS[0])])
-            watch.check()
+            watch.tick()
         finally:
             handler.unblock.set()
             thread.join(PATIENCE)
@@ -197,7 +197,7 @@ def test_blocked_log_blocks_no_other_thread(watch: Watch, fleet: Watched) -> Non
     assert len(records) == 2
 
 
-def test_checks_are_requested_until_no_line_waits() -> None:
+def test_ticks_are_requested_until_no_line_waits() -> None:
     requests = Calls()
     fleet = Watched(requests)
     watch = fleet.watch
@@ -205,26 +205,26 @@ def test_checks_are_requested_until_no_line_waits() -> None:
         watch.log_changes([failed(each)])
     assert requests.number == 1
 
-    watch.check()  # Too early for the lines that wait.
+    watch.tick()  # Too early for the lines that wait.
     assert requests.number == 2
 
     for _ in range(5):
         fleet.now += BURST_SECONDS
-        watch.check()
+        watch.tick()
     assert requests.number == 3
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize(("silent", "early_checks"), [(MAX_SILENT_AGENTS, 1), (MAX_SILENT_AGENTS + 1, 0)])
-def test_no_check_is_made_earlier_during_a_mass_failure(silent: int, early_checks: int) -> None:
+@pytest.mark.parametrize(("silent", "early_ticks"), [(MAX_SILENT_AGENTS, 1), (MAX_SILENT_AGENTS + 1, 0)])
+def test_no_tick_is_made_earlier_during_a_mass_failure(silent: int, early_ticks: int) -> None:
     requests = Calls()
     fleet = Watched(requests)
     fleet.snapshots = [dead(client(f"c{number}")) for number in range(silent)]
-    fleet.watch.check()
+    fleet.watch.tick()
     while fleet.log.has_bursts:
         fleet.end_bursts()
     before = requests.number
 
     fleet.watch.log_changes([])
 
-    assert requests.number - before == early_checks
+    assert requests.number - before == early_ticks

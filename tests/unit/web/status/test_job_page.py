@@ -9,7 +9,7 @@ import pytest
 from msgspec import structs
 
 from nomad_exporter.cluster.jobs.judge.region import GapReason
-from nomad_exporter.cluster.jobs.read.model import Capability, Group, JobKind, PlacementReason, Schedule
+from nomad_exporter.cluster.jobs.read.model import Capability, Group, JobKind, PeriodicSchedule, PlacementReason
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_sim.options import Options
 from tests.simulation.incidents.demo import SimulatedDemo
@@ -57,7 +57,7 @@ def test_deployment_is_described_only_as_far_as_it_was_read(job, expected):
 
 
 def test_periodic_job_has_its_schedule_and_its_runs():
-    scheduled = structs.replace(periodic(last_success=NOW.wall), schedule=Schedule(crons=("0 3 * * *",)))
+    scheduled = structs.replace(periodic(last_success=NOW.wall), schedule=PeriodicSchedule(crons=("0 3 * * *",)))
     text = text_of(html_of(site_with(read(scheduled)), "/?job=backup"))
 
     assert "Schedule 0 3 * * * (UTC) Launch due 2026-11-25 03:00 UTC" in text

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.agents.judge.evaluate import AgentState
+from nomad_exporter.agents.judge.all_agents import AgentState
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
@@ -55,8 +55,8 @@ def row(*readings: Reading[Any], after: float = 0.0) -> MachineRow:
 
 def state(*readings: Reading[Any], after: float = 0.0) -> AgentState:
     """Return the state of the only agent."""
-    [evaluation] = overview_of(store_of(*readings), after=after).agents
-    return evaluation.state
+    [judged] = overview_of(store_of(*readings), after=after).agents
+    return judged.state
 
 
 def names(overview: Overview) -> list[str]:

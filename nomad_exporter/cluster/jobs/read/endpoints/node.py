@@ -9,7 +9,7 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.cluster.jobs.read.endpoints.fields import escape
-from nomad_exporter.nomad.session import Request
+from nomad_exporter.nomad.session import NomadRequest
 
 _PORT_RANGE = re.compile(r"([0-9]{1,5})(?:\s*-\s*([0-9]{1,5}))?")
 
@@ -21,7 +21,7 @@ class Cpu(Struct, frozen=True, gc=False, rename="pascal"):
     reserved_cores: list[int] | None = None
 
 
-class Memory(Struct, frozen=True, gc=False):
+class MemoryAmount(Struct, frozen=True, gc=False):
     """An amount of memory."""
 
     megabytes: int = msgspec.field(name="MemoryMB")
@@ -31,7 +31,7 @@ class _Disk(Struct, frozen=True, gc=False):
     megabytes: int = msgspec.field(name="DiskMB")
 
 
-class Address(Struct, frozen=True, gc=False, rename="pascal"):
+class ClientAddress(Struct, frozen=True, gc=False, rename="pascal"):
     """An address of a client. Its ``alias`` is the name of its host network."""
 
     address: str
@@ -40,7 +40,7 @@ class Address(Struct, frozen=True, gc=False, rename="pascal"):
 
 
 class _Interface(Struct, frozen=True, gc=False, rename="pascal"):
-    addresses: list[Address] | None = None
+    addresses: list[ClientAddress] | None = None
 
 
 class _Network(Struct, frozen=True, gc=False, rename="pascal"):
@@ -49,7 +49,7 @@ class _Network(Struct, frozen=True, gc=False, rename="pascal"):
 
 class _Amounts(Struct, frozen=True, gc=False, rename="pascal"):
     cpu: Cpu
-    memory: Memory
+    memory: MemoryAmount
     disk: _Disk
 
 
@@ -98,7 +98,7 @@ class Client(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
     reserved: _Reserved = msgspec.field(name="ReservedResources")
 
     @property
-    def addresses(self) -> list[Address]:
+    def addresses(self) -> list[ClientAddress]:
         """The addresses on which Nomad hands out ports."""
         return [address for interface in self.capacity.node_networks or () for address in interface.addresses or ()]
 
@@ -112,12 +112,12 @@ class Client(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
         """The ports from which Nomad chooses a dynamic port."""
         return range(self.capacity.min_dynamic_port or 20_000, (self.capacity.max_dynamic_port or 32_000) + 1)
 
-    def reserved_ports(self, address: Address) -> list[range]:
+    def reserved_ports(self, address: ClientAddress) -> list[range]:
         """Return the ports of an address that the client's configuration keeps from Nomad."""
         text = f"{self.reserved.networks.reserved_host_ports},{address.reserved_ports}"
         return [range(int(first), int(last or first) + 1) for first, last in _PORT_RANGE.findall(text)]
 
-    def reserves(self, address: Address, port: int) -> bool:
+    def reserves(self, address: ClientAddress, port: int) -> bool:
         """Return whether a port of an address is among the ``reserved_ports``."""
         return any(port in ports for ports in self.reserved_ports(address))
 
@@ -130,6 +130,6 @@ class Client(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
 _BODY = Decoder(Client)
 
 
-def client_request(node_id: str) -> Request[Client]:
+def client_request(node_id: str) -> NomadRequest[Client]:
     """Return the request for a client. It needs ``node:read``."""
-    return Request(f"/v1/node/{escape(node_id)}", lambda reply: _BODY.decode(reply.body))
+    return NomadRequest(f"/v1/node/{escape(node_id)}", lambda reply: _BODY.decode(reply.body))

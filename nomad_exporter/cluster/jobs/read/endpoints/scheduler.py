@@ -6,7 +6,7 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.session import Request
+from nomad_exporter.nomad.session import NomadRequest
 
 
 class _Configuration(Struct, rename="pascal"):
@@ -24,5 +24,5 @@ def _decode(reply: Reply) -> bool:
     return _BODY.decode(reply.body).scheduler_config.pause_eval_broker
 
 
-IS_PAUSED = Request("/v1/operator/scheduler/configuration", _decode)
+IS_PAUSED = NomadRequest("/v1/operator/scheduler/configuration", _decode)
 """Whether the broker is paused. The request needs ``operator:read``."""

@@ -15,7 +15,7 @@ from nomad_exporter.cluster.jobs.read.check_results import Provider
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Name, Nanoseconds, job_path, shown, to_seconds
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Constraint, GroupBlock, Lifecycle
-from nomad_exporter.cluster.jobs.read.model import Capability, Schedule
+from nomad_exporter.cluster.jobs.read.model import Capability, PeriodicSchedule
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
 
@@ -35,7 +35,7 @@ class WantedClients(Struct, frozen=True, gc=False):
 class Specification(Struct, frozen=True, gc=False):
     """What is kept of a specification."""
 
-    schedule: Schedule
+    schedule: PeriodicSchedule
     lifecycles: Mapping[str, Mapping[str, Lifecycle]]
     """The lifecycle by the name of the task group and the name of the task."""
     drivers: Mapping[str, tuple[str, ...]]
@@ -66,7 +66,7 @@ class Specification(Struct, frozen=True, gc=False):
         return set(self.counts.values()) == {0}
 
 
-_UNKNOWN_SCHEDULE = Schedule(crons=())
+_UNKNOWN_SCHEDULE = PeriodicSchedule(crons=())
 _UNKNOWN = Specification(_UNKNOWN_SCHEDULE, {}, {}, {})
 
 
@@ -171,10 +171,10 @@ def _drivers(group: GroupBlock) -> tuple[str, ...]:
     return tuple(sorted({shown(task.driver) for task in group.tasks or () if task.driver}))
 
 
-def _schedule(periodic: PeriodicBlock | None) -> Schedule:
+def _schedule(periodic: PeriodicBlock | None) -> PeriodicSchedule:
     if periodic is None:
         return _UNKNOWN_SCHEDULE
-    return Schedule(
+    return PeriodicSchedule(
         crons=tuple(map(printable, periodic.crons)),
         time_zone=printable(periodic.time_zone) or "UTC",
         is_enabled=periodic.enabled,

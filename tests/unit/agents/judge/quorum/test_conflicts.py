@@ -57,7 +57,7 @@ def test_conflict_needs_healthy_fresh_and_stable_views(views: list[View], confli
 
 
 def elected(number: int, leader: int, *self_at: float, health_at: float) -> View:
-    """Return a server that answered self at these seconds before the evaluation, with this leader, and then health."""
+    """Return a server that answered self at these seconds before it is judged, with this leader, and then health."""
     snapshot = Snapshot(agent(f"s{number}"))
     for ago in self_at:
         snapshot = after_poll(snapshot, SELF, self_answer(number, raft(1, 2, 3), leader), ago)

@@ -17,7 +17,7 @@ ALL = {"s1", "s2", "s3"}
 
 
 def quorum_message(timeline: Timeline, name: str) -> str:
-    return timeline.evaluations()[name].verdicts[Question.QUORUM].message
+    return timeline.judged_agents()[name].verdicts[Question.QUORUM].message
 
 
 # The log.
@@ -43,7 +43,7 @@ def test_voter_that_stores_nothing_does_not_count(entries: int) -> None:
     assert "2 of 3 voters healthy" in quorum_message(timeline, "s3")
     assert "(s2 is not storing new entries)" in quorum_message(timeline, "s3")
     assert (
-        "the log of s2, then restart s2 first" in timeline.evaluations()["s3"].verdicts[Question.QUORUM].remedy.advice
+        "the log of s2, then restart s2 first" in timeline.judged_agents()["s3"].verdicts[Question.QUORUM].remedy.advice
     )
 
 
@@ -200,7 +200,7 @@ def test_leader_that_commits_nothing_has_lost_its_quorum() -> None:
 
     assert set(timeline.reasons(Question.QUORUM).values()) == {VerdictReason.QUORUM_LOST}
     assert "(s2, s3 are not storing new entries)" in quorum_message(timeline, "s1")
-    state = timeline.evaluations()["s1"].quorum_state
+    state = timeline.judged_agents()["s1"].quorum_state
     assert state
     assert state.failure_tolerance == -1
 
@@ -294,13 +294,13 @@ def test_hanging_leader_is_the_only_server_to_stop() -> None:
     assert timeline.safe() == {"s1"}
     assert timeline.reasons(Question.QUORUM)["s2"] is VerdictReason.NO_LEADER
     assert "the cluster takes no writes until it is stopped" in quorum_message(timeline, "s1")
-    remedy = timeline.evaluations()["s2"].verdicts[Question.QUORUM].remedy.advice
+    remedy = timeline.judged_agents()["s2"].verdicts[Question.QUORUM].remedy.advice
     assert remedy.startswith("Restart s1, and no other server")
 
 
 def test_cluster_with_a_hanging_leader_has_no_leader() -> None:
     timeline = with_pending(1, 0, 128, 128, 128)
-    [cluster] = cluster_states([*timeline.evaluations().values()], {"default"}, START + 45, THRESHOLDS)
+    [cluster] = cluster_states([*timeline.judged_agents().values()], {"default"}, START + 45, THRESHOLDS)
 
     assert cluster.status is ClusterStatus.NO_LEADER
 

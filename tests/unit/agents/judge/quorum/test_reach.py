@@ -15,7 +15,7 @@ from tests.support.fleets import (
     cluster,
     confirmed,
     cut_off,
-    evaluate_fleet,
+    judge_fleet,
     leaderless,
     quorum,
     reasons,
@@ -25,7 +25,7 @@ from tests.support.fleets import (
 
 
 def state_of(fleet):
-    return evaluate_fleet(fleet)["s1"].quorum_state
+    return judge_fleet(fleet)["s1"].quorum_state
 
 
 def names(state, voters):

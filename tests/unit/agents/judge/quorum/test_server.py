@@ -35,8 +35,8 @@ from tests.support.fleets import (
     confirmed,
     cut_off,
     dead,
-    evaluate_fleet,
     gossip,
+    judge_fleet,
     leaderless,
     member,
     polled_server,
@@ -56,7 +56,7 @@ TIMED_OUT = Failure(FailureReason.TIMEOUT, "no complete response within 4s")
 
 
 def quorum_state(fleet: Fleet, name: str = "s1", thresholds: Thresholds = THRESHOLDS) -> QuorumState:
-    state = evaluate_fleet(fleet, thresholds)[name].quorum_state
+    state = judge_fleet(fleet, thresholds)[name].quorum_state
     assert state
     return state
 
@@ -1078,7 +1078,7 @@ def test_voter_that_begins_to_lag_may_stop_only_after_the_others_were_confirmed(
     timeline.record(3, 17, SELF, self_answer(3, raft(1, 2, 3)))
     timeline.record(2, 17, SELF, self_answer(2, raft(1, 2, 3), numbers={"raft.term": 2, "raft.last_log_index": 30}))
 
-    assert "(not confirmed since then: s1, s2)" in timeline.evaluations()["s3"].verdicts[Question.QUORUM].message
+    assert "(not confirmed since then: s1, s2)" in timeline.judged_agents()["s3"].verdicts[Question.QUORUM].message
     assert timeline.safe() == set()
 
     for number in (1, 2):

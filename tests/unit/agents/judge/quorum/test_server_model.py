@@ -43,12 +43,12 @@ DETECTION_INTERVALS = 15
 
 def quorum_reasons(poller: ModelPoller) -> dict[str, str]:
     """Return the reason of each agent's quorum verdict."""
-    return {name: str(each.verdicts[Question.QUORUM].reason) for name, each in poller.evaluations().items()}
+    return {name: str(each.verdicts[Question.QUORUM].reason) for name, each in poller.judged_agents().items()}
 
 
 def stoppable(poller: ModelPoller) -> list[str]:
     """Return the names of the agents that may be stopped according to their quorum verdict."""
-    return sorted(name for name, each in poller.evaluations().items() if each.verdicts[Question.QUORUM].ok)
+    return sorted(name for name, each in poller.judged_agents().items() if each.verdicts[Question.QUORUM].ok)
 
 
 def polled(cluster: Cluster, thresholds: Thresholds = THRESHOLDS, *names: str) -> ModelPoller:
@@ -100,7 +100,7 @@ def test_no_other_of_three_may_stop_until_the_third_votes_again() -> None:
     while len(stoppable(poller)) < 3:
         poller.run(1)
         assert len(stoppable(poller)) == 3 or set(stoppable(poller)) <= {dead}
-    assert all(each.quorum_state and each.quorum_state.count.total == 3 for each in poller.evaluations().values())
+    assert all(each.quorum_state and each.quorum_state.count.total == 3 for each in poller.judged_agents().values())
 
 
 # Random actions.
@@ -276,5 +276,5 @@ def test_healthy_voters_never_exceed_running_servers(servers: int, seed: int, ac
         apply_actions(poller, [action])
         poller.run(STATE_POLL_EVERY)
         running = poller.cluster.world.running()
-        for each in poller.evaluations().values():
+        for each in poller.judged_agents().values():
             assert each.quorum_state is None or each.quorum_state.count.healthy <= len(running)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.agents.judge.quorum.evidence import Loss
-from nomad_exporter.agents.judge.quorum.leader import Leader
+from nomad_exporter.agents.judge.quorum.leader import TermLeader
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Members
@@ -16,8 +16,8 @@ from tests.support.fleets import (
     after_poll,
     cluster,
     dead,
-    evaluate_fleet,
     gossip,
+    judge_fleet,
     leaderless,
     member,
     polled_server,
@@ -31,13 +31,13 @@ from tests.support.fleets import (
 
 def lost(fleet: Fleet, name: str = "s1") -> dict[str, Loss]:
     """Return the lost voters by name, and why they are lost."""
-    state = evaluate_fleet(fleet)[name].quorum_state
+    state = judge_fleet(fleet)[name].quorum_state
     assert state
     return {state.names[voter]: loss for voter, loss in state.lost.items()}
 
 
 def tolerance(fleet: Fleet, name: str = "s1") -> int | None:
-    state = evaluate_fleet(fleet)[name].quorum_state
+    state = judge_fleet(fleet)[name].quorum_state
     assert state
     return state.failure_tolerance
 
@@ -102,7 +102,7 @@ def test_only_missing_response_makes_voter_lost(reason: FailureReason, is_lost: 
 def test_numbers_of_voters_add_up() -> None:
     fleet = cluster(5)
     fleet = {**fleet, "s4": leaderless(fleet["s4"]), "s5": dead(fleet["s5"])}
-    state = evaluate_fleet(fleet)["s1"].quorum_state
+    state = judge_fleet(fleet)["s1"].quorum_state
 
     assert state
     assert state.voters_by_health == {"healthy": 3, "unhealthy": 1, "unknown": 1}
@@ -110,7 +110,7 @@ def test_numbers_of_voters_add_up() -> None:
 
 def test_voters_of_dead_servers_stay_known() -> None:
     fleet = {name: dead(server) for name, server in cluster(3).items()}
-    state = evaluate_fleet(fleet, at=AT + 86_400)["s1"].quorum_state
+    state = judge_fleet(fleet, at=AT + 86_400)["s1"].quorum_state
 
     assert state
     assert (state.is_current, state.voters_by_health) == (False, {"healthy": 0, "unhealthy": 3, "unknown": 0})
@@ -136,38 +136,38 @@ def test_leader_at_another_address_is_found_by_its_id() -> None:
     fleet = with_leader_at("10.0.9.9:4647")
 
     assert set(reasons(fleet).values()) == {VerdictReason.OK}
-    assert evaluate_fleet(fleet)["s2"].quorum_state.leader == "s1"
+    assert judge_fleet(fleet)["s2"].quorum_state.leader == "s1"
 
 
 def test_leader_unknown_to_gossip_is_found_by_its_claim() -> None:
     fleet = {name: without(server, MEMBERS) for name, server in with_leader_at("10.0.9.9:4647").items()}
     alone = {"s1": after_poll(fleet["s1"], SELF, self_answer(1, raft(1, 2, 3), texts={"nomad.leader_addr": "x:4647"}))}
 
-    assert evaluate_fleet(alone)["s1"].quorum_state.leader == "s1"
+    assert judge_fleet(alone)["s1"].quorum_state.leader == "s1"
 
 
 def test_elected_leader_is_that_of_the_newest_term() -> None:
     fleet = cluster(3)
     numbers = {"nomad.leader": 1, "raft.term": 3}
     newer = after_poll(fleet["s2"], SELF, self_answer(2, raft(1, 2, 3), leader=2, numbers=numbers))
-    state = evaluate_fleet({**fleet, "s2": newer})["s1"].quorum_state
+    state = judge_fleet({**fleet, "s2": newer})["s1"].quorum_state
 
     assert state
-    assert state.elected == Leader("s2", "10.0.0.2:4647", 3)
+    assert state.elected == TermLeader("s2", "10.0.0.2:4647", 3)
 
 
 def test_candidate_of_a_higher_term_is_not_elected() -> None:
     fleet = cluster(3)
     candidate = after_poll(fleet["s3"], SELF, self_answer(3, raft(1, 2, 3), leader=None, numbers={"raft.term": 9}))
-    state = evaluate_fleet({**fleet, "s3": candidate})["s1"].quorum_state
+    state = judge_fleet({**fleet, "s3": candidate})["s1"].quorum_state
 
     assert state
-    assert state.elected == Leader("s1", "10.0.0.1:4647", 2)
+    assert state.elected == TermLeader("s1", "10.0.0.1:4647", 2)
 
 
 def test_dead_leader_is_not_elected() -> None:
     fleet = cluster(3)
-    state = evaluate_fleet({**fleet, "s1": dead(fleet["s1"])})["s2"].quorum_state
+    state = judge_fleet({**fleet, "s1": dead(fleet["s1"])})["s2"].quorum_state
 
     assert state
     assert state.elected is None

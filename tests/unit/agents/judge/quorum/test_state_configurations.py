@@ -14,8 +14,8 @@ from tests.support.fleets import (
     AT,
     THRESHOLDS,
     Fleet,
-    evaluate_fleet,
     gossip,
+    judge_fleet,
     polled_server,
     raft,
     reasons,
@@ -69,8 +69,8 @@ def test_too_many_sets_of_voters_prevent_every_stop_in_any_order() -> None:
     ],
 )
 def test_too_many_sets_of_voters_prove_no_quorum(polls: int, status: ClusterStatus) -> None:
-    evaluations = list(evaluate_fleet(reporting(DIFFERENT, polls)).values())
-    (cluster,) = cluster_states(evaluations, {"default"}, AT, THRESHOLDS)
+    judged_agents = list(judge_fleet(reporting(DIFFERENT, polls)).values())
+    (cluster,) = cluster_states(judged_agents, {"default"}, AT, THRESHOLDS)
 
     assert cluster.quorum
     assert cluster.quorum.voters_by_health == {"healthy": 0, "unhealthy": 0, "unknown": len(SERVERS) + 1}

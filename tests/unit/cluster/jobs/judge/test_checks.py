@@ -28,7 +28,7 @@ from tests.support.answers import REFUSED
 from tests.support.job_facts import KEY, NOON, batch, deployment, group, service, system, trouble
 from tests.support.region_jobs import read
 from tests.support.region_jobs import service as other_service
-from tests.support.situations import findings_of, overview_of, problems_of
+from tests.support.situations import exported_of, overview_of, problems_of
 
 RUNS = service(group(2, 2))
 DEPLOYING = service(group(2, 2), deployment=deployment("running"))
@@ -134,7 +134,7 @@ def test_cause_and_command_depend_on_the_provider(provider, command):
 
 @pytest.mark.parametrize("is_confirmed", [False, True])
 def test_problem_names_the_check_but_its_labels_do_not(is_confirmed):
-    [finding] = findings_of(jobs=[region_with(checks(2, is_confirmed=is_confirmed))])
+    [finding] = exported_of(jobs=[region_with(checks(2, is_confirmed=is_confirmed))])
     assert (finding.problem.kind, finding.fault, finding.problem.is_confirmed) == (Kind.JOB_DOWN, "job", is_confirmed)
     assert "(check alive of service till)" in finding.problem.message
     assert "a service check fails in 2 of 2 allocations" in finding.summary
@@ -143,7 +143,7 @@ def test_problem_names_the_check_but_its_labels_do_not(is_confirmed):
 
 def test_failing_check_does_not_confirm_a_worse_fault_of_another_group():
     job = service(group(2, 2), group(0, 1, "db"))
-    [finding] = findings_of(jobs=[read(job, checks=RegionChecks(by_job={KEY: checks(1, is_confirmed=True)}))])
+    [finding] = exported_of(jobs=[read(job, checks=RegionChecks(by_job={KEY: checks(1, is_confirmed=True)}))])
     assert (finding.problem.kind, finding.problem.is_confirmed) == (Kind.JOB_DOWN, False)
 
 
@@ -152,12 +152,12 @@ def test_job_that_recovers_one_allocation_at_a_time_is_not_yet_confirmed_as_degr
     half = RegionChecks(by_job={KEY: checks(1, is_confirmed=True)})
     down = read(RUNS, ago=600, checks=RegionChecks(by_job={KEY: checks(2, is_confirmed=True)}))
     recovering = read(RUNS, ago=seconds, after=down, checks=half)
-    [finding] = findings_of(jobs=[read(RUNS, after=recovering, checks=half)])
+    [finding] = exported_of(jobs=[read(RUNS, after=recovering, checks=half)])
     assert (finding.problem.kind, finding.problem.is_confirmed) == (Kind.JOB_DEGRADED, is_confirmed)
 
 
 def test_restart_of_the_last_good_allocation_is_not_at_once_a_confirmed_outage():
-    [finding] = findings_of(jobs=[region_with(checks(1, starting=1, is_confirmed=True))])
+    [finding] = exported_of(jobs=[region_with(checks(1, starting=1, is_confirmed=True))])
     assert (finding.problem.kind, finding.problem.is_confirmed) == (Kind.JOB_DOWN, False)
 
 
@@ -166,7 +166,7 @@ def test_outage_lasts_for_a_while_if_running_allocations_have_no_results(seconds
     down = read(RUNS, ago=120, checks=RegionChecks(by_job={KEY: checks(2, is_confirmed=True)}))
     waits = read(service(group(0, 2, starting=2)), ago=90, after=down)
     runs = read(RUNS, ago=seconds, after=waits)
-    assert [finding.problem.kind for finding in findings_of(jobs=[read(RUNS, after=runs)])] == kinds
+    assert [finding.problem.kind for finding in exported_of(jobs=[read(RUNS, after=runs)])] == kinds
 
 
 @pytest.mark.parametrize(("is_defined", "state"), [(True, "starting"), (False, "running")])

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from nomad_exporter.cluster.jobs.judge.causes import CAUSES, PLACEMENT_CAUSES
 from nomad_exporter.cluster.jobs.judge.one_job import judge_job
 from nomad_exporter.cluster.jobs.judge.states import JOB_STATES, JobState
-from nomad_exporter.cluster.jobs.read.model import Ending, JobKey, Outcome, PlacementReason, Schedule
+from nomad_exporter.cluster.jobs.read.model import Ending, JobKey, Outcome, PeriodicSchedule, PlacementReason
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Phase
 from tests.support.job_facts import (
     HOUR,
@@ -459,7 +459,7 @@ PERIODIC_JOBS = {
         "succeeded ok: the run of 2026-12-26 10:00 UTC succeeded; the schedule is not monitored",
     ),
     "has an unknown schedule": (
-        periodic(runs(TEN), schedule=Schedule(crons=("0 0 LW * *",))),
+        periodic(runs(TEN), schedule=PeriodicSchedule(crons=("0 0 LW * *",))),
         "scheduled ok: no result of a run is known; "
         "the schedule gives no due time, so missed launches are not detected",
     ),

@@ -20,9 +20,9 @@ from nomad_exporter.cluster.jobs.read.model import (
     JobKey,
     JobKind,
     Outcome,
+    PeriodicSchedule,
     PlacementReason,
     Runs,
-    Schedule,
 )
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, Phase
 from tests.support.job_facts import HOUR, MINUTE, NOON, deployment, trouble
@@ -72,7 +72,7 @@ def random_job(chance: random.Random) -> Job:
     launches = {
         name: pick([None, *TIMES]) for name in ("oldest_active", "last_success", "last_failure", "last_unclear")
     }
-    schedule = Schedule(
+    schedule = PeriodicSchedule(
         crons=pick([(), ("@daily",), ("*/5 * * * *",), ("nonsense",)]),
         is_enabled=chance.random() < 0.9,
         prohibits_overlap=chance.random() < 0.5,

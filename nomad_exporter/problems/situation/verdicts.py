@@ -6,8 +6,8 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, TypeVar
 
+from nomad_exporter.agents.judge.all_agents import JudgedAgent, judge_agents
 from nomad_exporter.agents.judge.cluster import ClusterState, cluster_states
-from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
 from nomad_exporter.agents.judge.quorum.client import NO_KNOWN_SERVERS, find_known_servers, find_server_with_same_name
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.verdict import Verdict
@@ -23,9 +23,9 @@ from nomad_exporter.problems.situation.knowledge import Knowledge
 R = TypeVar("R")
 
 
-def evaluate_agents(
+def judge_with_advice(
     known: Knowledge, entries: Iterable[Entry[Any]], now: Instant, questions: Collection[Question] = tuple(Question)
-) -> list[Evaluation]:
+) -> list[JudgedAgent]:
     """Return the verdicts about the agents in ``entries``, in the same order.
 
     All monitored servers provide evidence for the verdict ``quorum``, even if they are not in ``entries``. The remedy
@@ -33,22 +33,22 @@ def evaluate_agents(
     """
     selected = [entry.snapshot for entry in entries]
     if Question.QUORUM in questions:
-        evaluations = _evaluate_with_quorum(known, _possible_servers(known), selected, now, questions)
+        judged_agents = _judge_with_quorum(known, _possible_servers(known), selected, now, questions)
     else:
-        evaluations = evaluate((), selected, now, known.thresholds, questions)
-    for evaluation in evaluations:
-        if needs_advice(evaluation):  # That is rare, so most probes never look at the nodes.
-            return with_advice(evaluations, known.nodes(now), known.store.servers_of, now, known.thresholds)
-    return evaluations
+        judged_agents = judge_agents((), selected, now, known.thresholds, questions)
+    for judged in judged_agents:
+        if needs_advice(judged):  # That is rare, so most probes never look at the nodes.
+            return with_advice(judged_agents, known.nodes(now), known.store.servers_of, now, known.thresholds)
+    return judged_agents
 
 
-def evaluate_alike(
+def judge_alike(
     known: Knowledge, entries: Iterable[Entry[R]], now: Instant
-) -> list[tuple[Evaluation, Sequence[Entry[R]]]]:
-    """Return the ``entries`` in groups, each with the evaluation of its first agent.
+) -> list[tuple[JudgedAgent, Sequence[Entry[R]]]]:
+    """Return the ``entries`` in groups, each with the verdicts about its first agent.
 
     The healthy clients of a region form a few groups, whose verdicts have the same reasons. Any other agent is alone in
-    its group. The verdicts lack the advice of ``evaluate_agents``.
+    its group. The verdicts lack the advice of ``judge_with_advice``.
     """
     state = known.fleet_state()
     possible_servers = _possible_servers(known)
@@ -64,8 +64,8 @@ def evaluate_alike(
         else:
             groups[snapshot.agent.key].append(entry)
     firsts = [group[0].snapshot for group in groups.values()]
-    evaluations = _evaluate_with_quorum(known, possible_servers, firsts, now, tuple(Question))
-    return list(zip(evaluations, groups.values(), strict=True))
+    judged_agents = _judge_with_quorum(known, possible_servers, firsts, now, tuple(Question))
+    return list(zip(judged_agents, groups.values(), strict=True))
 
 
 def _possible_servers(known: Knowledge) -> list[Snapshot]:
@@ -73,36 +73,38 @@ def _possible_servers(known: Knowledge) -> list[Snapshot]:
     return [entry.snapshot for entry in known.store.entries() if not entry.snapshot.agent.is_discovered_client]
 
 
-def _evaluate_with_quorum(
+def _judge_with_quorum(
     known: Knowledge,
     possible_servers: Sequence[Snapshot],
     selected: Sequence[Snapshot],
     now: Instant,
     questions: Collection[Question],
-) -> list[Evaluation]:
-    evaluations = evaluate(possible_servers, selected, now, known.thresholds, questions)
+) -> list[JudgedAgent]:
+    judged_agents = judge_agents(possible_servers, selected, now, known.thresholds, questions)
     gaps = {}
     for discovery in known.discoveries:
         gap = find_undiscovered(Question.QUORUM, discovery)
         if gap:
             gaps[discovery.cluster] = gap
     if not gaps:
-        return evaluations
-    return [_withhold_safe_to_stop(evaluation, gaps) for evaluation in evaluations]
+        return judged_agents
+    return [_withhold_safe_to_stop(judged, gaps) for judged in judged_agents]
 
 
-def _withhold_safe_to_stop(evaluation: Evaluation, gaps: Mapping[str, Verdict]) -> Evaluation:
+def _withhold_safe_to_stop(judged: JudgedAgent, gaps: Mapping[str, Verdict]) -> JudgedAgent:
     """Replace a "safe to stop" if discovery has not found the servers of every region of the agent's cluster.
 
     ``gaps`` has the verdict ``not_discovered`` for each such cluster, by the name of the cluster.
     A server that discovery has not found yet may have the same name as the agent.
     """
-    gap = gaps.get(evaluation.snapshot.agent.cluster)
-    if gap is None or not evaluation.verdicts[Question.QUORUM].ok:
-        return evaluation
-    return evaluation._replace(verdicts={**evaluation.verdicts, Question.QUORUM: gap})
+    gap = gaps.get(judged.snapshot.agent.cluster)
+    if gap is None or not judged.verdicts[Question.QUORUM].ok:
+        return judged
+    return judged._replace(verdicts={**judged.verdicts, Question.QUORUM: gap})
 
 
-def evaluate_clusters(known: Knowledge, evaluations: Sequence[Evaluation], now: Instant) -> list[ClusterState]:
-    """Return the state of each cluster, given the evaluations of all its agents."""
-    return cluster_states(evaluations, known.store.polled_clusters, now, known.thresholds, listed=known.listed_clusters)
+def judge_clusters(known: Knowledge, judged_agents: Sequence[JudgedAgent], now: Instant) -> list[ClusterState]:
+    """Return the state of each cluster, given the verdicts about all its agents."""
+    return cluster_states(
+        judged_agents, known.store.polled_clusters, now, known.thresholds, listed=known.listed_clusters
+    )

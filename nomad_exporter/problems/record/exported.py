@@ -1,4 +1,4 @@
-"""Findings: the problems that ``/metrics`` exports, each with the labels and the texts that its alert needs."""
+"""The problems that ``/metrics`` exports, each with the labels and the texts that its alert needs."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import DEPENDENCIES, Kind
 from nomad_exporter.problems.problem import MAX_NAME_LENGTH, Problem, ProblemKey
 from nomad_exporter.problems.record.recurrence import AGAIN, tell_returns
-from nomad_exporter.problems.traits import Fault, Severity
+from nomad_exporter.problems.traits import FaultyPart, Severity
 
 MAX_JOBS = 20
 """The maximum number of affected jobs that a summary names. Further jobs are only counted."""
@@ -28,21 +28,21 @@ ENDED = "ended"
 """The cause of a problem that has ended, and whose series only stays until its all-clear is due."""
 
 
-class Finding(NamedTuple):
+class ExportedProblem(NamedTuple):
     """A problem that gets a series in ``/metrics``."""
 
     problem: Problem
     """Neither its ``since`` nor its ``is_confirmed`` is None."""
 
-    fault: Fault
+    fault: FaultyPart
     summary: str
     """Sentences that name the subject, the cause and the effects. They have no age, so they rarely change."""
 
     remedy: Remedy | None
 
 
-def to_findings(problems: Sequence[Problem]) -> list[Finding]:
-    """Return the findings among all ``problems`` of a record, in the same order."""
+def to_exported(problems: Sequence[Problem]) -> list[ExportedProblem]:
+    """Return those of all ``problems`` of a record that are exported, in the same order."""
     audible = [problem for problem in problems if not problem.about.is_muted]
 
     affected_jobs: dict[ProblemKey, list[Problem]] = defaultdict(list)
@@ -51,7 +51,7 @@ def to_findings(problems: Sequence[Problem]) -> list[Finding]:
             affected_jobs[problem.root_cause.key].append(problem)
 
     return [
-        Finding(
+        ExportedProblem(
             problem,
             fault=fault_of(problem),
             summary=_summarize(problem, affected_jobs.get(problem.key, ())),
@@ -83,7 +83,7 @@ def remedy_of(problem: Problem) -> Remedy | None:
     judged = problem.about.job
     if problem.cause and judged and judged.verdict.cause is Cause.UNKNOWN:
         return problem.cause.remedy
-    if judged and fault_of(problem) is Fault.SERVERS:
+    if judged and fault_of(problem) is FaultyPart.SERVERS:
         return problem.root_cause.remedy  # The job sees only that its client is lost.
     return problem.remedy
 

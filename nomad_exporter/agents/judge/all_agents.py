@@ -1,4 +1,4 @@
-"""The evaluation of all verdicts about a fleet at one instant."""
+"""All verdicts about the agents of a fleet at one instant."""
 
 from __future__ import annotations
 
@@ -47,13 +47,13 @@ _TONES: Mapping[AgentState, Tone] = {
 }
 
 
-class Evaluation(NamedTuple):
+class JudgedAgent(NamedTuple):
     """The verdicts about one agent, by question."""
 
     snapshot: Snapshot
     verdicts: Mapping[Question, Verdict]
     quorum_state: QuorumState | None = None
-    """The state of the agent's Raft group; None if it is not known, or if the quorum was not evaluated."""
+    """The state of the agent's Raft group; None if it is not known, or if the quorum was not judged."""
 
     @property
     def state(self) -> AgentState:
@@ -92,20 +92,20 @@ class Evaluation(NamedTuple):
         return verdict.is_proven(failures)
 
 
-def evaluate(
+def judge_agents(
     fleet: Iterable[Snapshot],
     selected: Collection[Snapshot],
     now: Instant,
     thresholds: Thresholds,
     questions: Collection[Question] = tuple(Question),
-) -> list[Evaluation]:
-    """Evaluate the verdicts about the ``selected`` agents of a ``fleet``, in the order of the selection.
+) -> list[JudgedAgent]:
+    """Return the verdicts about the ``selected`` agents of a ``fleet``, in the order of the selection.
 
     The quorum verdict uses all servers of the fleet as evidence, whether they are selected or not.
     """
     # Only the quorum depends on other agents, so other questions do not iterate over the fleet.
     if Question.QUORUM not in questions:
-        return [evaluate_agent(snapshot, None, now, thresholds, questions) for snapshot in selected]
+        return [judge_agent(snapshot, None, now, thresholds, questions) for snapshot in selected]
     snapshots = list(fleet)
     selected_keys = {snapshot.agent.key for snapshot in selected}
     quorums = server_quorums(snapshots, selected_keys, now, thresholds)
@@ -114,15 +114,15 @@ def evaluate(
     if has_clients:
         servers_by_cluster = find_known_servers(snapshots)
 
-    evaluations = []
+    judged_agents = []
     for snapshot in selected:
         quorum = quorums.get(snapshot.agent.key)
         known_servers = servers_by_cluster.get(snapshot.agent.cluster, NO_KNOWN_SERVERS)
-        evaluations.append(evaluate_agent(snapshot, quorum, now, thresholds, questions, known_servers=known_servers))
-    return evaluations
+        judged_agents.append(judge_agent(snapshot, quorum, now, thresholds, questions, known_servers=known_servers))
+    return judged_agents
 
 
-def evaluate_agent(
+def judge_agent(
     snapshot: Snapshot,
     server: ServerQuorum | None,
     now: Instant,
@@ -130,8 +130,8 @@ def evaluate_agent(
     questions: Iterable[Question] = tuple(Question),
     *,
     known_servers: KnownServers = NO_KNOWN_SERVERS,
-) -> Evaluation:
-    """Evaluate the verdicts about one agent.
+) -> JudgedAgent:
+    """Return the verdicts about one agent.
 
     ``server`` is what ``server_quorums`` returned for the agent, or None if it returned nothing, as for a client.
     """
@@ -142,7 +142,7 @@ def evaluate_agent(
         else:
             verdicts[question] = _SINGLE_AGENT_RULES[question](snapshot, now, thresholds)
     quorum_state = server.quorum_state if server else None
-    return Evaluation(snapshot, verdicts, quorum_state)
+    return JudgedAgent(snapshot, verdicts, quorum_state)
 
 
 _SINGLE_AGENT_RULES: Mapping[Question, Callable[[Snapshot, Instant, Thresholds], Verdict]] = {

@@ -1,4 +1,4 @@
-"""Findings: which problems are exported, when they are confirmed, which part is at fault, and what they say."""
+"""Which problems are exported, when they are confirmed, which part is at fault, and what they say."""
 
 from dataclasses import replace
 
@@ -18,7 +18,7 @@ from tests.support.fleets import AT, with_blocked_leader
 from tests.support.node_lists import REGION, down, judged, node, with_docker_down
 from tests.support.pages import NOW
 from tests.support.region_jobs import batch, deploying, gap, given_up, read, service, unread
-from tests.support.situations import findings_of, problems_of, situation_of, with_dead
+from tests.support.situations import exported_of, problems_of, situation_of, with_dead
 
 
 def lasting(*jobs, seconds=30, **settings):
@@ -47,24 +47,24 @@ def stranded(name, node_name="c1", running=0):
     return queued(name, PlacementReason.CONSTRAINT, lost_with(node_name), running=running)
 
 
-def findings_at(now, problems, before=None):
-    """Return the findings after a step that has found these problems."""
-    return next_step(before or first_record(now), problems, now).record.findings
+def exported_at(now, problems, before=None):
+    """Return what is exported after a step that has found these problems."""
+    return next_step(before or first_record(now), problems, now).record.exported
 
 
-def outline(findings):
-    return {finding.problem.name: (finding.fault, finding.problem.is_confirmed) for finding in findings}
+def outline(exported):
+    return {each.problem.name: (each.fault, each.problem.is_confirmed) for each in exported}
 
 
 def test_notices_and_unread_jobs_have_no_series():
     nodes = {REGION: judged(node("a", eligible=False), node("b"), node("c"), ago=600)}
 
-    assert findings_of(nodes=nodes, jobs=[lasting(deploying(), unread("shop/db"))]) == []
+    assert exported_of(nodes=nodes, jobs=[lasting(deploying(), unread("shop/db"))]) == []
 
 
 @pytest.mark.parametrize(("seconds", "is_confirmed"), [(175, False), (185, True)])
 def test_idle_client_may_reboot(seconds, is_confirmed):
-    assert outline(findings_of(nodes=lost("c1", seconds=seconds))) == {"c1": ("clients", is_confirmed)}
+    assert outline(exported_of(nodes=lost("c1", seconds=seconds))) == {"c1": ("clients", is_confirmed)}
 
 
 @pytest.mark.parametrize(
@@ -76,7 +76,7 @@ def test_client_gets_more_time_where_clients_are_replaced(pool, seconds, is_conf
     before = judged(*exchanged, node("c1", pool=pool), after=start, ago=5000)
     nodes = judged(*exchanged, down("c1", pool=pool, modify_index=20), after=before, ago=seconds)
 
-    assert outline(findings_of(nodes={REGION: nodes})) == {"c1": ("clients", is_confirmed)}
+    assert outline(exported_of(nodes={REGION: nodes})) == {"c1": ("clients", is_confirmed)}
 
 
 def test_silent_client_only_follows_its_node():
@@ -84,9 +84,9 @@ def test_silent_client_only_follows_its_node():
     silent = replace(lost_node, kind=Kind.CLIENT_SILENT, about=About(), is_confirmed=None, cause=lost_node)
     silent = replace(silent, since=Since(NOW.wall - 220))
 
-    findings = findings_at(NOW, [lost_node, silent, replace(silent, name="c2", cause=None)])
+    exported = exported_at(NOW, [lost_node, silent, replace(silent, name="c2", cause=None)])
 
-    assert [finding.problem.is_confirmed for finding in findings] == [False, False, True]
+    assert [each.problem.is_confirmed for each in exported] == [False, False, True]
 
 
 @pytest.mark.parametrize(("pool", "is_confirmed"), [("spot", False), ("all", False), ("fixed", True)])
@@ -95,21 +95,21 @@ def test_job_waits_for_an_autoscaler_only_in_its_own_pool(pool, is_confirmed):
     nodes = judged(down("old", pool="spot"), node("new", pool="spot", create_index=9), after=before, ago=5000)
     job = structs.replace(queued("shop/web", PlacementReason.CPU, running=1), node_pool=pool)
 
-    findings = findings_of(nodes={REGION: nodes}, jobs=[lasting(job, seconds=60)])
+    exported = exported_of(nodes={REGION: nodes}, jobs=[lasting(job, seconds=60)])
 
-    assert outline(findings) == {"shop/web": ("capacity", is_confirmed)}
+    assert outline(exported) == {"shop/web": ("capacity", is_confirmed)}
 
 
 def test_dead_client_is_confirmed_together_with_its_jobs_and_with_the_rest_of_its_rack():
     jobs = lasting(stranded("shop/db"), stranded("shop/web", running=1), given_up("shop/other"))
 
-    findings = findings_of(nodes=lost("c1", "c2", seconds=40), jobs=[jobs])
+    exported = exported_of(nodes=lost("c1", "c2", seconds=40), jobs=[jobs])
 
-    assert outline(findings) == {
+    assert outline(exported) == {
         **dict.fromkeys(["c1", "c2", "shop/db", "shop/web"], ("clients", True)),
         "shop/other": ("job", True),
     }
-    summaries = {finding.problem.name: finding.summary for finding in findings}
+    summaries = {each.problem.name: each.summary for each in exported}
     assert summaries["c1"] == (
         "Client c1 is lost in default/global: it is down, and was neither drained nor replaced. "
         "Jobs that are down because of this: shop/db. Jobs that are impaired by this: shop/web."
@@ -121,49 +121,49 @@ def test_dead_client_is_confirmed_together_with_its_jobs_and_with_the_rest_of_it
 
 
 def test_lost_client_and_its_job_point_to_the_leader_that_nobody_reaches():
-    findings = findings_of(with_blocked_leader(), nodes=lost("c1", seconds=40), jobs=[lasting(stranded("shop/db"))])
+    exported = exported_of(with_blocked_leader(), nodes=lost("c1", seconds=40), jobs=[lasting(stranded("shop/db"))])
 
-    summaries = {finding.problem.name: finding.summary for finding in findings}
-    assert {finding.fault for finding in findings} == {"servers"}
-    assert all(str(finding.remedy).startswith("Open 10.0.0.1:4647") for finding in findings)
+    summaries = {each.problem.name: each.summary for each in exported}
+    assert {each.fault for each in exported} == {"servers"}
+    assert all(str(each.remedy).startswith("Open 10.0.0.1:4647") for each in exported)
     assert summaries[""].endswith("Jobs that are down because of this: shop/db.")
     assert summaries["shop/db"].endswith("The cause: no follower reaches the leader of default/global.")
 
 
 def test_job_that_still_runs_does_not_end_the_wait_for_a_reboot():
-    findings = findings_of(nodes=lost("c1", seconds=120), jobs=[lasting(stranded("shop/web", running=1), seconds=120)])
+    exported = exported_of(nodes=lost("c1", seconds=120), jobs=[lasting(stranded("shop/web", running=1), seconds=120)])
 
-    assert outline(findings) == {"c1": ("clients", False), "shop/web": ("clients", False)}
+    assert outline(exported) == {"c1": ("clients", False), "shop/web": ("clients", False)}
 
 
 def test_old_loss_of_a_batch_job_says_nothing_about_a_reboot_of_its_client():
     failed = batch(ending=Ending(Outcome.FAILURE, lost_with("c1", seconds=3600)))
 
-    findings = findings_of(nodes=lost("c1", seconds=20), jobs=[lasting(failed, seconds=3600)])
+    exported = exported_of(nodes=lost("c1", seconds=20), jobs=[lasting(failed, seconds=3600)])
 
-    assert outline(findings) == {"c1": ("clients", False), "shop/import": ("clients", True)}
+    assert outline(exported) == {"c1": ("clients", False), "shop/import": ("clients", True)}
 
 
 def test_restarted_exporter_does_not_take_its_start_for_one_incident():
     jobs = (queued("shop/big", PlacementReason.MEMORY), queued("shop/web", PlacementReason.CPU, running=1))
     restarted = read(*jobs, after=read(*jobs, ago=30))
 
-    assert outline(findings_of(jobs=[lasting(*jobs)])) == dict.fromkeys(["shop/big", "shop/web"], ("capacity", True))
-    assert outline(findings_of(jobs=[restarted]))["shop/web"] == ("capacity", False)
+    assert outline(exported_of(jobs=[lasting(*jobs)])) == dict.fromkeys(["shop/big", "shop/web"], ("capacity", True))
+    assert outline(exported_of(jobs=[restarted]))["shop/web"] == ("capacity", False)
 
 
 def test_job_is_the_effect_only_of_a_driver_that_it_uses():
     uses_docker = queued("shop/web", PlacementReason.DRIVER, drivers=("docker",))
     uses_java = queued("shop/jar", PlacementReason.DRIVER, drivers=("java",))
 
-    findings = findings_of(nodes={REGION: judged(with_docker_down("c1"))}, jobs=[lasting(uses_docker, uses_java)])
+    exported = exported_of(nodes={REGION: judged(with_docker_down("c1"))}, jobs=[lasting(uses_docker, uses_java)])
 
-    assert outline(findings) == dict.fromkeys(["c1", "shop/web", "shop/jar"], ("drivers", True))
-    assert [finding.summary.partition(" The cause: ")[2] for finding in findings[:2]] == [
+    assert outline(exported) == dict.fromkeys(["c1", "shop/web", "shop/jar"], ("drivers", True))
+    assert [each.summary.partition(" The cause: ")[2] for each in exported[:2]] == [
         "",
         "client c1 has an unhealthy driver (docker).",
     ]
-    assert findings[-1].summary == (
+    assert exported[-1].summary == (
         "Client c1 has an unhealthy driver in default/global: docker. Jobs that are down because of this: shop/web."
     )
 
@@ -187,24 +187,24 @@ def test_time_without_a_read_neither_confirms_nor_ends_a_problem(seconds, is_con
     jobs = replace(gap(GapReason.OUTDATED), outdated=lasting(service(running=0), seconds=seconds).known, age=3600.0)
     nodes = NodesGap(outdated=lost("c1", seconds=seconds)[REGION], read_at=NOW.wall)
 
-    found = outline(findings_of(jobs=[jobs], nodes={REGION: nodes}, at=NOW.wall + 3600))
+    found = outline(exported_of(jobs=[jobs], nodes={REGION: nodes}, at=NOW.wall + 3600))
 
     assert (found["shop/web"], found["c1"]) == (("job", is_confirmed), ("clients", is_confirmed))
 
 
 @pytest.mark.parametrize(("voters", "advice"), [(3, "no other server may stop."), (5, "the cluster can lose one more")])
 def test_dead_server_says_whether_another_may_stop(voters, advice):
-    findings = findings_of(with_dead("s3", voters=voters))
+    exported = exported_of(with_dead("s3", voters=voters))
 
-    assert {finding.fault for finding in findings} == {"servers"}
-    assert findings[-1].summary.startswith(f"s3 does not respond in default/global: {advice}")
-    assert not any(finding.problem.is_confirmed for finding in findings)
+    assert {each.fault for each in exported} == {"servers"}
+    assert exported[-1].summary.startswith(f"s3 does not respond in default/global: {advice}")
+    assert not any(each.problem.is_confirmed for each in exported)
 
 
 def test_dead_only_server_does_not_warn_about_other_servers():
-    findings = findings_of(with_dead("s1", voters=1))
+    exported = exported_of(with_dead("s1", voters=1))
 
-    assert findings[-1].summary == "s1 does not respond in default/global: the cluster has no other server."
+    assert exported[-1].summary == "s1 does not respond in default/global: the cluster has no other server."
 
 
 def test_dead_server_is_confirmed_with_its_effect_after_the_time_of_a_reboot():
@@ -212,8 +212,8 @@ def test_dead_server_is_confirmed_with_its_effect_after_the_time_of_a_reboot():
     dead = replace(server, since=server.since._replace(time=AT.wall))
 
     def confirmed_at(seconds):
-        findings = findings_at(AT + seconds, [*effects, dead])
-        return [finding.problem.is_confirmed for finding in findings]
+        exported = exported_at(AT + seconds, [*effects, dead])
+        return [each.problem.is_confirmed for each in exported]
 
     assert (confirmed_at(200), confirmed_at(215)) == ([False, False], [True, True])
 
@@ -223,19 +223,19 @@ def test_only_critical_jobs_are_urgent_and_muted_jobs_have_no_series():
         given_up("shop/pay"), given_up("shop/web"), given_up("lab/test"), critical=("*/pay",), muted=("lab/*",)
     )
 
-    findings = findings_of(jobs=[jobs])
+    exported = exported_of(jobs=[jobs])
 
-    assert [(finding.problem.name, finding.problem.is_urgent) for finding in findings] == [
+    assert [(each.problem.name, each.problem.is_urgent) for each in exported] == [
         ("shop/pay", True),
         ("shop/web", False),
     ]
 
 
-def test_rollback_and_forgotten_canaries_are_findings():
+def test_rollback_and_forgotten_canaries_are_exported():
     jobs = lasting(deploying(DeploymentStatus.ROLLED_BACK), deploying(DeploymentStatus.AWAITING_PROMOTION, name="a/b"))
 
     def kinds(seconds):
-        return [finding.problem.kind for finding in findings_of(jobs=[jobs], at=NOW.wall + seconds)]
+        return [each.problem.kind for each in exported_of(jobs=[jobs], at=NOW.wall + seconds)]
 
     assert kinds(3500) == [Kind.JOB_ROLLED_BACK]
     assert kinds(3600) == [Kind.DEPLOYMENT_WAITS, Kind.JOB_ROLLED_BACK]
@@ -250,11 +250,11 @@ def test_rollback_and_forgotten_canaries_are_findings():
     ],
 )
 def test_named_critical_job_must_run(job, details):
-    [finding] = findings_of(jobs=[lasting(job, critical=("shop/pay",))])
+    [exported] = exported_of(jobs=[lasting(job, critical=("shop/pay",))])
 
-    assert finding.summary == f"The critical job shop/pay does not run in default/global: {details}"
-    assert finding.problem.is_urgent
-    assert findings_of(jobs=[lasting(job, critical=("shop/p*",))]) == []
+    assert exported.summary == f"The critical job shop/pay does not run in default/global: {details}"
+    assert exported.problem.is_urgent
+    assert exported_of(jobs=[lasting(job, critical=("shop/p*",))]) == []
 
 
 @pytest.mark.parametrize(
@@ -267,9 +267,9 @@ def test_critical_job_stays_as_it_was_last_seen(job, seconds, is_confirmed):
     outdated = replace(gap(GapReason.OUTDATED), outdated=last.known, age=3600.0 - seconds)
     later = replace(situation_of(jobs=[outdated]), now=NOW + 3600)
 
-    findings = findings_at(later.now, find_problems(later), before=record)
+    exported = exported_at(later.now, find_problems(later), before=record)
 
-    assert outline(findings)["shop/pay"] == ("job", is_confirmed)
+    assert outline(exported)["shop/pay"] == ("job", is_confirmed)
 
 
 def test_critical_job_is_not_missing_if_another_region_has_it_or_is_unread():

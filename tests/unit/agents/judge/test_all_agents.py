@@ -1,4 +1,4 @@
-"""The evaluation of all verdicts about a fleet: single cases, and laws about whole fleets."""
+"""All verdicts about a fleet: single cases, and laws about whole fleets."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec import structs
 
-from nomad_exporter.agents.judge.evaluate import evaluate, evaluate_agent
+from nomad_exporter.agents.judge.all_agents import judge_agent, judge_agents
 from nomad_exporter.agents.judge.quorum.agent import server_quorums
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
@@ -33,8 +33,8 @@ from tests.support.fleets import (
     cluster,
     cut_off,
     dead,
-    evaluate_fleet,
     gossip,
+    judge_fleet,
     leaderless,
     polled_server,
     raft,
@@ -70,14 +70,14 @@ DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
     ],
 )
 def test_quorum_without_a_view_depends_on_polls_and_role(snapshot: Snapshot, reason: VerdictReason) -> None:
-    evaluation = evaluate_agent(snapshot, None, AT, THRESHOLDS)
+    judged = judge_agent(snapshot, None, AT, THRESHOLDS)
 
-    assert evaluation.verdicts[Question.QUORUM].reason is reason
-    assert evaluation.quorum_state is None
+    assert judged.verdicts[Question.QUORUM].reason is reason
+    assert judged.quorum_state is None
 
 
 def test_unidentified_agent_message_names_poll_failure() -> None:
-    verdict = evaluate_agent(after_poll(NEVER, SELF, DENIED), None, AT, THRESHOLDS).verdicts[Question.QUORUM]
+    verdict = judge_agent(after_poll(NEVER, SELF, DENIED), None, AT, THRESHOLDS).verdicts[Question.QUORUM]
 
     assert verdict.message == "The agent has not yet reported its cluster in /v1/agent/self (unauthorized: HTTP 403)."
 
@@ -86,11 +86,11 @@ def test_unidentified_agent_message_names_poll_failure() -> None:
     "snapshot", [cluster(3)["s1"], client(texts={"client.node_id": "node-1"})], ids=["server", "client"]
 )
 def test_no_agent_at_a_shared_address_is_safe_to_stop(snapshot: Snapshot) -> None:
-    (evaluation,) = evaluate([shared(snapshot)], [shared(snapshot)], AT, THRESHOLDS)
+    (judged,) = judge_agents([shared(snapshot)], [shared(snapshot)], AT, THRESHOLDS)
 
-    assert evaluation.verdicts[Question.QUORUM].reason is VerdictReason.SEVERAL_AGENTS
-    assert evaluation.verdicts[Question.LIVE].ok
-    assert evaluation.quorum_state is None
+    assert judged.verdicts[Question.QUORUM].reason is VerdictReason.SEVERAL_AGENTS
+    assert judged.verdicts[Question.LIVE].ok
+    assert judged.quorum_state is None
 
 
 def test_shared_address_is_no_evidence_for_other_servers() -> None:
@@ -107,10 +107,10 @@ def test_shared_address_is_no_evidence_for_other_servers() -> None:
 
 def test_every_agent_has_every_verdict_in_order() -> None:
     fleet = [*cluster(3).values(), client(), NEVER]
-    evaluations = evaluate(fleet, fleet, AT, THRESHOLDS)
-    verdicts = [evaluation.verdicts for evaluation in evaluations]
+    judged_agents = judge_agents(fleet, fleet, AT, THRESHOLDS)
+    verdicts = [judged.verdicts for judged in judged_agents]
 
-    assert [evaluation.snapshot for evaluation in evaluations] == fleet
+    assert [judged.snapshot for judged in judged_agents] == fleet
     assert all(list(by_question) == list(Question) for by_question in verdicts)
     assert all(verdict.question is question for by_question in verdicts for question, verdict in by_question.items())
 
@@ -122,39 +122,39 @@ def never_iterated() -> Iterator[Snapshot]:
 
 @pytest.mark.parametrize("question", [Question.LIVE, Question.READY])
 def test_live_and_ready_do_not_iterate_over_the_fleet(question: Question) -> None:
-    (evaluation,) = evaluate(never_iterated(), [client()], AT, THRESHOLDS, [question])
+    (judged,) = judge_agents(never_iterated(), [client()], AT, THRESHOLDS, [question])
 
-    assert list(evaluation.verdicts) == [question]
+    assert list(judged.verdicts) == [question]
 
 
 def test_agents_not_selected_are_evidence() -> None:
     fleet = list(cluster(3).values())
-    (evaluation,) = evaluate(fleet, fleet[:1], AT, THRESHOLDS)
+    (judged,) = judge_agents(fleet, fleet[:1], AT, THRESHOLDS)
 
-    assert evaluation.verdicts[Question.QUORUM].reason is VerdictReason.OK
+    assert judged.verdicts[Question.QUORUM].reason is VerdictReason.OK
 
 
 def test_agents_outside_the_fleet_are_no_evidence() -> None:
     fleet = list(cluster(3).values())
-    (evaluation,) = evaluate(fleet[:1], fleet[:1], AT, THRESHOLDS)
+    (judged,) = judge_agents(fleet[:1], fleet[:1], AT, THRESHOLDS)
 
-    assert evaluation.verdicts[Question.QUORUM].reason is VerdictReason.INSUFFICIENT_EVIDENCE
+    assert judged.verdicts[Question.QUORUM].reason is VerdictReason.INSUFFICIENT_EVIDENCE
 
 
 def test_servers_of_a_cluster_share_quorum_state() -> None:
-    evaluations = evaluate_fleet({**cluster(3), "c1": client()})
-    states = [evaluations[name].quorum_state for name in ("s1", "s2", "s3")]
+    judged_agents = judge_fleet({**cluster(3), "c1": client()})
+    states = [judged_agents[name].quorum_state for name in ("s1", "s2", "s3")]
 
     assert states[0]
     assert all(state is states[0] for state in states)
-    assert evaluations["c1"].quorum_state is None
+    assert judged_agents["c1"].quorum_state is None
 
 
-def test_dev_agent_is_evaluated_as_server_and_client() -> None:
+def test_dev_agent_is_judged_as_server_and_client() -> None:
     numbers = {"nomad.leader": 1, "client.heartbeat_ttl": 10.0}
     agent_self = replace(self_answer(1, raft(1)), roles=frozenset(Role), numbers=numbers)
     both = polled_server(1, agent_self, gossip(1), health_outcome=health(dict.fromkeys(Role, HEALTHY)))
-    verdicts = evaluate_fleet({"s1": both})["s1"].verdicts
+    verdicts = judge_fleet({"s1": both})["s1"].verdicts
 
     assert [verdict.reason for verdict in verdicts.values()] == [
         VerdictReason.OK,
@@ -165,7 +165,7 @@ def test_dev_agent_is_evaluated_as_server_and_client() -> None:
 
 def test_only_live_is_ok_if_the_exporter_stalls() -> None:
     later = AT + (THRESHOLDS.stall_timeout + 1)
-    verdicts = evaluate_fleet(cluster(3), at=later)["s1"].verdicts
+    verdicts = judge_fleet(cluster(3), at=later)["s1"].verdicts
 
     assert {question for question, verdict in verdicts.items() if verdict.ok} == {Question.LIVE}
     assert {verdict.reason for verdict in verdicts.values()} == {VerdictReason.EXPORTER_STALLED}
@@ -310,9 +310,9 @@ def _of_another_cluster(snapshot: Snapshot) -> Snapshot:
 @given(fleet=fleets(), thresholds=ALL_THRESHOLDS)
 @settings(deadline=None)
 def test_safe_stop_leaves_majority_not_reported_unhealthy(fleet: Fleet, thresholds: Thresholds) -> None:
-    for name, evaluation in evaluate_fleet(fleet, thresholds).items():
-        if evaluation.verdicts[Question.QUORUM].ok:
-            state = evaluation.quorum_state
+    for name, judged in judge_fleet(fleet, thresholds).items():
+        if judged.verdicts[Question.QUORUM].ok:
+            state = judged.quorum_state
             assert state
             assert state.leader
             stopped = int(name[1:])
