@@ -23,8 +23,9 @@ route:
       group_by: [cluster, nomad_cluster, nomad_region, nomad_fault]
       # The alerts about one fault fire within 15 seconds, in any order.
       group_wait: 20s
-      # Do not shorten this interval. Prometheus sends an ended alert again every 75 seconds, which a shorter interval
-      # takes for news. In a cluster of Alertmanagers, a peer that waits for its turn would also repeat an ended warning.
+      # Do not shorten this interval.
+      # Prometheus sends an ended alert again every 75 seconds, which a shorter interval takes for news.
+      # In a cluster of Alertmanagers, a peer that waits for its turn would also repeat an ended warning.
       group_interval: 90s
       repeat_interval: 12h
       routes:
@@ -98,10 +99,19 @@ inhibit_rules:
     equal: [cluster, job, nomad_cluster, nomad_region]
 
   # Without an exporter, everything that is known about Nomad is out of date.
-  - source_matchers: [alert_source="nomad-exporter", alertname="NomadExporterDown", severity="critical", job!="", nomad_cluster=""]
+  - source_matchers:
+      - alert_source="nomad-exporter"
+      - alertname="NomadExporterDown"
+      - severity="critical"
+      - job!=""
+      - nomad_cluster=""
     target_matchers: [alert_source="nomad-exporter", alertname!="NomadExporterDown"]
     equal: [cluster, job]
-  - source_matchers: [alert_source="nomad-exporter", alertname="NomadExporterDown", severity="critical", nomad_cluster!=""]
+  - source_matchers:
+      - alert_source="nomad-exporter"
+      - alertname="NomadExporterDown"
+      - severity="critical"
+      - nomad_cluster!=""
     target_matchers: [alert_source="nomad-exporter", alertname!="NomadExporterDown"]
     equal: [cluster, job, nomad_cluster]
 

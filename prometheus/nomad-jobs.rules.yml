@@ -14,27 +14,34 @@ groups:
       # The alert lasts until a run succeeds.
       - alert: NomadPeriodicJobFailed
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadPeriodicJobFailed", severity="critical"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadPeriodicJobFailed", severity="critical"}
+          )
         for: 0s
         labels:
           severity: critical
           alert_source: nomad-exporter
         annotations: &periodic-job-failed
           summary: &summary >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds",
+            job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
             {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs` -}}
-            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}`
+            $about $reads | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             had this problem when it was last seen, and no repair has been seen since.
             {{- end }}
           description: &remedy >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds",
+            job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
             {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs` -}}
-            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}`
+            $about $reads | query -}}
             {{ . | first | label "remedy" }}
             {{- else -}}
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
@@ -44,7 +51,9 @@ groups:
 
       - alert: NomadPeriodicJobFailed
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadPeriodicJobFailed", severity="warning"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadPeriodicJobFailed", severity="warning"}
+          )
         for: 0s
         labels:
           severity: warning
@@ -53,7 +62,9 @@ groups:
 
       - alert: NomadPeriodicJobOverdue
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadPeriodicJobOverdue", severity="critical"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadPeriodicJobOverdue", severity="critical"}
+          )
         for: 0s
         labels:
           severity: critical
@@ -65,7 +76,9 @@ groups:
 
       - alert: NomadPeriodicJobOverdue
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadPeriodicJobOverdue", severity="warning"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadPeriodicJobOverdue", severity="warning"}
+          )
         for: 0s
         labels:
           severity: warning
@@ -76,7 +89,9 @@ groups:
       # until a run succeeds.
       - alert: NomadBatchJobFailed
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadBatchJobFailed", severity="critical"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadBatchJobFailed", severity="critical"}
+          )
         for: 0s
         labels:
           severity: critical
@@ -88,7 +103,9 @@ groups:
 
       - alert: NomadBatchJobFailed
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadBatchJobFailed", severity="warning"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadBatchJobFailed", severity="warning"}
+          )
         for: 0s
         labels:
           severity: warning
@@ -98,7 +115,9 @@ groups:
       # A job that --verdict.critical-jobs names without a wildcard is missing, stopped or scaled to 0.
       - alert: NomadCriticalJobStopped
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadCriticalJobStopped", severity="critical"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadCriticalJobStopped", severity="critical"}
+          )
         for: 0s
         labels:
           severity: critical
@@ -110,7 +129,9 @@ groups:
 
       - alert: NomadDeploymentStuck
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentStuck", severity="critical"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentStuck", severity="critical"}
+          )
         for: 0s
         labels:
           severity: critical
@@ -122,7 +143,9 @@ groups:
 
       - alert: NomadDeploymentStuck
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentStuck", severity="warning"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentStuck", severity="warning"}
+          )
         for: 0s
         labels:
           severity: warning
@@ -132,7 +155,9 @@ groups:
       # A reminder after an hour, and so a warning for every job. Set a `for` if you watch canaries for longer.
       - alert: NomadDeploymentAwaitsPromotion
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentAwaitsPromotion", severity="warning"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentAwaitsPromotion", severity="warning"}
+          )
         for: 0s
         labels:
           severity: warning
@@ -162,8 +187,10 @@ groups:
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:cluster_alerts:due{alert="NomadJobsUnread"}
             or last_over_time(nomad_internal:jobs_no_longer_read:timestamp[3m])
-            or last_over_time(nomad_internal:jobs_no_longer_read:timestamp[3h]) + 90 > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
-              and count_over_time(nomad_internal:jobs_no_longer_read:timestamp[3h]) > 10  # more than the start of an exporter
+            or last_over_time(nomad_internal:jobs_no_longer_read:timestamp[3h]) + 90
+              > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+              # Ten samples last longer than the start of an exporter.
+              and count_over_time(nomad_internal:jobs_no_longer_read:timestamp[3h]) > 10
           )
           unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs_monitored == 1
         for: 15m
@@ -172,10 +199,12 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The jobs of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not read, so their state is unknown.
+            The jobs of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not read,
+            so their state is unknown.
           description: >-
-            A job that is down raises no NomadJobDown. First look: `curl -s localhost:9441/health/jobs` on the exporter's machine,
-            which names the remedy.
+            A job that is down raises no NomadJobDown.
+            First look: `curl -s localhost:9441/health/jobs` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobsUnread'
 
       # A request fails, or jobs or their service checks stay unknown. The alert also fires if this file is loaded
@@ -192,13 +221,17 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            {{ if printf `nomad_exporter_build_info{job=%q} unless on (job) nomad_internal:exporter_clusters:timestamp` $labels.job | query -}}
+            {{ if printf `nomad_exporter_build_info{job=%q} unless on (job) nomad_internal:exporter_clusters:timestamp`
+            $labels.job | query -}}
             No alert about a job can fire until you load nomad.rules.yml.
             {{- else -}}
-            Facts about jobs of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not read
+            Facts about jobs of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not read
             {{- with printf `nomad_cluster_jobs_incomplete{job=%q, nomad_cluster=%q, nomad_region=%q}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}: {{ . | first | label "reason" }}{{ end }}.
-            {{- with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="checks_unknown"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}:
+            {{ . | first | label "reason" }}{{ end }}.
+            {{- with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q,
+            kind="checks_unknown"}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }} {{ . | first | label "summary" }}{{ end }}
             {{- end }}
           description: >-
@@ -211,9 +244,10 @@ groups:
   - name: nomad-deprecated-jobs
     interval: 15s
     rules:
-      # The states that may need attention, as any exporter sees them. While no exporter has jobs, the last states are kept.
-      # A restarted exporter calls a failed periodic job `scheduled` if Nomad has collected its runs, so that failure is kept
-      # until there is another result.
+      # The states that may need attention, as any exporter sees them.
+      # While no exporter has jobs, the last states are kept.
+      # A restarted exporter calls a failed periodic job `scheduled` if Nomad has collected its runs, so that failure is
+      # kept until there is another result.
       - record: nomad:job_problem:info
         expr: |
           group by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, state, condition) (
@@ -224,11 +258,12 @@ groups:
               unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
             or last_over_time(nomad:job_problem:info{state=~"failed|interrupted"}[10m])
               and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state="scheduled"}
-              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_state{state="succeeded"}[10m])
+              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
+                last_over_time(nomad_job_state{state="succeeded"}[10m])
           )
 
-      # One series for each of these jobs, with the labels of its meta. PromQL cannot select labels by their prefix, so this
-      # rule drops the usual labels of a target instead. If your exporters differ in another label, add that label.
+      # One series for each of these jobs, with the labels of its meta. PromQL cannot select labels by their prefix, so
+      # this rule drops the usual labels of a target instead. If your exporters differ in another label, add that label.
       # Otherwise topk picks one of them, and on VictoriaMetrics not always the same.
       - record: nomad:job_labels:info
         expr: |
@@ -236,7 +271,8 @@ groups:
             1,
             group without (instance, namespace, pod, container, service, endpoint, node, cluster, region) (
               last_over_time(nomad_job_meta[3m])
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad:job_problem:info[1m])
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
+                last_over_time(nomad:job_problem:info[1m])
             )
           )
           or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
@@ -247,7 +283,8 @@ groups:
         expr: |
           label_replace(nomad:job_labels:info, "severity", "critical", "", "")
             and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_critical[3m])
-          or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) label_replace(nomad:job_labels:info, "severity", "warning", "", "")
+          or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
+            label_replace(nomad:job_labels:info, "severity", "warning", "", "")
 
       # Jobs that are down in the newest scrape. Once NomadJobDown fires, a job that starts counts, too.
       - record: nomad:job_down:info
@@ -255,15 +292,20 @@ groups:
           group by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
             nomad_job_state{condition="down"}
             or nomad:job_problem:info{condition="starting"}
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) ALERTS{alertname="NomadJobDown", alertstate="firing"}
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
+                ALERTS{alertname="NomadJobDown", alertstate="firing"}
           )
 
       # Jobs that lack allocations. A drain, and a deployment that has failed or is stuck, count only once
       # NomadJobDegraded fires.
       - record: nomad:job_degraded:info
         expr: |
-          group without (state, condition) (last_over_time(nomad:job_problem:info{condition=~"down|starting|degraded"}[1m]))
+          group without (state, condition) (
+            last_over_time(nomad:job_problem:info{condition=~"down|starting|degraded"}[1m])
+          )
           and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            last_over_time(nomad:job_problem:info{condition="degraded", state!~"replacing|deployment_failed|deployment_stuck"}[3m])
+            last_over_time(
+              nomad:job_problem:info{condition="degraded", state!~"replacing|deployment_failed|deployment_stuck"}[3m]
+            )
             or ALERTS{alertname="NomadJobDegraded", alertstate="firing"}
           )

@@ -57,7 +57,8 @@ groups:
             )
             unless on (job, instance) up
           )
-          * on (cluster, job, topic) group_left () max by (cluster, job, topic) (nomad_alert_judged_timestamp_seconds{scope="all"})
+          * on (cluster, job, topic) group_left ()
+            max by (cluster, job, topic) (nomad_alert_judged_timestamp_seconds{scope="all"})
         labels:
           # With equal labels, `or` would prefer the older time of the record above.
           judged_by: successor
@@ -72,13 +73,14 @@ groups:
         expr: |
           last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) > 0
           # A successor or a partner has judged such alerts since.
-          unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
-            max by (job, nomad_cluster, alert, scope) (
-              nomad_alert_judged_timestamp_seconds{topic=~"servers|agents"} or last_over_time(nomad_internal:judgements:timestamp[3h])
+          unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) + 90
+            < on (job, nomad_cluster, alert, scope) group_left () max by (job, nomad_cluster, alert, scope) (
+              nomad_alert_judged_timestamp_seconds{topic=~"servers|agents"}
+              or last_over_time(nomad_internal:judgements:timestamp[3h])
             )
           # The exporter, or its successor, has another configuration, and has judged all that it monitors now.
-          unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
-            max by (cluster, job, instance, topic) (
+          unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"servers|agents"}[3h]) + 90
+            < on (cluster, job, instance, topic) group_left () max by (cluster, job, instance, topic) (
               nomad_alert_judged_timestamp_seconds{scope="all"}
               or last_over_time(nomad_internal:judged_all:timestamp[3h])
               or last_over_time(nomad_internal:successor_judged_all:timestamp[3h])
@@ -99,35 +101,42 @@ groups:
           max by (job, nomad_cluster, nomad_region, alert, scope) (nomad_internal:alerts_last_due:timestamp)
           < on (job, nomad_cluster, alert, scope) group_left () 90 + max by (job, nomad_cluster, alert, scope) (
             last_over_time(nomad_internal:judgements:timestamp{scope=~"region.+"}[3h])
-            unless last_over_time(nomad_internal:judgements:timestamp[3h]) <= on (job, instance, nomad_cluster, alert) group_left ()
-              max by (job, instance, nomad_cluster, alert) (nomad_internal:alerts_last_due:timestamp)
+            unless last_over_time(nomad_internal:judgements:timestamp[3h])
+              <= on (job, instance, nomad_cluster, alert) group_left ()
+                max by (job, instance, nomad_cluster, alert) (nomad_internal:alerts_last_due:timestamp)
           )
           unless on (job, nomad_cluster, nomad_region, alert) last_over_time(nomad_alert_due_timestamp_seconds[2m]) > 0
-          unless on (job, nomad_cluster, alert) last_over_time(nomad_alert_judged_timestamp_seconds{scope=~"region.+"}[2m])
+          unless on (job, nomad_cluster, alert)
+            last_over_time(nomad_alert_judged_timestamp_seconds{scope=~"region.+"}[2m])
 
       - alert: NomadQuorumLost
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:cluster_alerts:due{alert="NomadQuorumLost"}
             # With one scrape a minute, the loss of all servers does not wait for a second scrape.
-            or nomad_problem_start_timestamp_seconds{kind=~"quorum_lost|no_leader", cause!="ended"} and on (job, nomad_cluster, nomad_region)
-              max by (job, nomad_cluster, nomad_region) (max_over_time(nomad_cluster_servers{state!="not_live"}[75s])) == 0
+            or nomad_problem_start_timestamp_seconds{kind=~"quorum_lost|no_leader", cause!="ended"}
+              and on (job, nomad_cluster, nomad_region) max by (job, nomad_cluster, nomad_region) (
+                max_over_time(nomad_cluster_servers{state!="not_live"}[75s])
+              ) == 0
             # Each server had its own exporter, and all of them have vanished together.
             or nomad_internal:vanished_agent:info{nomad_fault="servers"} unless on (job, nomad_cluster, nomad_region) (
               last_over_time(nomad_cluster_has_leader[3m])
               # The exporter of another server has not vanished, although its last scrapes may have failed.
-              or nomad_internal:only_agent_last_seen:timestamp{nomad_fault="servers"} unless on (job, nomad_cluster, member) nomad_internal:vanished_agent:info
+              or nomad_internal:only_agent_last_seen:timestamp{nomad_fault="servers"} unless
+                on (job, nomad_cluster, member) nomad_internal:vanished_agent:info
             )
             # The exporter has started during the outage.
             or nomad_internal:unknown_servers_silent:timestamp
             # It has also vanished since.
-            or last_over_time(nomad_internal:unknown_servers_silent:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+            or last_over_time(nomad_internal:unknown_servers_silent:timestamp[3h])
+              > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
           # A partner sees a leader.
           unless on (job, nomad_cluster, nomad_region) (
             (last_over_time(nomad_cluster_has_leader[3m]) == 1 or max_over_time(nomad_cluster_has_leader[30s]) == 1)
             # That exporter reports an outage itself.
-            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert=~"NomadQuorumLost|NomadNoLeader", pending=""}
+            unless on (job, instance, nomad_cluster, nomad_region)
+              nomad_internal:cluster_alerts:due{alert=~"NomadQuorumLost|NomadNoLeader", pending=""}
             # Only an exporter that can count the voters sees that a leader commits nothing.
             unless on (job, nomad_cluster, nomad_region) max by (job, nomad_cluster, nomad_region) (
               last_over_time(nomad_cluster_failure_tolerance[3m]) and last_over_time(nomad_cluster_has_leader[3m]) == 1
@@ -142,20 +151,25 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            {{ $region := printf `job=%q, nomad_cluster=%q, nomad_region=%q` $labels.job $labels.nomad_cluster $labels.nomad_region -}}
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
-            {{ if printf `nomad_cluster_has_leader{%[1]s} == 1 unless nomad_cluster_failure_tolerance{%[1]s} < 0` $region | query -}}
+            {{ $region := printf `job=%q, nomad_cluster=%q, nomad_region=%q`
+            $labels.job $labels.nomad_cluster $labels.nomad_region -}}
+            Cluster {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            {{ if printf `nomad_cluster_has_leader{%[1]s} == 1 unless nomad_cluster_failure_tolerance{%[1]s} < 0`
+            $region | query -}}
             had lost its quorum.
             {{- else -}}
             has no quorum that an exporter can see.
             {{ with printf `max(nomad_cluster_voters{health="unhealthy", %s}) > 0` $region | query -}}
             Voters that do not respond or do not keep up: at least {{ . | first | value }} of
-            {{ printf `max(sum without (health) (nomad_cluster_voters{%s})) or vector(0)` $region | query | first | value }}.
+            {{ printf `max(sum without (health) (nomad_cluster_voters{%s})) or vector(0)`
+            $region | query | first | value }}.
             {{ end -}}
             Without a quorum, Nomad cannot place or replace allocations.
             {{- end }}
           description: >-
-            {{ with printf `topk(5, group by (agent, member) (nomad_problem_start_timestamp_seconds{kind="agent_silent", cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
+            {{ with printf `topk(5, group by (agent, member) (nomad_problem_start_timestamp_seconds{kind="agent_silent",
+            cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
             {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs.
@@ -168,13 +182,15 @@ groups:
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:cluster_alerts:due{alert="NomadNoLeader", pending=""}
             # A pending alert may be left from before a restart, so it counts only while no exporter sees a leader.
-            or nomad_internal:cluster_alerts:due{alert="NomadNoLeader"} unless on (job, nomad_cluster, nomad_region) nomad_cluster_has_leader == 1
+            or nomad_internal:cluster_alerts:due{alert="NomadNoLeader"} unless on (job, nomad_cluster, nomad_region)
+              nomad_cluster_has_leader == 1
           )
           # A partner has seen a leader within the time of an election.
           unless on (job, nomad_cluster, nomad_region) (
             (last_over_time(nomad_cluster_has_leader[3m]) == 1 or max_over_time(nomad_cluster_has_leader[2m]) == 1)
             # That exporter reports an outage itself.
-            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert=~"NomadQuorumLost|NomadNoLeader"}
+            unless on (job, instance, nomad_cluster, nomad_region)
+              nomad_internal:cluster_alerts:due{alert=~"NomadQuorumLost|NomadNoLeader"}
           )
           # A pair had disagreed about this before both exporters vanished.
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadNoLeader"}
@@ -185,13 +201,16 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has no leader. Nomad cannot place or replace
-            allocations.
+            Cluster {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has no leader.
+            Nomad cannot place or replace allocations.
           description: >-
-            {{ with printf `topk(5, group by (agent, member) (nomad_problem_start_timestamp_seconds{kind="agent_silent", cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
+            {{ with printf `topk(5, group by (agent, member) (nomad_problem_start_timestamp_seconds{kind="agent_silent",
+            cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs. Start the servers that are down.
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs.
+            Start the servers that are down.
             First look: `nomad server members` on each server's machine, because the network may be split.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoLeader'
 
@@ -200,15 +219,19 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs", pending=""}
-            # A pending alert may be left from before a restart, so it counts only while no exporter sees a working leader.
-            or nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs"} unless on (job, nomad_cluster, nomad_region) nomad_cluster_state{state=~"ok|degraded|no_tolerance"} == 1
+            # A pending alert may be left from before a restart,
+            # so it counts only while no exporter sees a working leader.
+            or nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs"} unless on (job, nomad_cluster, nomad_region)
+              nomad_cluster_state{state=~"ok|degraded|no_tolerance"} == 1
           )
           # A partner knows the health of all voters, and has run for long enough to notice the fault.
           unless on (job, nomad_cluster, nomad_region) (
             last_over_time(nomad_cluster_state{state=~"ok|degraded|no_tolerance"}[3m]) == 1
-            and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadLeaderHangs"}[75s])
+            and on (job, instance, nomad_cluster)
+              last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadLeaderHangs"}[75s])
             # That exporter reports the fault itself.
-            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs"}
+            unless on (job, instance, nomad_cluster, nomad_region)
+              nomad_internal:cluster_alerts:due{alert="NomadLeaderHangs"}
           )
           # A pair had disagreed about this before both exporters vanished.
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadLeaderHangs"}
@@ -219,15 +242,18 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="leader_hangs", summary!=""}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q,
+            kind="leader_hangs", summary!=""}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            The leader of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} responds, but applies no changes. Nomad
-            cannot place or replace allocations.
+            The leader of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} responds,
+            but applies no changes. Nomad cannot place or replace allocations.
             {{- end }}
           description: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="leader_hangs", remedy!=""}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q,
+            kind="leader_hangs", remedy!=""}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
             {{ . | first | label "remedy" }}
             {{- else -}}
@@ -241,11 +267,17 @@ groups:
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadAllPollsFailing"})
           # A partner still finds an agent ready.
           unless on (job, nomad_cluster, nomad_region) (
-            (last_over_time(nomad_cluster_servers{state="ready"}[3m]) > 0 or last_over_time(nomad_cluster_clients{state="ready"}[3m]) > 0)
+            (
+              last_over_time(nomad_cluster_servers{state="ready"}[3m]) > 0 or
+              last_over_time(nomad_cluster_clients{state="ready"}[3m]) > 0
+            )
             # A predecessor is no partner: its target is gone while the scrape job has another.
-            unless on (job, instance) (last_over_time(nomad_exporter_build_info[3m]) and on (job) up unless on (job, instance) up)
+            unless on (job, instance) (
+              last_over_time(nomad_exporter_build_info[3m]) and on (job) up unless on (job, instance) up
+            )
             # That exporter reports the fault itself.
-            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadAllPollsFailing"}
+            unless on (job, instance, nomad_cluster, nomad_region)
+              nomad_internal:cluster_alerts:due{alert="NomadAllPollsFailing"}
           )
           # A pair had disagreed about this before both exporters vanished.
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadAllPollsFailing"}
@@ -257,9 +289,10 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The exporter cannot read {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }}, so the
-            state of Nomad is unknown. Polls fail because of an expired or rejected certificate, credentials, DNS, a proxy,
-            a connection limit or an internal error.
+            The exporter cannot read {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region
+            (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }},
+            so the state of Nomad is unknown. Polls fail because of an expired or rejected certificate, credentials,
+            DNS, a proxy, a connection limit or an internal error.
           description: >-
             Load balancers that ask the exporter will drop these agents. Do not restart Nomad if it runs.
             Reload it only when all agents have valid certificates.
@@ -282,7 +315,9 @@ groups:
             # Another exporter reaches the agent. The exporter on another node only has an agent with the same name.
             unless on (job, nomad_cluster, agent) (
               changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[3m]) > 0
-              unless on (job, instance, nomad_cluster, agent) (nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive"} or nomad_internal:only_agent:timestamp)
+              unless on (job, instance, nomad_cluster, agent) (
+                nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive"} or nomad_internal:only_agent:timestamp
+              )
             )
             # Another exporter lists the nodes, so it knows whether a client is lost, drained or only unreachable.
             unless (
@@ -290,9 +325,11 @@ groups:
               and on (nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
             )
             or nomad_internal:vanished_namesake:timestamp
-            or last_over_time(nomad_internal:vanished_namesake:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+            or last_over_time(nomad_internal:vanished_namesake:timestamp[3h])
+              > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
             # The machine has died together with its exporter, and a reboot would be over.
-            or nomad_internal:vanished_agent:info unless on (job, instance) last_over_time(nomad_exporter_build_info[5m])
+            or nomad_internal:vanished_agent:info
+              unless on (job, instance) last_over_time(nomad_exporter_build_info[5m])
           )
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadAgentNotLive"}
         for: 0s
@@ -301,17 +338,22 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind=~"agent_silent|client_silent"}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q,
+            nomad_region=%q, agent=%q, member=%q, kind=~"agent_silent|client_silent"}`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
-            {{ if and (eq $labels.nomad_fault "servers") (ne (. | first | label "cause") "ended") }}Server {{ end }}{{ . | first | label "summary" }}
+            {{ if and (eq $labels.nomad_fault "servers") (ne (. | first | label "cause") "ended") }}Server
+            {{ end }}{{ . | first | label "summary" }}
             {{- else -}}
-            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }} does
+            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region
+            (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }} does
             not respond to any exporter{{ if eq $labels.nomad_fault "servers" }}: no other server may stop{{ end }}.
             {{- end }}
           description: >-
-            The agent, its machine or the network to it may be down. First look: `systemctl status nomad` on its machine.
+            The agent, its machine or the network to it may be down.
+            First look: `systemctl status nomad` on its machine.
             Restart a running server only if this command on the exporter's machine allows it:
-            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
+            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{
+            urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentNotLive'
 
       # An exporter that finds the server ready is right. The exporter on a server cannot know that the others have a
@@ -322,12 +364,16 @@ groups:
             nomad_internal:cluster_alerts:due{alert="NomadLeaderContactLost"}
             unless on (job, nomad_cluster, agent) (
               last_over_time(nomad_agent_ready[3m]) == 1
-              unless on (job, instance, nomad_cluster, agent) (nomad_internal:cluster_alerts:due{alert="NomadLeaderContactLost"} or nomad_internal:only_agent:timestamp)
+              unless on (job, instance, nomad_cluster, agent) (
+                nomad_internal:cluster_alerts:due{alert="NomadLeaderContactLost"} or nomad_internal:only_agent:timestamp
+              )
             )
             or nomad_internal:isolated_server:timestamp
-            or last_over_time(nomad_internal:isolated_server:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+            or last_over_time(nomad_internal:isolated_server:timestamp[3h])
+              > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
-          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadLeaderContactLost"}
+          unless on (job, nomad_cluster, nomad_region)
+            nomad_internal:disputed_alerts:info{alert="NomadLeaderContactLost"}
         for: 0s
         labels:
           severity: warning
@@ -335,16 +381,19 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind="agent_not_ready", remedy!=""}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q,
+            nomad_region=%q, agent=%q, member=%q, kind="agent_not_ready", remedy!=""}`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
             Server {{ . | first | label "summary" }}
             {{- else -}}
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
             not reach the leader or has no vote, although the cluster has a leader.
             {{- end }}
           description: >-
             Stop no other server.
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind="agent_not_ready", remedy!=""}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q,
+            nomad_region=%q, agent=%q, member=%q, kind="agent_not_ready", remedy!=""}`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
             {{ . | first | label "remedy" }}
             {{- else -}}
@@ -357,10 +406,13 @@ groups:
       # that finds the server ready is right, if it has run for long enough to notice the fault.
       - alert: NomadApplyLag
         expr: |
-          group by (job, nomad_cluster, nomad_region, agent, member) (nomad_internal:cluster_alerts:due{alert="NomadApplyLag"})
+          group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad_internal:cluster_alerts:due{alert="NomadApplyLag"}
+          )
           unless on (job, nomad_cluster, agent) (
             last_over_time(nomad_agent_ready[3m]) == 1
-            and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadApplyLag", scope=~"region.+"}[3m])
+            and on (job, instance, nomad_cluster)
+              last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadApplyLag", scope=~"region.+"}[3m])
             unless on (job, instance, nomad_cluster, agent) nomad_internal:cluster_alerts:due{alert="NomadApplyLag"}
           )
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadApplyLag"}
@@ -371,8 +423,9 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
-            responds, but does not keep up with the Raft log.
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} responds,
+            but does not keep up with the Raft log.
           description: >-
             The server's disk may be full or slow. Stop no other server, because the quorum cannot rely on this one.
             First look: `df -h` on this server.
@@ -385,7 +438,9 @@ groups:
             count by (job, nomad_cluster, nomad_region) (
               group by (job, nomad_cluster, nomad_region, agent, member) (
                 nomad_agent_info{role!="client"}
-                and on (job, instance, nomad_cluster, agent) (nomad_agent_leader == 1 and nomad_agent_leader_reachable == 1)
+                and on (job, instance, nomad_cluster, agent) (
+                  nomad_agent_leader == 1 and nomad_agent_leader_reachable == 1
+                )
               )
             ) > 1
           )
@@ -398,7 +453,8 @@ groups:
             # Each leader has its own exporter.
             or nomad_internal:two_leaders:timestamp
             # These exporters have vanished since.
-            or last_over_time(nomad_internal:two_leaders:timestamp[3h]) + 90 > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+            or last_over_time(nomad_internal:two_leaders:timestamp[3h]) + 90
+              > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
               and count_over_time(nomad_internal:two_leaders:timestamp[3h]) > 7  # two minutes
           )
         for: 2m
@@ -410,14 +466,17 @@ groups:
         annotations:
           summary: >-
             {{ with printf `count(group by (agent, member) (nomad_agent_info{job=%q, nomad_cluster=%q, nomad_region=%q}
-            and on (job, instance, nomad_cluster, agent) (nomad_agent_leader == 1 and nomad_agent_leader_reachable == 1))) > 1`
-            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}Several{{ end }}
-            servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} claim to be the leader. Each
-            of them may place the same Nomad jobs.
+            and on (job, instance, nomad_cluster, agent)
+            (nomad_agent_leader == 1 and nomad_agent_leader_reachable == 1))) > 1`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{
+            . | first | value }}{{ else }}Several{{ end }} servers of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} claim to be the
+            leader. Each of them may place the same Nomad jobs.
           description: >-
-            Either two clusters have this name, or the cluster was bootstrapped twice. Stop no server before you know which
-            leader has your Nomad jobs.
-            First look: `nomad operator api -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' '/v1/status/peers?stale'` on each leader.
+            Either two clusters have this name, or the cluster was bootstrapped twice.
+            Stop no server before you know which leader has your Nomad jobs.
+            First look: `nomad operator api -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            '/v1/status/peers?stale'` on each leader.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTwoLeaders'
 
       # Every exporter must see the conflict, because an exporter that sees only some of the servers may be wrong.
@@ -425,29 +484,37 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:cluster_alerts:due{alert="NomadConflictingViews", pending=""}
-            or nomad_internal:cluster_alerts:due{alert="NomadConflictingViews"} unless on (job, nomad_cluster, nomad_region) nomad_cluster_state{state=~"ok|degraded|no_tolerance"} == 1
+            or nomad_internal:cluster_alerts:due{alert="NomadConflictingViews"}
+              unless on (job, nomad_cluster, nomad_region) nomad_cluster_state{state=~"ok|degraded|no_tolerance"} == 1
           )
           unless on (job, nomad_cluster, nomad_region) (
             last_over_time(nomad_cluster_state{state="conflicting"}[3m]) == 0
-            and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadConflictingViews"}[3m])
-            unless on (job, instance, nomad_cluster, nomad_region) nomad_internal:cluster_alerts:due{alert="NomadConflictingViews"}
+            and on (job, instance, nomad_cluster)
+              last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadConflictingViews"}[3m])
+            unless on (job, instance, nomad_cluster, nomad_region)
+              nomad_internal:cluster_alerts:due{alert="NomadConflictingViews"}
           )
-          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadConflictingViews"}
+          unless on (job, nomad_cluster, nomad_region)
+            nomad_internal:disputed_alerts:info{alert="NomadConflictingViews"}
         for: 2m
         labels:
           severity: warning
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Healthy servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} report different leaders or
-            voters, so the exporter cannot tell whether a server may stop.
+            Healthy servers of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} report different
+            leaders or voters, so the exporter cannot tell whether a server may stop.
           description: >-
-            Two clusters may have this name, or a server may belong to another cluster. Stop no server before that is clear.
-            First look: `nomad operator api -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' '/v1/status/peers?stale'` on each server.
+            Two clusters may have this name, or a server may belong to another cluster.
+            Stop no server before that is clear.
+            First look: `nomad operator api -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            '/v1/status/peers?stale'` on each server.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadConflictingViews'
 
       - alert: NomadLeaderFlapping
-        expr: group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadLeaderFlapping"})
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadLeaderFlapping"})
         for: 2m
         # The alert lasts until the next election, because this fault keeps returning.
         keep_firing_for: 10m
@@ -456,13 +523,17 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has changed or lost its leader
-            {{ with printf `max(increase(nomad_agent_leader_changes_total[30m]) + increase(nomad_agent_leader_losses_total[30m])
-            and on (job, instance, nomad_cluster, agent) nomad_agent_info{job=%q, nomad_cluster=%q, nomad_region=%q}) >= 4`
-            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value | printf "%.0f" }}{{ else }}at least four{{ end }}
-            times in half an hour.
+            Cluster {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            has changed or lost its leader
+            {{ with printf `max(increase(nomad_agent_leader_changes_total[30m])
+            + increase(nomad_agent_leader_losses_total[30m]) and on (job, instance, nomad_cluster, agent)
+            nomad_agent_info{job=%q, nomad_cluster=%q, nomad_region=%q}) >= 4`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{
+            . | first | value | printf "%.0f" }}{{ else }}at least four{{ end }} times in half an hour.
           description: >-
-            A server or its network may be too slow for Raft. Restart no server, because that can cause another election.
+            A server or its network may be too slow for Raft.
+            Restart no server, because that can cause another election.
             First look: `nomad server members -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`,
             then the disk and the CPU of the leader.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderFlapping'
@@ -470,9 +541,12 @@ groups:
       # An exporter that has evidence of a tolerance is right.
       - alert: NomadNoFailureTolerance
         expr: |
-          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadNoFailureTolerance"})
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:cluster_alerts:due{alert="NomadNoFailureTolerance"}
+          )
           unless on (job, nomad_cluster, nomad_region) min_over_time(nomad_cluster_failure_tolerance[3m]) > 0
-          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadNoFailureTolerance"}
+          unless on (job, nomad_cluster, nomad_region)
+            nomad_internal:disputed_alerts:info{alert="NomadNoFailureTolerance"}
         for: 20m
         labels:
           severity: warning
@@ -480,10 +554,12 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has just enough healthy voters for its quorum:
-            no further server may stop.
+            Cluster {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has just enough
+            healthy voters for its quorum: no further server may stop.
           description: >-
-            {{ with printf `topk(5, group by (agent, member) (nomad_problem_start_timestamp_seconds{kind="agent_silent", cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
+            {{ with printf `topk(5, group by (agent, member) (nomad_problem_start_timestamp_seconds{kind="agent_silent",
+            cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
             {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Bring the missing server back before you
@@ -497,7 +573,8 @@ groups:
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadVotersMissing"})
           # An exporter that knows all voters is right.
           unless on (job, nomad_cluster, nomad_region)
-            sum without (health) (last_over_time(nomad_cluster_voters[3m])) >= last_over_time(nomad_cluster_voters_expected[3m])
+            sum without (health) (last_over_time(nomad_cluster_voters[3m]))
+            >= last_over_time(nomad_cluster_voters_expected[3m])
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadVotersMissing"}
         for: 20m
         labels:
@@ -506,8 +583,11 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has fewer voters
-            {{ with printf `max(sum without (health) (nomad_cluster_voters{job=%q, nomad_cluster=%q, nomad_region=%q}))` $labels.job $labels.nomad_cluster $labels.nomad_region | query }}({{ . | first | value }}) {{ end }}than its bootstrap_expect.
+            Cluster {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has fewer voters
+            {{ with printf `max(sum without (health) (nomad_cluster_voters{job=%q, nomad_cluster=%q, nomad_region=%q}))`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}({{ . | first | value }}) {{ end }}than
+            its bootstrap_expect.
           description: >-
             A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server.
             First look: `nomad server members -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
@@ -515,7 +595,9 @@ groups:
 
       - alert: NomadServerFailed
         expr: |
-          group by (job, nomad_cluster, nomad_region, member) (nomad_internal:cluster_alerts:due{alert="NomadServerFailed"})
+          group by (job, nomad_cluster, nomad_region, member) (
+            nomad_internal:cluster_alerts:due{alert="NomadServerFailed"}
+          )
         for: 10m
         labels:
           severity: warning
@@ -523,7 +605,8 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Other servers of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} report the server
+            Other servers of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} report the server
             {{ $labels.member }} as failed.
           description: >-
             Start the server, or open port 4648 to it. First look: `nomad server members`.
@@ -538,7 +621,8 @@ groups:
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:cluster_alerts:due{alert="NomadServersNotConverging"}
             or nomad_internal:diverging_gossip:timestamp
-            or last_over_time(nomad_internal:diverging_gossip:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+            or last_over_time(nomad_internal:diverging_gossip:timestamp[3h])
+              > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
               and count_over_time(nomad_internal:diverging_gossip:timestamp[3h]) > 15  # four minutes
           )
         for: 15m
@@ -548,11 +632,13 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            One server of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} knows
+            One server of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} knows
             {{ with printf `max(nomad_agent_members{status="alive"}
-            and on (job, instance, nomad_cluster, nomad_region, agent) nomad_agent_info{job=%q, nomad_cluster=%q, nomad_region=%q})`
-            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}several{{ end }}
-            alive servers, but another server knows fewer.
+            and on (job, instance, nomad_cluster, nomad_region, agent)
+            nomad_agent_info{job=%q, nomad_cluster=%q, nomad_region=%q})`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{
+            . | first | value }}{{ else }}several{{ end }} alive servers, but another server knows fewer.
           description: >-
             The servers may not reach each other on port 4648, or may have different gossip keys.
             First look: `nomad server members` on each server.
@@ -565,7 +651,8 @@ groups:
           group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadRegionLost"})
           unless on (job, nomad_cluster, nomad_region) (
             last_over_time(nomad_agent_members{status="alive"}[3m]) > 0
-            unless on (job, instance, nomad_cluster, agent, nomad_region) last_over_time(nomad_agent_info{role!="client"}[3m])
+            unless on (job, instance, nomad_cluster, agent, nomad_region)
+              last_over_time(nomad_agent_info{role!="client"}[3m])
           )
         for: 2m
         labels:
@@ -582,21 +669,25 @@ groups:
       # The usual causes are a busy machine and a network that loses packets.
       - alert: NomadGossipUnhealthy
         expr: |
-          group by (job, nomad_cluster, nomad_region, agent, member) (nomad_internal:cluster_alerts:due{alert="NomadGossipUnhealthy"})
+          group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad_internal:cluster_alerts:due{alert="NomadGossipUnhealthy"}
+          )
         for: 15m
         labels:
           severity: warning
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} misses
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} misses
             gossip probes, and may report healthy servers as failed.
           description: >-
             Its gossip health score is
-            {{ with printf `min(last_over_time(nomad_agent_serf_health_score{job=%q, nomad_cluster=%q, agent=%q}[3m]) > 0)`
-            $labels.job $labels.nomad_cluster $labels.agent | query }}{{ . | first | value }}{{ else }}at least 1{{ end }},
-            and 0 is healthy. First look: `uptime` and `netstat -su` on this server,
-            for its load and its lost UDP packets.
+            {{ with printf `min(last_over_time(nomad_agent_serf_health_score{job=%q, nomad_cluster=%q,
+            agent=%q}[3m]) > 0)`
+            $labels.job $labels.nomad_cluster $labels.agent | query }}{{
+            . | first | value }}{{ else }}at least 1{{ end }}, and 0 is healthy.
+            First look: `uptime` and `netstat -su` on this server, for its load and its lost UDP packets.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadGossipUnhealthy'
 
       # A cluster without any gossip key is a choice, but a single server without the key is a mistake.
@@ -605,7 +696,8 @@ groups:
           group by (job, nomad_cluster, nomad_region, agent, member) (
             nomad_internal:cluster_alerts:due{alert="NomadGossipEncryptionOff"}
             or nomad_internal:server_without_key:timestamp
-            or last_over_time(nomad_internal:server_without_key:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+            or last_over_time(nomad_internal:server_without_key:timestamp[3h])
+              > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
         for: 2m
         labels:
@@ -614,12 +706,14 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} does
             not encrypt its gossip, although another server of the cluster does.
           description: >-
             Add the gossip key as `encrypt` to the block `server`, which needs a restart.
             Restart a running server only if this command on the exporter's machine allows it:
-            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
+            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{
+            urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadGossipEncryptionOff'
 
   # `init` and the Helm chart replace EPHEMERAL_POOLS and EPHEMERAL_CLASSES by the names under `ephemeralNodes`. Such
@@ -631,14 +725,18 @@ groups:
       # their prefix, so `without` drops the usual labels of a target instead.
       - record: nomad_internal:job_and_node_alerts:due
         expr: |
-          # If exporters give an alert different labels, the earliest stay. clamp_min makes all old alerts equally early.
+          # If exporters give an alert different labels, the earliest stay.
+          # clamp_min makes all old alerts equally early.
           bottomk by (job, nomad_cluster, nomad_region, alert, severity, subject) (1,
             min without (topic, scope, instance, namespace, pod, container, service, endpoint, node, cluster, region) (
               clamp_min(min_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]), time() - 170 * 60)
               and last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) > 0
               # A judgement without a topic says when one job was last well. Older labels belong to an earlier fault.
-              unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) + 90 < on (job, nomad_cluster, alert, scope, subject) group_left ()
-                max by (job, nomad_cluster, alert, scope, subject) (last_over_time(nomad_alert_judged_timestamp_seconds{topic=""}[3h]))
+              unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) + 90
+                < on (job, nomad_cluster, alert, scope, subject) group_left ()
+                  max by (job, nomad_cluster, alert, scope, subject) (
+                    last_over_time(nomad_alert_judged_timestamp_seconds{topic=""}[3h])
+                  )
               # The exporter that has made this judgement may have had a clock that was ahead.
               or time() + 0 * (delta(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[2m]) > 0)
             )
@@ -646,14 +744,15 @@ groups:
           # These are the comparisons of nomad_internal:cluster_alerts:due.
           and on (job, nomad_cluster, nomad_region, alert, severity, subject) (
             last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) > 0
-            unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) + 90 < on (job, nomad_cluster, alert, scope) group_left ()
-              max by (job, nomad_cluster, alert, scope) (
+            unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) + 90
+              < on (job, nomad_cluster, alert, scope) group_left () max by (job, nomad_cluster, alert, scope) (
                 nomad_alert_judged_timestamp_seconds{topic=~"nodes|jobs"}
                 or last_over_time(nomad_internal:judgements:timestamp{topic=~"nodes|jobs"}[3h])
               )
-            unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) + 90 < on (cluster, job, instance, topic) group_left ()
-              max by (cluster, job, instance, topic) (
-                nomad_alert_judged_timestamp_seconds{scope="all"} or last_over_time(nomad_internal:judged_all:timestamp[3h])
+            unless last_over_time(nomad_alert_due_timestamp_seconds{topic=~"nodes|jobs"}[3h]) + 90
+              < on (cluster, job, instance, topic) group_left () max by (cluster, job, instance, topic) (
+                nomad_alert_judged_timestamp_seconds{scope="all"}
+                or last_over_time(nomad_internal:judged_all:timestamp[3h])
               )
             unless (
               last_over_time(nomad_alert_due_timestamp_seconds{pending="true", severity="warning"}[3h])
@@ -670,21 +769,33 @@ groups:
           (
             # Clients that have returned still count for the critical alert, so that it ends together with theirs.
             (count by (job, nomad_cluster, nomad_region) (group by (job, nomad_cluster, nomad_region, agent) (
-              nomad_node_condition{condition=~"lost|disconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
-              or nomad_internal:job_and_node_alerts:due{alert=~"NomadNodeDown|NomadNodeDisconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
-                and on (job, nomad_cluster, nomad_region) nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="critical", reason=""}
+              nomad_node_condition{
+                condition=~"lost|disconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"
+              }
+              or nomad_internal:job_and_node_alerts:due{
+                alert=~"NomadNodeDown|NomadNodeDisconnected",
+                node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"
+              }
+                and on (job, nomad_cluster, nomad_region)
+                  nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="critical", reason=""}
             )) > 1)
             / sum by (job, nomad_cluster, nomad_region) (
-              max by (job, nomad_cluster, nomad_region) (sum without (status, eligible) (nomad_cluster_nodes{status=~"ready|initializing"}))
+              max by (job, nomad_cluster, nomad_region) (
+                sum without (status, eligible) (nomad_cluster_nodes{status=~"ready|initializing"})
+              )
               or group by (job, nomad_cluster, nomad_region, agent) (
-                nomad_node_condition{condition=~"lost|disconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
+                nomad_node_condition{
+                  condition=~"lost|disconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"
+                }
               )
             )
             or 0 * group by (job, nomad_cluster, nomad_region) (nomad_cluster_nodes)
           )
           and on (job, nomad_cluster, nomad_region) (
             nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", node_pool=~"EPHEMERAL_POOLS"}
-            or nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected", node_class=~"EPHEMERAL_CLASSES"}
+            or nomad_problem_start_timestamp_seconds{
+              kind=~"node_lost|node_disconnected", node_class=~"EPHEMERAL_CLASSES"
+            }
           )
           or group by (job, nomad_cluster, nomad_region) (nomad_cluster_nodes)
 
@@ -693,19 +804,25 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="critical"}
-              # The lost nodes are ephemeral. An alert that began without a list of nodes has a `reason`, and does not match.
-              unless on (job, nomad_cluster, nomad_region, reason) last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) <= 0.5
+              # The lost nodes are ephemeral.
+              # An alert that began without a list of nodes has a `reason`, and does not match.
+              unless on (job, nomad_cluster, nomad_region, reason)
+                last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) <= 0.5
               # A partner lists the nodes, and has judged this alert.
               unless on (job, nomad_cluster, nomad_region) (
                 last_over_time(nomad_cluster_nodes[3m])
-                and on (job, instance, nomad_cluster) last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadClientsNotReady"}[3m])
+                and on (job, instance, nomad_cluster)
+                  last_over_time(nomad_alert_judged_timestamp_seconds{alert="NomadClientsNotReady"}[3m])
                 # That exporter reports the fault itself.
-                unless on (job, instance, nomad_cluster, nomad_region) last_over_time(nomad_alert_due_timestamp_seconds{alert="NomadClientsNotReady", severity="critical"}[3m]) > 0
+                unless on (job, instance, nomad_cluster, nomad_region) last_over_time(
+                  nomad_alert_due_timestamp_seconds{alert="NomadClientsNotReady", severity="critical"}[3m]
+                ) > 0
               )
             # Each client has its own exporter.
             or nomad_internal:most_clients_not_ready:timestamp
             # These exporters have vanished since.
-            or last_over_time(nomad_internal:most_clients_not_ready:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+            or last_over_time(nomad_internal:most_clients_not_ready:timestamp[3h])
+              > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
           # A pair had disagreed about this before both exporters vanished.
           unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadClientsNotReady"}
@@ -716,17 +833,24 @@ groups:
           nomad_fault: clients
         annotations:
           summary: &clients_not_ready >-
-            {{ $region := printf `job=%q, nomad_cluster=%q, nomad_region=%q` $labels.job $labels.nomad_cluster $labels.nomad_region -}}
-            {{ $missing := printf `count(group by (agent) (nomad_node_condition{condition=~"lost|disconnected", %s}))` $region -}}
-            {{ $running := printf `max(sum without (status, eligible) (nomad_cluster_nodes{status=~"ready|initializing", %s}))` $region -}}
-            {{ with query $missing }}{{ . | first | value }} of {{ printf `%[1]s + %[2]s or %[1]s` $missing $running | query | first | value }}{{ else }}Many{{ end }}
-            clients of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are down or do not reach the servers.
+            {{ $region := printf `job=%q, nomad_cluster=%q, nomad_region=%q`
+            $labels.job $labels.nomad_cluster $labels.nomad_region -}}
+            {{ $missing := printf `count(group by (agent) (nomad_node_condition{condition=~"lost|disconnected", %s}))`
+            $region -}}
+            {{ $running := printf `max(sum without (status, eligible)
+            (nomad_cluster_nodes{status=~"ready|initializing", %s}))` $region -}}
+            {{ with query $missing }}{{ . | first | value }} of {{ printf `%[1]s + %[2]s or %[1]s`
+            $missing $running | query | first | value }}{{ else }}Many{{ end }} clients of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are down or
+            do not reach the servers.
           description: &what_clients_share >-
-            {{ with printf `topk(5, group by (agent) (nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected|client_silent|agent_not_ready", nomad_fault="clients", job=%q, nomad_cluster=%q, nomad_region=%q}))`
+            {{ with printf `topk(5, group by (agent)
+            (nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected|client_silent|agent_not_ready",
+            nomad_fault="clients", job=%q, nomad_cluster=%q, nomad_region=%q}))`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
             them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Before you restart any client, look for what
-            these clients share, such as a network or a rack.
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Before you restart any client,
+            look for what these clients share, such as a network or a rack.
             First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -verbose`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
 
@@ -734,11 +858,14 @@ groups:
       - alert: NomadNodeDown
         expr: |
           group by (job, nomad_cluster, nomad_region, agent) (
-            nomad_internal:job_and_node_alerts:due{alert="NomadNodeDown", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
+            nomad_internal:job_and_node_alerts:due{
+              alert="NomadNodeDown", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"
+            }
           )
           unless on (job, nomad_cluster, nomad_region, agent) (
             last_over_time(nomad_node_condition{condition=~"replaced|drained"}[3m])
-            unless on (job, instance, nomad_cluster, nomad_region, agent) last_over_time(nomad_alert_due_timestamp_seconds{alert="NomadNodeDown"}[3m]) > 0
+            unless on (job, instance, nomad_cluster, nomad_region, agent)
+              last_over_time(nomad_alert_due_timestamp_seconds{alert="NomadNodeDown"}[3m]) > 0
           )
         for: 0s
         labels:
@@ -747,20 +874,25 @@ groups:
           nomad_fault: clients
         annotations:
           summary: &node_summary >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"`
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds",
+            job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent -}}
             {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes` -}}
-            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}`
+            $about $reads | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} was missing when the nodes
-            were last read.
+            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            was missing when the nodes were last read.
             {{- end }}
           description: &node_remedy >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"`
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds",
+            job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent -}}
             {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes` -}}
-            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}`
+            $about $reads | query -}}
             {{ . | first | label "remedy" }}
             {{- else -}}
             First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
@@ -770,11 +902,14 @@ groups:
       - alert: NomadNodeDisconnected
         expr: |
           group by (job, nomad_cluster, nomad_region, agent) (
-            nomad_internal:job_and_node_alerts:due{alert="NomadNodeDisconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
+            nomad_internal:job_and_node_alerts:due{
+              alert="NomadNodeDisconnected", node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"
+            }
           )
           unless on (job, nomad_cluster, nomad_region, agent) (
             last_over_time(nomad_node_condition{condition=~"replaced|drained"}[3m])
-            unless on (job, instance, nomad_cluster, nomad_region, agent) last_over_time(nomad_alert_due_timestamp_seconds{alert="NomadNodeDisconnected"}[3m]) > 0
+            unless on (job, instance, nomad_cluster, nomad_region, agent)
+              last_over_time(nomad_alert_due_timestamp_seconds{alert="NomadNodeDisconnected"}[3m]) > 0
           )
         for: 0s
         labels:
@@ -789,7 +924,9 @@ groups:
       # Nomad calls the client ready, but the allocations of several jobs fail or hang there.
       - alert: NomadNodeFailing
         expr: |
-          group by (job, nomad_cluster, nomad_region, agent) (nomad_internal:job_and_node_alerts:due{alert="NomadNodeFailing"})
+          group by (job, nomad_cluster, nomad_region, agent) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadNodeFailing"}
+          )
         for: 0s
         labels:
           severity: warning
@@ -797,23 +934,29 @@ groups:
           nomad_fault: clients
         annotations:
           summary: >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind="node_failing"`
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds",
+            job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind="node_failing"`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent -}}
             {{ with printf `{%[1]s, cause!="ended"} or on () {%[1]s}` $about | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} could not start
+            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} could not start
             allocations when the jobs were last read.
             {{- end }}
           description: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind="node_failing", cause!="ended"}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query }}{{ . | first | label "remedy" }}{{ end }}
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q,
+            kind="node_failing", cause!="ended"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query }}{{
+            . | first | label "remedy" }}{{ end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeFailing'
 
       # One alert for each driver, because a bad update breaks a driver on all clients at once.
       - alert: NomadDriverUnhealthy
         expr: |
-          count by (job, nomad_cluster, nomad_region, driver) (nomad_internal:job_and_node_alerts:due{alert="NomadDriverUnhealthy"})
+          count by (job, nomad_cluster, nomad_region, driver) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadDriverUnhealthy"}
+          )
         for: 0s
         labels:
           severity: warning
@@ -821,17 +964,20 @@ groups:
           nomad_fault: drivers
         annotations:
           summary: >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q`
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds",
+            job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver -}}
             {{ $broken := printf `group by (agent) ({%s, cause!="ended"})` $about | query -}}
             {{ if and (not $broken) (printf `{%s}` $about | query) }}Ended: the{{ else }}The{{ end }}
             task driver {{ $labels.driver }} is unhealthy
             {{- range $i, $each := sortByLabel "agent" $broken }}{{ if lt $i 3 }}{{ if $i }},{{ else }} on{{ end }}
-            {{ .Labels.agent }}{{ end }}{{ end }}{{ if gt (len $broken) 3 }} and {{ len (slice $broken 3) }} more{{ end }}
-            in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
+            {{ .Labels.agent }}{{ end }}{{ end }}{{ if gt (len $broken) 3 }} and
+            {{ len (slice $broken 3) }} more{{ end }} in {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
           # A driver that has gone has a remedy with a command for its client.
           description: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q, cause!="ended", summary=~".+no longer detects.+"}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q,
+            cause!="ended", summary=~".+no longer detects.+"}`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver | query -}}
             {{ . | sortByLabel "agent" | first | label "remedy" }}
             {{- else -}}
@@ -841,10 +987,12 @@ groups:
             {{- end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDriverUnhealthy'
 
-      # Evaluations are due and nobody processes them, as when the scheduler is paused.
+      # Nomad's evaluations are due and nobody processes them, as when the scheduler is paused.
       - alert: NomadSchedulingStalled
         expr: |
-          group by (job, nomad_cluster, nomad_region) (nomad_internal:job_and_node_alerts:due{alert="NomadSchedulingStalled"})
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadSchedulingStalled"}
+          )
         for: 0s
         labels:
           severity: warning
@@ -852,63 +1000,81 @@ groups:
           nomad_fault: scheduler
         annotations:
           summary: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q,
+            kind="scheduling_stalled"}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "summary" }}
-            {{- else }}Work waited for the scheduler of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} when it was last seen.{{ end }}
+            {{- else }}Work waited for the scheduler of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} when
+            it was last seen.{{ end }}
           description: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q,
+            kind="scheduling_stalled"}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "remedy" }}{{ end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadSchedulingStalled'
 
       # Jobs fail because of Vault, a registry or a CSI plugin. The label nomad_fault says which.
       - alert: NomadDependencyFailing
         expr: |
-          group by (job, nomad_cluster, nomad_region, nomad_fault) (nomad_internal:job_and_node_alerts:due{alert="NomadDependencyFailing"})
+          group by (job, nomad_cluster, nomad_region, nomad_fault) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadDependencyFailing"}
+          )
         for: 0s
         labels:
           severity: warning
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"vault_failing|registry_failing|csi_failing", nomad_fault=%q`
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q,
+            nomad_region=%q, kind=~"vault_failing|registry_failing|csi_failing", nomad_fault=%q`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_fault -}}
             {{ with printf `{%[1]s, cause!="ended"} or on () {%[1]s}` $about | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            Jobs of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} had failed because of a dependency
-            ({{ $labels.nomad_fault }}) when they were last read.
+            Jobs of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            had failed because of a dependency ({{ $labels.nomad_fault }}) when they were last read.
             {{- end }}
           description: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"vault_failing|registry_failing|csi_failing", nomad_fault=%q, cause!="ended"}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_fault | query }}{{ . | first | label "remedy" }}{{ end }}
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q,
+            kind=~"vault_failing|registry_failing|csi_failing", nomad_fault=%q, cause!="ended"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_fault | query }}{{
+            . | first | label "remedy" }}{{ end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDependencyFailing'
 
-      # The alerts about a job are warnings, or critical if --verdict.critical-jobs selects the job, so each has two rules.
+      # The alerts about a job are warnings, or critical if --verdict.critical-jobs selects the job,
+      # so each has two rules.
       # They have the labels of nomad_job_meta, by which alertmanager.yml can route them to a team.
       # Their texts are those of an exporter that reads the jobs, if there is such an exporter.
       - alert: NomadJobDown
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobDown", severity="critical"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadJobDown", severity="critical"}
+          )
         for: 0s
         labels:
           severity: critical
           alert_source: nomad-exporter
         annotations: &job-down
           summary: &summary >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds",
+            job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
             {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs` -}}
-            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}`
+            $about $reads | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
             had this problem when it was last seen, and no repair has been seen since.
             {{- end }}
           description: &remedy >-
-            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds",
+            job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
             {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs` -}}
-            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}`
+            $about $reads | query -}}
             {{ . | first | label "remedy" }}
             {{- else -}}
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
@@ -918,7 +1084,9 @@ groups:
 
       - alert: NomadJobDown
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobDown", severity="warning"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadJobDown", severity="warning"}
+          )
         for: 0s
         labels:
           severity: warning
@@ -928,7 +1096,9 @@ groups:
       # A batch job or a run that does not get going counts, too.
       - alert: NomadJobNotStarting
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobNotStarting", severity="critical"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadJobNotStarting", severity="critical"}
+          )
         for: 0s
         labels:
           severity: critical
@@ -940,7 +1110,9 @@ groups:
 
       - alert: NomadJobNotStarting
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobNotStarting", severity="warning"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadJobNotStarting", severity="warning"}
+          )
         for: 0s
         labels:
           severity: warning
@@ -949,7 +1121,9 @@ groups:
 
       - alert: NomadJobDegraded
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobDegraded", severity="critical"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadJobDegraded", severity="critical"}
+          )
         for: 0s
         labels:
           severity: critical
@@ -961,7 +1135,9 @@ groups:
 
       - alert: NomadJobDegraded
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobDegraded", severity="warning"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadJobDegraded", severity="warning"}
+          )
         for: 0s
         labels:
           severity: warning
@@ -971,7 +1147,9 @@ groups:
       # A batch job, a run or a new version waits for a client. A service that lacks allocations has an alert above.
       - alert: NomadJobUnplaceable
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobUnplaceable", severity="critical"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadJobUnplaceable", severity="critical"}
+          )
         for: 0s
         labels:
           severity: critical
@@ -983,7 +1161,9 @@ groups:
 
       - alert: NomadJobUnplaceable
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadJobUnplaceable", severity="warning"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadJobUnplaceable", severity="warning"}
+          )
         for: 0s
         labels:
           severity: warning
@@ -992,7 +1172,9 @@ groups:
 
       - alert: NomadDeploymentFailed
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentFailed", severity="critical"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentFailed", severity="critical"}
+          )
         for: 0s
         labels:
           severity: critical
@@ -1004,7 +1186,9 @@ groups:
 
       - alert: NomadDeploymentFailed
         expr: |
-          group without (alert, subject) (nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentFailed", severity="warning"})
+          group without (alert, subject) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadDeploymentFailed", severity="warning"}
+          )
         for: 0s
         labels:
           severity: warning
@@ -1019,13 +1203,16 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="warning"}
-              unless on (job, nomad_cluster, nomad_region, reason) last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) <= 0.1
+              unless on (job, nomad_cluster, nomad_region, reason)
+                last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) <= 0.1
               unless on (job, nomad_cluster, nomad_region) (
                 nomad_internal:job_and_node_alerts:due{alert="NomadClientsNotReady", severity="critical", reason=""}
-                unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) <= 0.5
+                unless on (job, nomad_cluster, nomad_region)
+                  last_over_time(nomad_internal:lasting_clients_lost:ratio[3h]) <= 0.5
               )
             or nomad_internal:many_clients_not_ready:timestamp
-            or last_over_time(nomad_internal:many_clients_not_ready:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+            or last_over_time(nomad_internal:many_clients_not_ready:timestamp[3h])
+              > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
               and count_over_time(nomad_internal:many_clients_not_ready:timestamp[3h]) > 31  # eight minutes
           )
         for: 10m
@@ -1041,19 +1228,25 @@ groups:
       # A draining node is ineligible, too.
       - alert: NomadClientsIneligible
         expr: |
-          group by (job, nomad_cluster, nomad_region) (nomad_internal:job_and_node_alerts:due{alert="NomadClientsIneligible"})
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:job_and_node_alerts:due{alert="NomadClientsIneligible"}
+          )
         for: 2h
         labels:
           severity: warning
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            {{ with printf `max(sum without (eligible) (nomad_cluster_nodes{status="ready", eligible="false", job=%q, nomad_cluster=%q, nomad_region=%q}) / sum without (eligible) (nomad_cluster_nodes{status="ready"}))` $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value | humanizePercentage }}{{ else }}At least half{{ end }}
-            of the running clients of
-            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are ineligible or draining, so they take no new
-            allocations.
+            {{ with printf `max(sum without (eligible) (nomad_cluster_nodes{status="ready", eligible="false",
+            job=%q, nomad_cluster=%q, nomad_region=%q}) / sum without (eligible) (nomad_cluster_nodes{status="ready"}))`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{
+            . | first | value | humanizePercentage }}{{ else }}At least half{{ end }} of the running clients of
+            {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are ineligible or
+            draining, so they take no new allocations.
           description: >-
-            {{ with printf "topk(5, group by (agent) (nomad_node_condition{condition=~\"ineligible|draining\", job=%q, nomad_cluster=%q, nomad_region=%q}))" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
+            {{ with printf "topk(5, group by (agent) (nomad_node_condition{condition=~\"ineligible|draining\", job=%q,
+            nomad_cluster=%q, nomad_region=%q}))" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
             them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
             {{ .Labels.agent }}{{ end }}. {{ end }}Find out why they were taken out of service
             before you make them eligible again.
@@ -1068,12 +1261,16 @@ groups:
               nomad_internal:cluster_alerts:due{alert="NomadClientsUnreachable", pending=""}
               # Each client waits seven minutes before the `for`, because dead clients look unreachable for a while.
               or nomad_internal:cluster_alerts:due{alert="NomadClientsUnreachable"}
-                and on (job, nomad_cluster, agent) nomad_internal:cluster_alerts:due{alert="NomadClientsUnreachable"} offset 7m
+                and on (job, nomad_cluster, agent)
+                  nomad_internal:cluster_alerts:due{alert="NomadClientsUnreachable"} offset 7m
             )
-              unless on (job, nomad_cluster, agent) changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[3m]) > 0
-              unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadClientsUnreachable"}
+              unless on (job, nomad_cluster, agent)
+                changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[3m]) > 0
+              unless on (job, nomad_cluster, nomad_region)
+                nomad_internal:disputed_alerts:info{alert="NomadClientsUnreachable"}
             or nomad_internal:unreachable_client:timestamp
-            or last_over_time(nomad_internal:unreachable_client:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+            or last_over_time(nomad_internal:unreachable_client:timestamp[3h])
+              > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
         for: 2m
         labels:
@@ -1081,15 +1278,17 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            {{ $value }} {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of
-            {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} cannot be polled, although the servers receive
-            heartbeats.
+            {{ $value }} {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} cannot be polled,
+            although the servers receive heartbeats.
           description: >-
-            {{ with printf `topk(5, group by (agent, member) (nomad_internal:cluster_alerts:due{alert="NomadClientsUnreachable", job=%q, nomad_cluster=%q, nomad_region=%q}))`
+            {{ with printf `topk(5, group by (agent, member)
+            (nomad_internal:cluster_alerts:due{alert="NomadClientsUnreachable",
+            job=%q, nomad_cluster=%q, nomad_region=%q}))`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
             them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Do not restart the clients. Open their HTTP
-            port to the exporter, or leave them out with --nomad.discover-filter.
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Do not restart the clients.
+            Open their HTTP port to the exporter, or leave them out with --nomad.discover-filter.
             First look: `curl -s 'localhost:9441/?role=client&state=not_live'` on the exporter's machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsUnreachable'
 
@@ -1102,7 +1301,8 @@ groups:
               nomad_internal:cluster_alerts:due{alert="NomadPollFailing", nomad_region!=""}
               or on (job, nomad_cluster, subject) nomad_internal:cluster_alerts:due{alert="NomadPollFailing"}
               or nomad_internal:agent_silent_for_one:timestamp
-              or last_over_time(nomad_internal:agent_silent_for_one:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+              or last_over_time(nomad_internal:agent_silent_for_one:timestamp[3h])
+                > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
             )
           )
         for: 1m
@@ -1113,10 +1313,14 @@ groups:
           summary: >-
             {{ if eq $labels.reason "connection_limit" -}}
             The exporter's address has reached http_max_conns_per_client in
-            {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }}, so its requests fail.
+            {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region
+            (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }},
+            so its requests fail.
             {{- else -}}
             Polls of {{ $value }} {{ if eq $value 1.0 }}agent{{ else }}agents{{ end }} of
-            {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }} fail with the reason {{ $labels.reason }}.
+            {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region
+            (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }} fail with the reason
+            {{ $labels.reason }}.
             {{- end }}
           description: >-
             Do not restart the agents, because these failures do not show that they are dead.
@@ -1129,7 +1333,8 @@ groups:
           group by (job, nomad_cluster, nomad_region, agent, member) (
             nomad_internal:cluster_alerts:due{alert="NomadAclOff"}
             or nomad_internal:agent_without_acl:timestamp
-            or last_over_time(nomad_internal:agent_without_acl:timestamp[3h]) > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
+            or last_over_time(nomad_internal:agent_without_acl:timestamp[3h])
+              > on (job, nomad_cluster) group_left () nomad_internal:exporters_away:timestamp
           )
         for: 2m
         labels:
@@ -1137,32 +1342,40 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has
-            ACLs disabled, although another agent of the cluster has them enabled.
+            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has ACLs disabled,
+            although another agent of the cluster has them enabled.
           description: >-
             The agent may accept requests without a token. Set `acl { enabled = true }`, which needs a restart.
             Restart a running server only if this command on the exporter's machine allows it:
-            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
+            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{
+            urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAclOff'
 
       # Without the label agent, the alert is about a CA. The exporter decides how early it warns, by the lifetime.
       - alert: NomadCertificateExpiring
         expr: |
-          group by (job, nomad_cluster, nomad_region, agent, member) (nomad_internal:cluster_alerts:due{alert="NomadCertificateExpiring", severity="critical"})
+          group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad_internal:cluster_alerts:due{alert="NomadCertificateExpiring", severity="critical"}
+          )
         for: 2m
         labels:
           severity: critical
           alert_source: nomad-exporter
         annotations:
           summary: &certificate_expires >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{kind="certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{kind="certificate_expiring",
+            job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}`
             $labels.job $labels.nomad_cluster (or $labels.nomad_region "unknown") $labels.agent | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            The certificate of {{ or $labels.member $labels.agent "a CA" }} of {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
+            The certificate of {{ or $labels.member $labels.agent "a CA" }} of
+            {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region
+            (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
             {{- end }}
           description: &renew_certificate >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{kind="certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{kind="certificate_expiring",
+            job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}`
             $labels.job $labels.nomad_cluster (or $labels.nomad_region "unknown") $labels.agent | query -}}
             {{ . | first | label "remedy" }}
             {{- else -}}
@@ -1173,7 +1386,9 @@ groups:
 
       - alert: NomadCertificateExpiring
         expr: |
-          group by (job, nomad_cluster, nomad_region, agent, member) (nomad_internal:cluster_alerts:due{alert="NomadCertificateExpiring", severity="warning"})
+          group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad_internal:cluster_alerts:due{alert="NomadCertificateExpiring", severity="warning"}
+          )
         for: 2m
         labels:
           severity: warning
@@ -1185,21 +1400,26 @@ groups:
 
       - alert: NomadExporterCertificateExpiring
         expr: |
-          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadExporterCertificateExpiring", severity="critical"})
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:cluster_alerts:due{alert="NomadExporterCertificateExpiring", severity="critical"}
+          )
         for: 2m
         labels:
           severity: critical
           alert_source: nomad-exporter
         annotations:
           summary: &exporter_certificate_expires >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{kind="exporter_certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{kind="exporter_certificate_expiring",
+            job=%q, nomad_cluster=%q, nomad_region=%q}`
             $labels.job $labels.nomad_cluster (or $labels.nomad_region "unknown") | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            The exporter's certificate for {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
+            The exporter's certificate for {{ $labels.nomad_cluster }}{{ if and $labels.nomad_region
+            (ne $labels.nomad_cluster $labels.nomad_region) }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
             {{- end }}
           description: &replace_exporter_certificate >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{kind="exporter_certificate_expiring", job=%q, nomad_cluster=%q, nomad_region=%q}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{kind="exporter_certificate_expiring",
+            job=%q, nomad_cluster=%q, nomad_region=%q}`
             $labels.job $labels.nomad_cluster (or $labels.nomad_region "unknown") | query -}}
             {{ . | first | label "remedy" }}
             {{- else -}}
@@ -1210,7 +1430,9 @@ groups:
 
       - alert: NomadExporterCertificateExpiring
         expr: |
-          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadExporterCertificateExpiring", severity="warning"})
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:cluster_alerts:due{alert="NomadExporterCertificateExpiring", severity="warning"}
+          )
         for: 2m
         labels:
           severity: warning
@@ -1222,18 +1444,22 @@ groups:
 
       - alert: NomadExporterTokenExpiring
         expr: |
-          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadExporterTokenExpiring"})
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:cluster_alerts:due{alert="NomadExporterTokenExpiring"}
+          )
         for: 1m
         labels:
           severity: warning
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{kind=~"token_expiring|jobs_token_expiring", job=%q, nomad_cluster=%q, nomad_region=%q}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{kind=~"token_expiring|jobs_token_expiring",
+            job=%q, nomad_cluster=%q, nomad_region=%q}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            A token of the exporter for {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
+            A token of the exporter for {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} needs renewal.
             {{- end }}
           description: >-
             Write a new token to the token's file. No restart is needed.
@@ -1243,19 +1469,23 @@ groups:
       # No other alert about the cluster can fire.
       - alert: NomadDiscoveryFailing
         expr: |
-          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="critical"})
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="critical"}
+          )
           # Another exporter polls servers of the cluster.
           unless on (job, nomad_cluster) last_over_time(nomad_cluster_servers[3m])
           # A pair had disagreed about this before both exporters vanished.
-          unless on (job, nomad_cluster, nomad_region) nomad_internal:disputed_alerts:info{alert="NomadDiscoveryFailing"}
+          unless on (job, nomad_cluster, nomad_region)
+            nomad_internal:disputed_alerts:info{alert="NomadDiscoveryFailing"}
         for: 2m
         labels:
           severity: critical
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The exporter has discovered no agent of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}, so the
-            cluster is not monitored.
+            The exporter has discovered no agent of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }},
+            so the cluster is not monitored.
           description: >-
             All servers may be down, or only the exporter may be unable to read them.
             First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
@@ -1263,16 +1493,21 @@ groups:
 
       - alert: NomadDiscoveryFailing
         expr: |
-          group by (job, nomad_cluster, nomad_region) (nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="warning"})
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="warning"}
+          )
         for: 10m
         labels:
           severity: warning
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The discovery of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} fails, so new agents are not monitored.
+            The discovery of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} fails,
+            so new agents are not monitored.
           description: >-
-            The exporter still polls the agents that it knows. Do not restart the exporter, because it would forget them.
+            The exporter still polls the agents that it knows.
+            Do not restart the exporter, because it would forget them.
             First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDiscoveryFailing'
 
@@ -1288,8 +1523,9 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            No seed of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} answers. After a restart, the exporter
-            would find no agent.
+            No seed of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} answers.
+            After a restart, the exporter would find no agent.
           description: >-
             Start the seed's agent, or correct its address. Do not restart the exporter before that.
             First look: `curl -s localhost:9441/` on the exporter's machine, which names the seed.
@@ -1298,7 +1534,9 @@ groups:
       # Either a network is missing from the configuration, or a stranger has joined the cluster.
       - alert: NomadAgentsRefused
         expr: |
-          group by (job, nomad_cluster, nomad_region, reason) (nomad_internal:cluster_alerts:due{alert="NomadAgentsRefused"})
+          group by (job, nomad_cluster, nomad_region, reason) (
+            nomad_internal:cluster_alerts:due{alert="NomadAgentsRefused"}
+          )
         for: 10m
         labels:
           severity: warning
@@ -1306,8 +1544,10 @@ groups:
         annotations:
           summary: >-
             The exporter refuses to poll
-            {{ with printf `max(nomad_exporter_discovery_refused_agents{job=%q, nomad_cluster=%q, nomad_region=%q, reason=%q}) > 0` $labels.job $labels.nomad_cluster $labels.nomad_region $labels.reason | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            of the agents of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }},
+            {{ with printf `max(nomad_exporter_discovery_refused_agents{job=%q, nomad_cluster=%q, nomad_region=%q,
+            reason=%q}) > 0` $labels.job $labels.nomad_cluster $labels.nomad_region $labels.reason | query }}{{
+            . | first | value }}{{ else }}some{{ end }} of the agents of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }},
             with the reason {{ $labels.reason }}.
           description: >-
             The exporter sends these agents no token. Find out whose they are before you allow them.
@@ -1332,7 +1572,9 @@ groups:
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.kind | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} had a problem of the kind {{ $labels.kind }}.
+            Cluster {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            had a problem of the kind {{ $labels.kind }}.
             {{- end }}
           description: >-
             First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
@@ -1347,7 +1589,9 @@ groups:
         expr: |
           time() * label_replace(
             label_replace(
-              group by (job, instance, nomad_cluster, nomad_region, agent, member, role) (last_over_time(nomad_agent_info[3m])),
+              group by (job, instance, nomad_cluster, nomad_region, agent, member, role) (
+                last_over_time(nomad_agent_info[3m])
+              ),
               "nomad_fault", "servers", "role", "server.*"
             ),
             "nomad_fault", "clients", "role", "client"
@@ -1358,8 +1602,12 @@ groups:
       - record: nomad_internal:only_agent_node_down:bool
         expr: |
           max by (nomad_cluster, nomad_region, member) (
-            (nomad_node_status{status=~"down|disconnected"} * ignoring (status, member) group_left (member) nomad_node_name_info)
-            or ignoring (member) label_replace(nomad_node_status{status=~"down|disconnected"}, "member", "$1", "agent", "(.+)")
+            (
+              nomad_node_status{status=~"down|disconnected"}
+              * ignoring (status, member) group_left (member) nomad_node_name_info
+            )
+            or ignoring (member)
+              label_replace(nomad_node_status{status=~"down|disconnected"}, "member", "$1", "agent", "(.+)")
           )
           and on (nomad_cluster, nomad_region, member) nomad_internal:only_agent:timestamp
 
@@ -1383,8 +1631,11 @@ groups:
       # client counts while Prometheus still tries to scrape its exporter. Otherwise it may have been drained.
       - record: nomad_internal:only_client_ready:bool
         expr: |
-          group by (job, instance, nomad_cluster, nomad_region) (nomad_internal:only_agent_last_seen:timestamp{role="client"} offset 3m)
-          * on (job, instance) group_left () max by (job, instance) (max_over_time(nomad_agent_ready[5m]) or max_over_time(up[5m]) == 0)
+          group by (job, instance, nomad_cluster, nomad_region) (
+            nomad_internal:only_agent_last_seen:timestamp{role="client"} offset 3m
+          )
+          * on (job, instance) group_left ()
+            max by (job, instance) (max_over_time(nomad_agent_ready[5m]) or max_over_time(up[5m]) == 0)
           unless on (nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
 
       # The share of these clients that are not ready, if there are at least two.
@@ -1427,16 +1678,21 @@ groups:
         expr: |
           time() * group by (job, nomad_cluster, nomad_region) (
             nomad_internal:server_seen:info and on (job, nomad_cluster, agent)
-              last_over_time(nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s)
+              last_over_time(
+                nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s
+              )
               # If the servers have a configured role but no region, the exporter raises the alert itself.
               unless on (job, nomad_cluster) last_over_time(nomad_cluster_servers{nomad_region="unknown"}[3m])
             # Prometheus has not seen these agents as clients. A single agent may still be one, so require at least two.
             or on (job, nomad_cluster) count by (job, nomad_cluster, nomad_region) (
               group by (job, nomad_cluster, nomad_region, agent) (
-                last_over_time(nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s)
+                last_over_time(
+                  nomad_problem_start_timestamp_seconds{kind="agent_silent", member="", cause!="ended"}[2m] offset 30s
+                )
               )
               unless on (job, nomad_cluster, agent) (
-                nomad_internal:only_agent_last_seen:timestamp{role="client"} or nomad_internal:agent_first_seen:timestamp{role="client"}
+                nomad_internal:only_agent_last_seen:timestamp{role="client"}
+                or nomad_internal:agent_first_seen:timestamp{role="client"}
               )
             ) > 1
               unless on (job, nomad_cluster) (
@@ -1446,12 +1702,14 @@ groups:
               )
             # Discovery finds no agent at all, and the predecessor has last seen no leader.
             or nomad_internal:region_has_leader:last == 0
-              and on (job, nomad_cluster) nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="critical"}
+              and on (job, nomad_cluster)
+                nomad_internal:cluster_alerts:due{alert="NomadDiscoveryFailing", severity="critical"}
           )
           unless on (job, nomad_cluster, nomad_region) max_over_time(nomad_cluster_has_leader[3m]) == 1
           # An exporter has known a server of the region for long enough to raise an alert itself.
           unless on (job, nomad_cluster, nomad_region) (
-            last_over_time(nomad_cluster_servers[3m]) and on (job, nomad_cluster, nomad_region) nomad_cluster_servers offset 3m
+            last_over_time(nomad_cluster_servers[3m])
+            and on (job, nomad_cluster, nomad_region) nomad_cluster_servers offset 3m
           )
 
       # The exporter on a server sees an outage, while another exporter sees a leader.
@@ -1469,7 +1727,8 @@ groups:
         expr: |
           time() * group by (job, nomad_cluster, nomad_region) (
             stddev by (job, nomad_cluster, nomad_region) (
-              last_over_time(nomad_agent_members{status="alive"}[3m]) and on (job, instance, nomad_region) nomad_internal:only_agent:timestamp
+              last_over_time(nomad_agent_members{status="alive"}[3m])
+              and on (job, instance, nomad_region) nomad_internal:only_agent:timestamp
             ) > 0
           )
 
@@ -1497,7 +1756,8 @@ groups:
           time() * group by (job, nomad_cluster, nomad_region, agent, member) (
             nomad_internal:cluster_alerts:due{alert="NomadAgentNotLive", reason="nodes_unknown"}
             and on (nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
-            and on (nomad_cluster, nomad_region, member) max_over_time(nomad_internal:only_agent_node_down:bool[10m]) == 0
+            and on (nomad_cluster, nomad_region, member)
+              max_over_time(nomad_internal:only_agent_node_down:bool[10m]) == 0
           )
 
       # One of several clients with the same name has vanished together with its exporter.
@@ -1506,7 +1766,9 @@ groups:
           time() * group by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
             max_over_time(nomad_internal:only_client_namesakes:count[1d])
             > on (job, nomad_cluster, nomad_region, agent, member)
-              count by (job, nomad_cluster, nomad_region, agent, member) (last_over_time(nomad_internal:only_agent:timestamp[2m]))
+              count by (job, nomad_cluster, nomad_region, agent, member) (
+                last_over_time(nomad_internal:only_agent:timestamp[2m])
+              )
             and on (job, nomad_cluster) nomad_internal:can_compare:timestamp
             unless on (nomad_cluster, nomad_region, member) last_over_time(nomad_internal:only_agent_node_down:bool[1d])
           )
@@ -1516,16 +1778,22 @@ groups:
         expr: |
           time() * group by (job, nomad_cluster, nomad_region, reason, agent) (
             last_over_time(nomad_exporter_poll_failing{source="health"}[2m])
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region) topk by (job, instance, nomad_cluster, agent) (
-              1, nomad_internal:cluster_alerts:due{alert=~"NomadAgentNotLive|NomadClientsUnreachable", scope=~"region.+", pending=""}
-            )
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region)
+              topk by (job, instance, nomad_cluster, agent) (
+                1,
+                nomad_internal:cluster_alerts:due{
+                  alert=~"NomadAgentNotLive|NomadClientsUnreachable", scope=~"region.+", pending=""
+                }
+              )
             and on (job, nomad_cluster, agent) (
               changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[3m]) > 0
               and last_over_time(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[2m] offset 3m)
-              unless on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing{source="health"}[5m])
+              unless on (job, instance, nomad_cluster, agent)
+                last_over_time(nomad_exporter_poll_failing{source="health"}[5m])
             )
             # Polls that fail only now and then would raise the alert again and again.
-            unless on (job, instance, nomad_cluster, agent) changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[5m]) > 0
+            unless on (job, instance, nomad_cluster, agent)
+              changes(nomad_exporter_poll_last_success_timestamp_seconds{source="health"}[5m]) > 0
           )
 
       # Most clients are not ready. If no exporter is scraped at all, that says nothing about the clients.
@@ -1541,7 +1809,8 @@ groups:
         expr: |
           time() * group by (job, nomad_cluster, nomad_region) (
             count by (job, nomad_cluster, nomad_region) (
-              nomad_internal:only_client_ready:bool and on (job, instance) (last_over_time(nomad_agent_ready[3m]) == 0 or up == 0)
+              nomad_internal:only_client_ready:bool
+              and on (job, instance) (last_over_time(nomad_agent_ready[3m]) == 0 or up == 0)
             ) > 1
             > 0.1 * count by (job, nomad_cluster, nomad_region) (nomad_internal:only_client_ready:bool)
             unless on (job, nomad_cluster, nomad_region) nomad_internal:only_clients_not_ready:ratio > 0.5
@@ -1556,13 +1825,16 @@ groups:
       # The clients that each filter selects, for as long as an exporter with this filter is scraped.
       - record: nomad:filter_clients:count
         expr: |
-          max by (job, nomad_cluster, nomad_region, filter) (last_over_time(nomad_exporter_discovery_clients{selected="true"}[135s]))
+          max by (job, nomad_cluster, nomad_region, filter) (
+            last_over_time(nomad_exporter_discovery_clients{selected="true"}[135s])
+          )
 
       # The same without new filters. While a rollout changes a filter, the old and the new one select the same clients.
       - record: nomad:filter_clients:settled
         expr: |
           nomad:filter_clients:count
-          and on (job, nomad_cluster, nomad_region, filter) last_over_time(nomad_exporter_discovery_clients{selected="true"}[1d] offset 4m)
+          and on (job, nomad_cluster, nomad_region, filter)
+            last_over_time(nomad_exporter_discovery_clients{selected="true"}[1d] offset 4m)
 
       # The clients that discovery knows. Right after a restart of Prometheus, some exporters have not been scraped yet.
       # So there is no result unless there was also a scrape between one and two minutes ago.
@@ -1590,7 +1862,9 @@ groups:
       # the clients of another exporter that was lost a moment earlier.
       - record: nomad:exporter_missed:info
         expr: |
-          group by (job, instance, nomad_cluster, nomad_region, filter) (last_over_time(nomad_exporter_discovery_clients{selected="true"}[1d]))
+          group by (job, instance, nomad_cluster, nomad_region, filter) (
+            last_over_time(nomad_exporter_discovery_clients{selected="true"}[1d])
+          )
           and on (job, nomad_cluster, nomad_region, filter) (
             min_over_time(nomad:unselected_clients:limit[1d])
             < on (job, nomad_cluster, nomad_region) group_left () nomad:unselected_clients:count
@@ -1608,19 +1882,24 @@ groups:
         annotations:
           summary: >-
             An exporter of the scrape job {{ $labels.job }} is missing, and no other exporter polls {{ $value }}
-            {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
-            {{- if not (printf "nomad_cluster_jobs{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query) }}
+            {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
+            {{- if not (printf "nomad_cluster_jobs{job=%q, nomad_cluster=%q, nomad_region=%q}"
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query) }}
             No exporter reads the Nomad jobs.{{ end }}
           description: >-
-            {{ with printf "topk(5, group by (filter) (nomad:exporter_missed:info{job=%q, nomad_cluster=%q, nomad_region=%q}))" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Missing
+            {{ with printf "topk(5, group by (filter) (nomad:exporter_missed:info{job=%q, nomad_cluster=%q,
+            nomad_region=%q}))" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Missing
             filters:{{ range $i, $each := sortByLabel "filter" . }}{{ if $i }};{{ end }}
-            {{ or .Labels.filter "none" }}{{ end }}. {{ end }}The servers and all nodes are still monitored. Start the missing
-            exporter. First look: `systemctl status nomad-exporter` on its machine, or its Pod or allocation.
+            {{ or .Labels.filter "none" }}{{ end }}. {{ end }}The servers and all nodes are still monitored.
+            Start the missing exporter.
+            First look: `systemctl status nomad-exporter` on its machine, or its Pod or allocation.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotPolled'
 
   - name: nomad-exporter
     rules:
-      # The clusters of each exporter. All labels of the target stay, because exporters at two sites can have one address.
+      # The clusters of each exporter.
+      # All labels of the target stay, because exporters at two sites can have one address.
       - record: nomad_internal:exporter_clusters:timestamp
         expr: |
           time() * group without (nomad_region, state) (
@@ -1632,7 +1911,8 @@ groups:
       - record: nomad_internal:agent_ids:timestamp
         expr: |
           time() * group by (job, nomad_cluster, agent, role, member, id) (
-            nomad_agent_member_info and on (job, instance, nomad_cluster, agent, member) nomad_agent_info{role!="client"}
+            nomad_agent_member_info
+              and on (job, instance, nomad_cluster, agent, member) nomad_agent_info{role!="client"}
             or nomad_agent_info{role="client"} unless on (job, instance) nomad_cluster_servers
           )
 
@@ -1644,7 +1924,8 @@ groups:
             and on (job, nomad_cluster) (
               # The same agents are monitored under a name of their cluster that is at most 20 minutes old.
               nomad_internal:agent_first_seen:timestamp < on (job, member, id) group_left () max by (job, member, id) (
-                nomad_internal:agent_first_seen:timestamp and on (job, nomad_cluster) nomad_internal:exporter_clusters:timestamp
+                nomad_internal:agent_first_seen:timestamp
+                and on (job, nomad_cluster) nomad_internal:exporter_clusters:timestamp
                 unless on (job, nomad_cluster) nomad_internal:agent_first_seen:timestamp < time() - 1200
               )
               # The same target has moved to another scrape job, with the same agents.
@@ -1654,7 +1935,8 @@ groups:
                 nomad_internal:cluster_first_seen:timestamp < on (job, nomad_cluster) group_left () (
                   min by (job, nomad_cluster) (
                     nomad_internal:cluster_first_seen:timestamp unless ignoring (nomad_cluster) (
-                      nomad_internal:cluster_first_seen:timestamp unless on (job, nomad_cluster) nomad_internal:exporter_clusters:timestamp
+                      nomad_internal:cluster_first_seen:timestamp
+                      unless on (job, nomad_cluster) nomad_internal:exporter_clusters:timestamp
                     )
                   ) > time() - 1200
                 )
@@ -1674,19 +1956,24 @@ groups:
               > on (job, nomad_cluster) max by (job, nomad_cluster) (nomad_internal:cluster_last_seen:timestamp)
             # The cluster's last exporter has run on without it.
             or topk by (job, nomad_cluster) (1, nomad_internal:cluster_last_seen:timestamp) + 30
-              < ignoring (nomad_cluster) group_left () max without (nomad_cluster) (nomad_internal:cluster_last_seen:timestamp)
+              < ignoring (nomad_cluster) group_left ()
+                max without (nomad_cluster) (nomad_internal:cluster_last_seen:timestamp)
           )
           unless on (job, nomad_cluster) last_over_time(nomad_internal:exporter_clusters:timestamp[2m])
 
       - alert: NomadExporterDown
         expr: |
           # A scrape job of the last day has no exporter.
-          group by (job) (nomad_internal:exporter_seen:info) unless on (job) last_over_time(nomad_exporter_build_info[3m])
+          group by (job) (nomad_internal:exporter_seen:info) unless on (job)
+            last_over_time(nomad_exporter_build_info[3m])
           # It was renamed: it has no target left, and each of its clusters has a successor.
           unless on (job) (
             nomad_internal:removed_cluster:info unless on (job) up
             # One of its clusters has no successor.
-            unless on (job) (nomad_internal:cluster_last_seen:timestamp unless on (job, nomad_cluster) nomad_internal:removed_cluster:info)
+            unless on (job) (
+              nomad_internal:cluster_last_seen:timestamp unless on (job, nomad_cluster)
+                nomad_internal:removed_cluster:info
+            )
           )
           # The scrape job has an exporter, but one of its clusters of the last day is missing.
           or group by (job, nomad_cluster) (nomad_internal:cluster_last_seen:timestamp)
@@ -1701,13 +1988,15 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Prometheus scrapes no exporter of {{ with $labels.nomad_cluster }}the cluster {{ . }} in {{ end }}the scrape job {{ $labels.job }}, so the state of Nomad is unknown.
+            Prometheus scrapes no exporter of {{ with $labels.nomad_cluster }}the cluster
+            {{ . }} in {{ end }}the scrape job {{ $labels.job }}, so the state of Nomad is unknown.
           description: >-
             Until the exporter is back, its alerts cannot begin or end.
             First look: `systemctl status nomad-exporter` on its machine.
-            If you have removed or renamed {{ if $labels.nomad_cluster }}this cluster{{ else }}this scrape job{{ end }} on purpose, silence the alert:
-            `amtool silence add --alertmanager.url=http://localhost:9093 --duration=1d --comment=removed alertname=NomadExporterDown
-            '{{ printf "job=%q" $labels.job | reReplaceAll `'` `'\''` }}'
+            If you have removed or renamed {{ if $labels.nomad_cluster }}this cluster{{ else }}this scrape job{{ end }}
+            on purpose, silence the alert:
+            `amtool silence add --alertmanager.url=http://localhost:9093 --duration=1d --comment=removed
+            alertname=NomadExporterDown '{{ printf "job=%q" $labels.job | reReplaceAll `'` `'\''` }}'
             '{{ printf "nomad_cluster=%q" $labels.nomad_cluster | reReplaceAll `'` `'\''` }}'`.
           # The exporter serves the runbooks. Without it, the link shows why Prometheus' scrapes fail.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}/runbooks#NomadExporterDown{{ else }}{{ $externalURL }}/targets{{ end }}'
@@ -1728,7 +2017,8 @@ groups:
           summary: >-
             Prometheus cannot scrape the exporter {{ $labels.instance }} of the scrape job {{ $labels.job }}.
           description: >-
-            The exporter may be down, or cut off from Prometheus. First look: `systemctl status nomad-exporter` on its machine.
+            The exporter may be down, or cut off from Prometheus.
+            First look: `systemctl status nomad-exporter` on its machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}/runbooks#NomadExporterDown{{ else }}{{ $externalURL }}/targets{{ end }}'
           exporter_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}'
 
@@ -1749,26 +2039,37 @@ groups:
           group by (job, instance, cause) (
             label_replace(
               nomad_problem_start_timestamp_seconds{kind="problems_unknown"}
-              or nomad:exporter_agents_stalled:count >= on (job, instance) count by (job, instance) (last_over_time(nomad_agent_live[3m])),
+              or nomad:exporter_agents_stalled:count
+                >= on (job, instance) count by (job, instance) (last_over_time(nomad_agent_live[3m])),
               "cause", "stalled", "", ""
             )
-            or on (job, instance) label_replace(nomad_exporter_build_info{version=~"0[.][0-5][.].*"}, "cause", "too_old", "", "")
+            or on (job, instance)
+              label_replace(nomad_exporter_build_info{version=~"0[.][0-5][.].*"}, "cause", "too_old", "", "")
             # Even in a healthy cluster, an exporter serves judgements two minutes after its start.
-            or on (job, instance) label_replace(last_over_time(nomad_exporter_build_info[3m]), "cause", "no_metrics", "", "")
+            or on (job, instance) label_replace(
+              last_over_time(nomad_exporter_build_info[3m]), "cause", "no_metrics", "", ""
+            )
               and on (job) last_over_time(nomad_exporter_build_info{version!~"0[.][0-5][.].*"}[3m] offset 5m)
-              unless on (job) (last_over_time(nomad_alert_judged_timestamp_seconds[8m]) or last_over_time(nomad_alert_due_timestamp_seconds[8m]))
+              unless on (job) (
+                last_over_time(nomad_alert_judged_timestamp_seconds[8m])
+                or last_over_time(nomad_alert_due_timestamp_seconds[8m])
+              )
           )
 
       - alert: NomadExporterStalled
         expr: |
           count by (job) (nomad_internal:exporter_without_alerts:info)
           # Another exporter of the scrape job can raise alerts.
-          unless on (job) (nomad_exporter_build_info unless on (job, instance) nomad_internal:exporter_without_alerts:info)
+          unless on (job) (
+            nomad_exporter_build_info unless on (job, instance) nomad_internal:exporter_without_alerts:info
+          )
           # That does not help if it monitors only other clusters, or has found no agent.
           or count by (job) (
             nomad:region_agents:count and on (job, instance) nomad_internal:exporter_without_alerts:info
             # An exporter that polls agents of this cluster can raise alerts.
-            unless on (job, nomad_cluster) (nomad:region_agents:count unless on (job, instance) nomad_internal:exporter_without_alerts:info)
+            unless on (job, nomad_cluster) (
+              nomad:region_agents:count unless on (job, instance) nomad_internal:exporter_without_alerts:info
+            )
           )
         for: 2m
         labels:
@@ -1777,17 +2078,19 @@ groups:
         annotations:
           summary: >-
             {{ if printf `nomad_internal:exporter_without_alerts:info{job=%q, cause!="stalled"}` $labels.job | query -}}
-            Prometheus gets no metrics nomad_alert_* from the scrape job {{ $labels.job }}, so most alerts about Nomad cannot fire.
+            Prometheus gets no metrics nomad_alert_* from the scrape job {{ $labels.job }},
+            so most alerts about Nomad cannot fire.
             {{- else -}}
-            The exporters of a cluster in the scrape job {{ $labels.job }} serve metrics, but poll no agent or judge no
-            alert, so the state of Nomad is unknown.
+            The exporters of a cluster in the scrape job {{ $labels.job }} serve metrics,
+            but poll no agent or judge no alert, so the state of Nomad is unknown.
             {{- end }}
           description: &repair_exporter >-
             {{ $exporters := printf `job=%q` $labels.job -}}
             {{ with $labels.instance }}{{ $exporters = printf `%s, instance=%q` $exporters . }}{{ end -}}
             {{ if printf `nomad_internal:exporter_without_alerts:info{%s, cause="too_old"}` $exporters | query -}}
             These rules need version 0.6.0 or later, so upgrade the exporter. First look: `nomad-exporter --version`.
-            {{- else if printf `nomad_internal:exporter_without_alerts:info{%s, cause="no_metrics"}` $exporters | query -}}
+            {{- else if printf `nomad_internal:exporter_without_alerts:info{%s, cause="no_metrics"}`
+            $exporters | query -}}
             If Prometheus keeps only listed metrics, add nomad_alert_.* to that list.
             First look: `curl -s localhost:9441/metrics | grep -c ^nomad_alert_` on the exporter's machine.
             {{- else -}}
@@ -1828,8 +2131,9 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The exporters of the scrape job {{ $labels.job }} see {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
-            in {{ $value }} different states.
+            The exporters of the scrape job {{ $labels.job }} see {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} in
+            {{ $value }} different states.
           description: >-
             An exporter may be cut off, or may monitor other agents. Its view can prevent a critical alert.
             First look: `curl -s localhost:9441/health/quorum` on the machine of each exporter.
@@ -1845,7 +2149,8 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The exporter {{ $labels.instance }} could not load its changed configuration, and still uses the previous one.
+            The exporter {{ $labels.instance }} could not load its changed configuration,
+            and still uses the previous one.
           description: >-
             Do not restart the exporter before the configuration is correct.
             First look: `journalctl -u nomad-exporter -e` on its machine, which shows the error.
@@ -1863,7 +2168,9 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Cluster {{ $labels.nomad_cluster }}{{ if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} runs {{ $value }} versions of Nomad.
+            Cluster {{ $labels.nomad_cluster }}{{
+            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} runs
+            {{ $value }} versions of Nomad.
           description: >-
             Finish the upgrade, servers before clients. First look: `nomad server members` and
             `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -verbose`.
@@ -1874,7 +2181,8 @@ groups:
         expr: |
           count by (job, instance, nomad_cluster, nomad_region) (
             group by (job, instance, nomad_cluster, nomad_region, agent) (
-              last_over_time(nomad_agent_info[3m]) or on (job, instance, nomad_cluster, agent) last_over_time(nomad_agent_live[3m])
+              last_over_time(nomad_agent_info[3m])
+              or on (job, instance, nomad_cluster, agent) last_over_time(nomad_agent_live[3m])
             )
           )
 
@@ -1906,11 +2214,15 @@ groups:
         expr: last_over_time(nomad_internal:only_agent:timestamp[1d])
 
       - record: nomad_internal:server_seen:info
-        expr: group by (job, nomad_cluster, nomad_region, agent) (last_over_time(nomad_agent_info{role=~"server.*"}[1d]))
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent) (last_over_time(nomad_agent_info{role=~"server.*"}[1d]))
 
       # The regions whose servers were monitored: 0 if some exporter has last seen no leader there, and otherwise 1.
       - record: nomad_internal:region_has_leader:last
-        expr: min by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_has_leader{nomad_region!="unknown"}[1d]))
+        expr: |
+          min by (job, nomad_cluster, nomad_region) (
+            last_over_time(nomad_cluster_has_leader{nomad_region!="unknown"}[1d])
+          )
 
   # DEPRECATED. No alert and no dashboard reads anything from here to the end of the file. The records stay for your own
   # rules and queries. If you do not use them, set `deprecatedRecords: false` in --alerts-file or in the chart.
@@ -1932,7 +2244,10 @@ groups:
       - record: nomad:agent_info:instance
         expr: |
           topk by (job, instance, nomad_cluster, agent) (
-            1, group by (job, instance, nomad_cluster, nomad_region, agent, member, role) (last_over_time(nomad_agent_info[3m]))
+            1,
+            group by (job, instance, nomad_cluster, nomad_region, agent, member, role) (
+              last_over_time(nomad_agent_info[3m])
+            )
           )
           or on (job, instance, nomad_cluster, agent) (
             nomad:agent_without_info:instance
@@ -1962,11 +2277,13 @@ groups:
 
       # The exporters. An exporter that monitors only one agent, as on each node, has its instance in the label
       # `exporter`. That label keeps the agents of such exporters apart, even if they have the same name.
-      # The `and` is for VictoriaMetrics, whose `or` would keep the labels of a series that only a comparison has dropped.
+      # The `and` is for VictoriaMetrics,
+      # whose `or` would keep the labels of a series that only a comparison has dropped.
       - record: nomad:exporter_info:view
         expr: |
           label_replace(
-            group by (job, instance) (nomad:exporter_agents:count) and sum by (job, instance) (nomad:exporter_agents:count) == 1,
+            group by (job, instance) (nomad:exporter_agents:count)
+            and sum by (job, instance) (nomad:exporter_agents:count) == 1,
             "exporter", "$1", "instance", "(.+)"
           )
           or on (job, instance) group by (job, instance) (nomad:exporter_agents:count)
@@ -1983,23 +2300,28 @@ groups:
         expr: |
           max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
             last_over_time(nomad_agent_ready[3m])
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter)
+              nomad:agent_info:view
           )
 
       # The nodes that the servers list as down or disconnected.
       - record: nomad:node_status_down:info
         expr: |
-          group by (job, nomad_cluster, nomad_region, agent) (last_over_time(nomad_node_status{status=~"down|disconnected"}[3m]) == 1)
+          group by (job, nomad_cluster, nomad_region, agent) (
+            last_over_time(nomad_node_status{status=~"down|disconnected"}[3m]) == 1
+          )
 
-      # The same nodes, with their own name in `member`. That name differs from `agent` if another agent has the name, or
-      # if the cluster has several regions. Without a leader there is no list of nodes, and the servers change no status,
-      # so the last result is kept.
+      # The same nodes, with their own name in `member`.
+      # That name differs from `agent` if another agent has the name, or if the cluster has several regions.
+      # Without a leader there is no list of nodes, and the servers change no status, so the last result is kept.
       - record: nomad:node_down:info
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (
-            last_over_time(nomad_node_name_info[3m]) and on (job, nomad_cluster, nomad_region, agent) nomad:node_status_down:info
+            last_over_time(nomad_node_name_info[3m])
+            and on (job, nomad_cluster, nomad_region, agent) nomad:node_status_down:info
           )
-          or on (job, nomad_cluster, nomad_region, agent) label_replace(nomad:node_status_down:info, "member", "$1", "agent", "(.+)")
+          or on (job, nomad_cluster, nomad_region, agent)
+            label_replace(nomad:node_status_down:info, "member", "$1", "agent", "(.+)")
           or nomad:node_down:info and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
 
       # All listed nodes: 1 if the node is down or disconnected, and otherwise 0.
@@ -2039,7 +2361,8 @@ groups:
           (
             max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
               last_over_time(nomad_agent_live[3m])
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter)
+                nomad:agent_info:view
             ) == 0
           ) + 1
 
@@ -2056,7 +2379,9 @@ groups:
               and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
           )
           unless on (nomad_cluster, nomad_region, agent, member) nomad:node_down:info
-          unless (nomad:agent_silent:info{exporter!=""} and on (nomad_cluster, nomad_region, member) nomad:node_down:info)
+          unless (
+            nomad:agent_silent:info{exporter!=""} and on (nomad_cluster, nomad_region, member) nomad:node_down:info
+          )
 
       # Agents that respond to no exporter, or have vanished. Clients that the servers list as down, or no longer list,
       # are left to the alerts about nodes, because only the servers know which of them were drained.
@@ -2106,35 +2431,42 @@ groups:
         expr: |
           max by (job, nomad_cluster, nomad_region, agent, member) (
             last_over_time(nomad_agent_members{status="alive"}[3m])
-            * on (job, instance, nomad_cluster, agent, nomad_region) group_left (member) nomad:agent_info:view{role!="client"}
+            * on (job, instance, nomad_cluster, agent, nomad_region) group_left (member)
+              nomad:agent_info:view{role!="client"}
           )
 
       # Nodes that should work, but whose `condition` is lost or disconnected. If any exporter calls a node replaced or
       # drained, that exporter is right, because another one may have restarted and lost its memory.
-      # Older exporters report no condition, and then a node counts as lost if it is eligible.
+      # If the exporter reports no condition, a node counts as lost if it is eligible.
       # Without a leader, the last result is kept.
       - record: nomad:node_missing:info
         expr: |
           nomad:node_down:info
           * on (job, nomad_cluster, nomad_region, agent) group_left (condition) (
-            group by (job, nomad_cluster, nomad_region, agent, condition) (last_over_time(nomad_node_condition{condition="lost"}[3m]))
+            group by (job, nomad_cluster, nomad_region, agent, condition) (
+              last_over_time(nomad_node_condition{condition="lost"}[3m])
+            )
             or on (job, nomad_cluster, nomad_region, agent)
-              group by (job, nomad_cluster, nomad_region, agent, condition) (last_over_time(nomad_node_condition{condition="disconnected"}[3m]))
+              group by (job, nomad_cluster, nomad_region, agent, condition) (
+                last_over_time(nomad_node_condition{condition="disconnected"}[3m])
+              )
             or on (job, nomad_cluster, nomad_region, agent) label_replace(
               group by (job, nomad_cluster, nomad_region, agent) (
-                last_over_time(nomad_node_eligible[3m]) == 1 and on (job, nomad_cluster, nomad_region, agent) nomad:node_down:info
+                last_over_time(nomad_node_eligible[3m]) == 1
+                and on (job, nomad_cluster, nomad_region, agent) nomad:node_down:info
               ),
               "condition", "lost", "", ""
             )
           )
-          unless on (job, nomad_cluster, nomad_region, agent) last_over_time(nomad_node_condition{condition=~"replaced|drained"}[3m])
+          unless on (job, nomad_cluster, nomad_region, agent)
+            last_over_time(nomad_node_condition{condition=~"replaced|drained"}[3m])
           unless on (job, nomad_cluster, nomad_region, agent) nomad:node_ephemeral:info
           or on (job, nomad_cluster, nomad_region, agent)
             nomad:node_missing:info and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
 
-      # Whether each client is ready, in the regions whose list of nodes is not known. A client that has vanished with its
-      # exporter is not ready, as long as Prometheus still tries to scrape that exporter. If the target was removed, too,
-      # the client may have been drained.
+      # Whether each client is ready, in the regions whose list of nodes is not known. A client that has vanished with
+      # its exporter is not ready, as long as Prometheus still tries to scrape that exporter. If the target was removed,
+      # too, the client may have been drained.
       - record: nomad:unlisted_client_ready:best
         expr: |
           (
@@ -2145,11 +2477,13 @@ groups:
           )
           unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
 
-      # Clients that should work, but cannot: the missing nodes or, without a list of nodes, the clients that are not ready.
+      # Clients that should work, but cannot:
+      # the missing nodes or, without a list of nodes, the clients that are not ready.
       - record: nomad:client_not_ready:info
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (nomad:node_missing:info)
-          or (nomad:unlisted_client_ready:best == 0) + 1 unless on (nomad_cluster, nomad_region, member) nomad:node_down:info
+          or (nomad:unlisted_client_ready:best == 0) + 1
+            unless on (nomad_cluster, nomad_region, member) nomad:node_down:info
 
       # Clients that may have allocations: those that are not ready, plus the running nodes, whether eligible or not.
       # Without a list of nodes, the ready clients take the place of the running nodes.
@@ -2174,9 +2508,9 @@ groups:
           last_over_time(nomad_agent_acl_enabled[3m]) == 0
           and on (job, nomad_cluster) last_over_time(nomad_agent_acl_enabled[3m]) == 1
 
-      # The seconds that are left of each certificate and token that expires soon, or has expired. A week leaves time for a
-      # renewal by hand. For a token, the limit is also a share of its validity, because a workload identity lives for
-      # only an hour.
+      # The seconds that are left of each certificate and token that expires soon, or has expired.
+      # A week leaves time for a renewal by hand.
+      # For a token, the limit is also a share of its validity, because a workload identity lives for only an hour.
       - record: nomad:credential_expiring:instance
         expr: |
           label_replace(
@@ -2195,34 +2529,40 @@ groups:
 
   - name: nomad-deprecated-3
     rules:
-      # The agents that any alert of this group can be about. The rules below then need not read the series of all agents.
+      # The agents that any alert of this group can be about.
+      # The rules below then need not read the series of all agents.
       - record: nomad:agent_access_fault:view
         expr: |
           nomad:agent_info:view and on (job, instance, nomad_cluster, agent) (
-            nomad:agent_acl_off:instance or nomad:credential_expiring:instance or last_over_time(nomad_exporter_poll_failing[5m])
+            nomad:agent_acl_off:instance
+            or nomad:credential_expiring:instance
+            or last_over_time(nomad_exporter_poll_failing[5m])
           )
 
       # The agents of each exporter that had a failed poll in the last 5 minutes.
       - record: nomad:agent_poll_failed:view
         expr: |
-          nomad:agent_access_fault:view and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing[5m])
+          nomad:agent_access_fault:view
+          and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing[5m])
 
       # Each expiring credential once, however many exporters report it.
       - record: nomad:credential_expiring:seconds
         expr: |
           min by (job, nomad_cluster, nomad_region, agent, member, credential) (
             nomad:credential_expiring:instance
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_access_fault:view
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter)
+              nomad:agent_access_fault:view
           )
           or nomad:credential_expiring:seconds and on (job, nomad_cluster) nomad:alert:held{alertname=~".+Expiring"}
 
-      # The task drivers that a running node has detected, and reports as unhealthy. The series of a driver ends when the
-      # driver recovers. So earlier samples count only if the newest scrape has no list of nodes.
+      # The task drivers that a running node has detected, and reports as unhealthy. The series of a driver ends when
+      # the driver recovers. So earlier samples count only if the newest scrape has no list of nodes.
       - record: nomad:node_driver_unhealthy:info
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, driver) (
             nomad_node_driver_failing
-            or last_over_time(nomad_node_driver_failing[3m]) unless on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes
+            or last_over_time(nomad_node_driver_failing[3m])
+              unless on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes
           )
 
   - name: nomad-deprecated-4
@@ -2233,38 +2573,50 @@ groups:
         expr: |
           # No exporter of the cluster can tell.
           ALERTS{alertstate="firing", alertname=~"Nomad.+", nomad_job=""} and on (job) nomad:exporter_settled:bool == 0
-            unless on (job, nomad_cluster) (nomad:exporter_agents:count and on (job, instance) nomad:exporter_settled:bool == 1)
+            unless on (job, nomad_cluster) (
+              nomad:exporter_agents:count and on (job, instance) nomad:exporter_settled:bool == 1
+            )
           or ALERTS{alertstate="firing", alertname=~"NomadTelemetry.+"} and on () nomad:exporter_settled:bool == 0
-            unless on (nomad_cluster) (nomad:exporter_agents:count and on (job, instance) nomad:exporter_settled:bool == 1)
+            unless on (nomad_cluster) (
+              nomad:exporter_agents:count and on (job, instance) nomad:exporter_settled:bool == 1
+            )
           or ALERTS{alertstate="firing", alertname="NomadClientsIneligible"}
             and on (job, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="nodes_unread"}
             unless on (job, nomad_cluster, nomad_region) nomad_cluster_nodes
           # An exporter has restarted since nomad:exporter_settled:bool was recorded.
           or ALERTS{alertstate="firing", alertname=~"Nomad.+", nomad_job=""} and on (job) (
             nomad_exporter_http_requests_total{code="200"} offset 1m
-            unless nomad_exporter_http_requests_total{code="200"} >= nomad_exporter_http_requests_total{code="200"} offset 1m
+            unless nomad_exporter_http_requests_total{code="200"}
+              >= nomad_exporter_http_requests_total{code="200"} offset 1m
             and on (job, instance) nomad:exporter_settled:bool == 1
           )
           # A new exporter needs ten minutes to see that a fault keeps coming back.
           or ALERTS{alertstate="firing", alertname="NomadAgentNotLive"}
-            and on (job, nomad_cluster, agent, member) last_over_time(nomad_problem_start_timestamp_seconds{cause="recurring"}[1h])
-            unless on (job, nomad_cluster) (nomad:exporter_agents:count and on (job, instance) min_over_time(nomad:exporter_settled:bool[8m]) == 1)
+            and on (job, nomad_cluster, agent, member)
+              last_over_time(nomad_problem_start_timestamp_seconds{cause="recurring"}[1h])
+            unless on (job, nomad_cluster) (
+              nomad:exporter_agents:count and on (job, instance) min_over_time(nomad:exporter_settled:bool[8m]) == 1
+            )
           # Every exporter still has the series of the outage, or of the agent's problem.
           or ALERTS{alertstate="firing", alertname=~"NomadQuorumLost|NomadNoLeader|NomadLeaderHangs"}
             and on (job, nomad_cluster, nomad_region) nomad_cluster_servers
             unless on (job, nomad_cluster, nomad_region) (
               nomad_cluster_has_leader
-              unless on (job, instance, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind=~"quorum_lost|no_leader|leader_hangs"}
+              unless on (job, instance, nomad_cluster, nomad_region)
+                nomad_problem_start_timestamp_seconds{kind=~"quorum_lost|no_leader|leader_hangs"}
             )
           or (
-            ALERTS{alertstate="firing", alertname="NomadAgentNotLive"} and on (job, nomad_cluster, agent, member)
-              (nomad_problem_start_timestamp_seconds{kind="agent_silent"} or nomad_problem_start_timestamp_seconds{kind="client_silent", cause="ended"})
+            ALERTS{alertstate="firing", alertname="NomadAgentNotLive"} and on (job, nomad_cluster, agent, member) (
+              nomad_problem_start_timestamp_seconds{kind="agent_silent"}
+              or nomad_problem_start_timestamp_seconds{kind="client_silent", cause="ended"}
+            )
             or ALERTS{alertstate="firing", alertname=~"NomadLeaderContactLost|NomadApplyLag"}
               and on (job, nomad_cluster, agent, member) nomad_problem_start_timestamp_seconds{kind="agent_not_ready"}
           )
             unless on (job, nomad_cluster, agent, member) (
               nomad:agent_info:view{role!="client"} and on (job, instance) nomad_exporter_build_info
-              unless on (job, instance, nomad_cluster, agent) nomad_problem_start_timestamp_seconds{kind=~"agent_silent|agent_not_ready"}
+              unless on (job, instance, nomad_cluster, agent)
+                nomad_problem_start_timestamp_seconds{kind=~"agent_silent|agent_not_ready"}
             )
 
       # The monitored servers: those of the exporter that monitors most, plus one for each exporter on a server.
@@ -2308,7 +2660,8 @@ groups:
           or on (job, nomad_cluster, nomad_region) (nomad:cluster_servers_live:count == 0) - 1
           or on (job, nomad_cluster, nomad_region) (
             nomad:cluster_servers_live:count
-            - on (job, nomad_cluster, nomad_region) max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_quorum_size[3m]))
+            - on (job, nomad_cluster, nomad_region)
+              max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_quorum_size[3m]))
             < 0 and nomad:cluster_servers:count >= nomad:cluster_voters:count and nomad:cluster_has_leader:best == 0
           )
 
@@ -2317,7 +2670,9 @@ groups:
       - record: nomad:agent_problem:confirmed
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member, kind, cause) (
-            nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"agent_silent|client_silent|agent_not_ready", cause!="ended"}
+            nomad_problem_start_timestamp_seconds{
+              confirmed="true", kind=~"agent_silent|client_silent|agent_not_ready", cause!="ended"
+            }
             or nomad:agent_problem:confirmed
               and on (job, nomad_cluster, nomad_region, agent, kind, cause) nomad_problem_start_timestamp_seconds
           )
@@ -2331,14 +2686,16 @@ groups:
             or last_over_time(nomad_node_condition{node_class=~"EPHEMERAL_CLASSES"}[3m])
           )
 
-      # 1 for an exporter that has run for two minutes, so that it has found the faults again that are older than itself.
+      # 1 for an exporter that has run for two minutes,
+      # so that it has found the faults again that are older than itself.
       # 0 for an exporter that is newer, or is missed. A counter that has dropped shows a restart between two scrapes.
       - record: nomad:exporter_settled:bool
         expr: |
           group by (job, instance) (nomad_exporter_build_info and nomad_exporter_build_info offset 2m)
             unless on (job, instance) (
               nomad_exporter_http_requests_total{code="200"} offset 2m
-              unless nomad_exporter_http_requests_total{code="200"} >= nomad_exporter_http_requests_total{code="200"} offset 2m
+              unless nomad_exporter_http_requests_total{code="200"}
+                >= nomad_exporter_http_requests_total{code="200"} offset 2m
             )
           or 0 * group by (job, instance) (
             last_over_time(nomad_exporter_build_info[5m])
@@ -2352,80 +2709,115 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, kind, driver) (
             (
-              nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"driver_unhealthy|node_failing", cause!="ended"}
-              or nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"node_lost|node_disconnected", cause!="ended"}
+              nomad_problem_start_timestamp_seconds{
+                confirmed="true", kind=~"driver_unhealthy|node_failing", cause!="ended"
+              }
+              or nomad_problem_start_timestamp_seconds{
+                confirmed="true", kind=~"node_lost|node_disconnected", cause!="ended"
+              }
                 unless on (job, nomad_cluster, nomad_region, agent) last_over_time(nomad:node_ephemeral:info[5m])
                 # A leader that nobody reaches calls every client lost.
-                unless on (job, instance, nomad_cluster, nomad_region) last_over_time(nomad_problem_start_timestamp_seconds{kind="leader_hangs"}[1m])
-              or nomad_problem_start_timestamp_seconds and on (job, nomad_cluster, nomad_region, agent, kind, driver) nomad:node_problem:confirmed
+                unless on (job, instance, nomad_cluster, nomad_region)
+                  last_over_time(nomad_problem_start_timestamp_seconds{kind="leader_hangs"}[1m])
+              or nomad_problem_start_timestamp_seconds
+                and on (job, nomad_cluster, nomad_region, agent, kind, driver) nomad:node_problem:confirmed
             )
             and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes
             or nomad:node_problem:confirmed
               and on (job, nomad_cluster) nomad_problem_start_timestamp_seconds{kind=~"nodes_unread|not_discovered"}
               unless on (job, nomad_cluster, nomad_region) nomad_cluster_nodes
             or nomad:node_problem:confirmed{kind="node_disconnected"}
-              and on (job, nomad_cluster, nomad_region, agent) nomad_problem_start_timestamp_seconds{kind="node_lost", confirmed="false"}
+              and on (job, nomad_cluster, nomad_region, agent)
+                nomad_problem_start_timestamp_seconds{kind="node_lost", confirmed="false"}
             or nomad:node_problem:confirmed and on (job) nomad:exporter_settled:bool == 0
-              unless on (job, nomad_cluster, nomad_region) (nomad_cluster_nodes and on (job, instance) nomad:exporter_settled:bool == 1)
+              unless on (job, nomad_cluster, nomad_region) (
+                nomad_cluster_nodes and on (job, instance) nomad:exporter_settled:bool == 1
+              )
             # A new exporter needs ten minutes to see that a fault keeps coming back.
             or nomad:node_problem:confirmed and on (job, nomad_cluster, nomad_region, agent, kind, driver)
               last_over_time(nomad_problem_start_timestamp_seconds{summary=~".+, again and again.+"}[1h])
-              unless on (job, nomad_cluster, nomad_region) (nomad_cluster_nodes and on (job, instance) min_over_time(nomad:exporter_settled:bool[8m]) == 1)
+              unless on (job, nomad_cluster, nomad_region) (
+                nomad_cluster_nodes and on (job, instance) min_over_time(nomad:exporter_settled:bool[8m]) == 1
+              )
           )
           unless on (job, nomad_cluster, nomad_region, agent) (
             nomad_node_condition{condition=~"replaced|drained"}
-            unless on (job, instance, nomad_cluster, nomad_region, agent) nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected"}
+            unless on (job, instance, nomad_cluster, nomad_region, agent)
+              nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected"}
           )
 
       # The same for jobs, without the labels that can change. A problem keeps the labels that it had at first.
-      # PromQL cannot select the labels of meta by their prefix, so `without` drops the usual labels of a target instead.
+      # PromQL cannot select the labels of meta by their prefix,
+      # so `without` drops the usual labels of a target instead.
       - record: nomad:job_problem:confirmed
         expr: |
           topk by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity) (
             1,
             # An exporter that reads the jobs still reports the problem, or has not decided yet what it is.
-            nomad:job_problem:confirmed and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity)
-              (nomad_problem_start_timestamp_seconds and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs)
-            or nomad:job_problem:confirmed and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
-              (nomad_problem_start_timestamp_seconds{confirmed="false"} and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs)
-            # The job runs nowhere, whether its tasks wait or fail.
-            or nomad:job_problem:confirmed{kind=~"job_down|job_starting"} and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, severity)
-              (nomad_problem_start_timestamp_seconds{kind=~"job_down|job_starting"} and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs)
-            # No exporter can tell, because it is away or new, or has not read the jobs, this job, or its failing checks.
-            or nomad:job_problem:confirmed and on (job) nomad:exporter_settled:bool == 0
-              unless on (job, nomad_cluster, nomad_region) (nomad_cluster_jobs and on (job, instance) nomad:exporter_settled:bool == 1)
+            nomad:job_problem:confirmed
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity) (
+                nomad_problem_start_timestamp_seconds
+                and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs
+              )
             or nomad:job_problem:confirmed
-              and on (job, nomad_cluster) (nomad_problem_start_timestamp_seconds{kind=~"jobs_unread|not_discovered"} or nomad_cluster_jobs_monitored == 0)
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+                nomad_problem_start_timestamp_seconds{confirmed="false"}
+                and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs
+              )
+            # The job runs nowhere, whether its tasks wait or fail.
+            or nomad:job_problem:confirmed{kind=~"job_down|job_starting"}
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, severity) (
+                nomad_problem_start_timestamp_seconds{kind=~"job_down|job_starting"}
+                and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs
+              )
+            # No exporter can tell, because it is away or new,
+            # or has not read the jobs, this job, or its failing checks.
+            or nomad:job_problem:confirmed and on (job) nomad:exporter_settled:bool == 0
+              unless on (job, nomad_cluster, nomad_region) (
+                nomad_cluster_jobs and on (job, instance) nomad:exporter_settled:bool == 1
+              )
+            or nomad:job_problem:confirmed
+              and on (job, nomad_cluster) (
+                nomad_problem_start_timestamp_seconds{kind=~"jobs_unread|not_discovered"}
+                or nomad_cluster_jobs_monitored == 0
+              )
               unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
             or nomad:job_problem:confirmed
               and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{condition="unknown"}
               unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{condition="ok"}
             or nomad:job_problem:confirmed
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_state{state="checks_failing"}[15m])
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
+                last_over_time(nomad_job_state{state="checks_failing"}[15m])
               and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
                 nomad_job_state{condition="ok", state!~"stopped|scaled_to_zero|drained"}
-                  and on (job, instance, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="checks_unknown"}
+                  and on (job, instance, nomad_cluster, nomad_region)
+                    nomad_problem_start_timestamp_seconds{kind="checks_unknown"}
               )
               unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
                 sum without (task_group) (nomad_job_allocations_unknown_checks) == 0
             # A new exporter needs ten minutes to see that a fault keeps coming back.
             or nomad:job_problem:confirmed and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind)
               last_over_time(nomad_problem_start_timestamp_seconds{summary=~".+, again and again.+"}[1h])
-              unless on (job, nomad_cluster, nomad_region) (nomad_cluster_jobs and on (job, instance) min_over_time(nomad:exporter_settled:bool[8m]) == 1)
+              unless on (job, nomad_cluster, nomad_region) (
+                nomad_cluster_jobs and on (job, instance) min_over_time(nomad:exporter_settled:bool[8m]) == 1
+              )
             # A restarted exporter finds no result of a periodic job whose runs Nomad has collected.
             or nomad:job_problem:confirmed{kind="periodic_job_failed"}
               and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state="scheduled"}
-              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_state{state="succeeded"}[10m])
+              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
+                last_over_time(nomad_job_state{state="succeeded"}[10m])
             # The problem is new.
             or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity)
               group without (
-                confirmed, cause, summary, remedy, instance, namespace, pod, container, service, endpoint, node, cluster, region
+                confirmed, cause, summary, remedy,
+                instance, namespace, pod, container, service, endpoint, node, cluster, region
               ) (
                 nomad_problem_start_timestamp_seconds{confirmed="true", nomad_job!="", cause!="ended"}
                 and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs
                 unless (
                   nomad_problem_start_timestamp_seconds{kind="job_starting"}
-                  and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, severity) nomad:job_problem:confirmed{kind="job_down"}
+                  and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, severity)
+                    nomad:job_problem:confirmed{kind="job_down"}
                 )
               )
           )
@@ -2437,14 +2829,17 @@ groups:
       # Each name of an agent once, with its region if it has ever reported one.
       - record: nomad:agent_info:region
         expr: |
-          topk by (job, nomad_cluster, agent) (1, group by (job, nomad_cluster, nomad_region, agent) (nomad:agent_info:instance))
+          topk by (job, nomad_cluster, agent) (
+            1, group by (job, nomad_cluster, nomad_region, agent) (nomad:agent_info:instance)
+          )
 
       # Whether each agent responds to any exporter.
       - record: nomad:agent_live:best
         expr: |
           max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
             last_over_time(nomad_agent_live[3m])
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter)
+              nomad:agent_info:view
           )
 
       # Whether each client is ready, as in nomad:unlisted_client_ready:best, but in all regions.
