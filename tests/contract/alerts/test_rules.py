@@ -22,6 +22,11 @@ CURRENT = [
 ]
 """The rules that remain if a user switches the deprecated groups off."""
 
+MAX_LINE_LENGTH = 120
+
+UNBREAKABLE_LINE = re.compile(r" +(\w+_url: .+|- (&\w+ )?\S+)")
+"""Matches a link, which ``init`` rewrites within its line, and an item without a space, such as a long matcher."""
+
 
 def records_in(text: str) -> set[str]:
     return set(re.findall(r"\bnomad\w*:\w+:\w+", text))
@@ -74,6 +79,13 @@ def test_deprecated_groups_come_last(file) -> None:
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
 def test_no_text_joins_cluster_and_region_without_comparing_them(file) -> None:
     assert "nomad_cluster }}/" not in file.read_text()
+
+
+@pytest.mark.parametrize("file", sorted(RULES.parent.glob("*.yml")), ids=lambda file: file.name)
+def test_long_lines_are_wrapped(file) -> None:
+    long_lines = [line for line in file.read_text().splitlines() if len(line) > MAX_LINE_LENGTH]
+
+    assert [line for line in long_lines if not UNBREAKABLE_LINE.fullmatch(line)] == []
 
 
 def test_each_clause_of_a_critical_alert_has_a_comment() -> None:
