@@ -9,7 +9,7 @@
 
 To add a subject beside nodes and jobs:
 
-1. Create a package with ``read/``, ``judge/`` and ``subject.py``, and name it in the layers of ``pyproject.toml``.
+1. Create a package with ``read/``, ``judge/`` and ``subject.py``, and name it in the layers of ``.importlinter``.
 2. Add its settings to ``config/settings.py``, and its ``SubjectMetrics`` to its own ``metrics.py``.
 3. Wire it as ``app/node_subject.py`` does, and list it in ``app/exporter.py`` and ``tools/catalogue.py``.
 4. Make its verdicts available in ``knowledge.py`` and ``situation.py`` of ``problems/situation/``.

@@ -1,4 +1,4 @@
-"""What a start imports; the rules between modules are contracts of import-linter in pyproject.toml."""
+"""What a start imports; the rules between modules are the contracts in .importlinter."""
 
 from __future__ import annotations
 
