@@ -193,8 +193,7 @@ class Transport:
             response.headers,
             has_sent_token=bool(token),
             has_sent_identity=prepared.is_identity,
-            # Tests that mock the adapter with the package "responses" get a requests.Response, which lacks this field.
-            compressed_size=getattr(response, "compressed_size", None),
+            compressed_size=response.compressed_size,
         )
 
     def _prepare_headers(self, kind: _TokenKind, token: str | None) -> _PreparedHeaders:

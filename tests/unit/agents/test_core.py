@@ -30,10 +30,17 @@ STATS = {
 HEALTHY = {"client": {"ok": True, "message": "ok"}, "server": {"ok": True, "message": "ok"}}
 
 
+def as_uncompressed(response):
+    """Add the field that a response of our adapter has beside those of the library requests."""
+    response.compressed_size = None
+    return response
+
+
 @pytest.fixture
 def nomad():
     """Mock the sending of requests, with the answers of a healthy agent that is both server and client."""
-    with responses.RequestsMock(target="nomad_exporter.nomad.client.connections.Connections.send") as mock:
+    send = "nomad_exporter.nomad.client.connections.Connections.send"
+    with responses.RequestsMock(target=send, response_callback=as_uncompressed) as mock:
         mock.get(f"{API}/self", json={"config": {}, "member": MEMBER, "stats": STATS})
         mock.get(f"{API}/members", json={"Members": [MEMBER]})
         mock.get(f"{API}/health", json=HEALTHY)
