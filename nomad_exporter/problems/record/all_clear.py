@@ -72,7 +72,7 @@ def next_all_clears(
 
 
 def _may_need_all_clear(problem: Problem, old: Container[SymptomGroupKey]) -> bool:
-    # The rules of 0.5.0 take a series about the monitoring as proof that the exporter is blind, so it must end at once.
+    # Installed rules may take a series about the monitoring as proof that the exporter is blind. It must end at once.
     if problem.kind.value.fault is FaultyPart.MONITORING or problem.about.is_muted or problem.repeats_its_cause:
         return False
     if problem.is_confirmed:

@@ -77,7 +77,7 @@ def alertmanager_config(written: str, ports: Ports) -> dict[str, Any]:
         "footer": ALERTS_TEMPLATE,
         "send_resolved": True,
     }
-    if "templates" not in config:  # The exporter's earlier releases have no template.
+    if "templates" not in config:  # The drill also runs on builds without a template, to compare them.
         del slack["title"], slack["text"]
     for name in (TICKETS, PAGER, TEAM):
         receivers[name] = {"name": name, "slack_configs": [slack | {"channel": name}]}
