@@ -16,7 +16,55 @@ export PYTHONDONTWRITEBYTECODE :=
 
 .PHONY: demo unit test test-full test-image-python coverage system pythons libraries lint format docs public golden rules
 .PHONY: dashboards screenshot helm actionlint nomad extras schemas collect version dist fuzz soak simulate bench
-.PHONY: drill-systemd drill-nomad clean
+.PHONY: drill-systemd drill-nomad clean help
+
+define HELP
+Usage: make TARGET [ARGS="options"]. The comments in the Makefile have the details.
+
+Every day:
+  demo               run a simulated cluster with an exporter that monitors it
+  unit               run the quick unit tests
+  test               run the tests of the core and of each feature; PROFILE=ci runs more
+  format             format the code
+  lint               run the linters and mypy
+
+Generated files:
+  dashboards         write the dashboards for Grafana
+  docs               write the generated parts of the manual
+  golden             write the expected metrics of the recorded agents
+  public             add new names to docs/public.txt
+  rules              point the runbook links of the alerts to RUNBOOKS
+  screenshot         take the README's picture
+  version            write the version into the Helm chart
+
+More tests:
+  system             run the tests against real programs
+  test-full          run the slow tests
+  test-image-python  run the tests on the Python of the image
+  pythons            run the unit tests on the other Pythons of this machine
+  libraries          test with the lowest and the newest versions of the libraries
+  coverage           measure the coverage of the unit tests
+  simulate           search random histories of faults for wrong answers
+  fuzz               send mutated responses and odd requests
+  soak               poll a changing fleet for ten minutes
+  drill-nomad        play incidents on real Nomad clusters
+  drill-systemd      install the deb on this machine, try it and purge it
+  bench              measure what polls, scrapes, probes and rules cost
+
+Packages and tools:
+  dist               build the packages into dist/
+  extras             install all Python tools at once
+  helm               install what the tests of the chart need
+  schemas            install only the schemas for these tests
+  nomad              install Nomad for the tests
+  actionlint         install the linter of the workflows
+  collect            fill the caches of pytest
+  clean              remove the environment and all that was built
+endef
+
+help: export HELP := $(HELP)
+help:
+	@echo "$$HELP"
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
 demo: $(RUNNABLE)
