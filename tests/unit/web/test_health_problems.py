@@ -12,10 +12,10 @@ from nomad_exporter.problems.record.record import Record, next_step
 from nomad_exporter.problems.report import MAX_EFFECTS, MAX_LISTED
 from nomad_exporter.problems.situation.situation import whole_situation
 from tests.support.answers import agent
+from tests.support.broken_regions import lasting, lost, stranded
 from tests.support.pages import NOW, failed, fleet, get, handle, site_of
 from tests.support.region_jobs import deploying, gap, given_up, read, service, site_with
 from tests.support.situations import problems_of
-from tests.unit.problems.record.test_exported import lasting, lost, stranded
 
 FINE = service("shop/fine")
 BROKEN = lasting(FINE, given_up("shop/pay"), given_up("lab/test"), muted=("lab/*",))

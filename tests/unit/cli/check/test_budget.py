@@ -21,8 +21,7 @@ from nomad_exporter.output.reports.report import CheckState
 from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire, agent
 from tests.support.fleets import AT
 from tests.unit.cli.check.once import ONCE, TIMED_OUT, collect, failed, report_of, server
-from tests.unit.cli.check.test_collect import Server
-from tests.unit.cli.check.test_polls import CLIENT, FOLLOWER, NO_HEALTH, replies
+from tests.unit.cli.check.wires import CLIENT, FOLLOWER, NO_HEALTH, Server, replies
 
 ORDINARY = CheckBudget(fair_seconds=2.0, max_threads=1, cpu_clock=lambda: 0.0)
 """The budget of a check of four seconds. One thread makes the order of the polls certain."""

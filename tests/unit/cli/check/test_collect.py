@@ -15,35 +15,15 @@ from nomad_exporter.base.clock import Clock
 from nomad_exporter.cli.check.budget import CheckBudget
 from nomad_exporter.cli.check.collect import Collector
 from nomad_exporter.cli.check.reports import check
-from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, RaftServer, Role
-from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.output.reports.report import CheckState, Report
-from tests.support.answers import AGENT, FakeClock, FakeWire, agent, self_body
+from tests.support.answers import FakeClock, FakeWire, agent
 from tests.support.fleets import gossip, raft, self_answer
 from tests.unit.cli.check.once import ALL, HEALTHY_SERVER, ONCE, TIMED_OUT
-
-LEADER_HOST = "10.0.0.1"
-
-
-class Server(FakeWire):
-    """A server that reports ``indexes`` as its newest entry, one for each poll, the last one from then on."""
-
-    def __init__(self, name: str, *indexes: int, host: str = "") -> None:
-        super().__init__({})
-        self.agent = replace(AGENT, name=name, address=Address("http", host or f"{name}.example.org", 4646))
-        self._is_leader, self._indexes = name == "leader", list(indexes)
-
-    def get(
-        self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
-    ) -> Reply:
-        index = self._indexes.pop(0) if len(self._indexes) > 1 else self._indexes[0]
-        self.requests.append((path, seconds))
-        raft = {name: str(index) for name in ("last_log_index", "commit_index", "applied_index")}
-        raft["latest_configuration"] = f"[{{Suffrage:Voter ID:id-1 Address:{LEADER_HOST}:4647}}]"
-        nomad = {"leader": str(self._is_leader).lower(), "leader_addr": f"{LEADER_HOST}:4647"}
-        return Reply(200, self_body({"nomad": nomad, "raft": raft}))
+from tests.unit.cli.check.wires import LEADER_HOST, Server
 
 
 def checked(*servers: Server, seconds: float = 4.0) -> tuple[Sequence[Snapshot], float]:

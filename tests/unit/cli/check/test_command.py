@@ -25,7 +25,7 @@ from tests.support.drain_layouts import Cluster
 from tests.support.fleets import AT, reading
 from tests.support.sentences import INTERNAL_ERROR, NOT_A_DURATION, error_text, ignored_beside_agents
 from tests.support.sim_requests import with_clients
-from tests.unit.cli.check.test_jobs import S1, Nomad, listed
+from tests.unit.cli.check.simulated_nomad import S1, Nomad, listed
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ from nomad_sim.api.routes import NomadApi
 from tests.support.drain_layouts import Cluster
 from tests.support.job_server import DENIED, json_reply
 from tests.support.sim_requests import with_clients
-from tests.unit.cli.check.test_jobs import JOBS_TOKEN, S1, Nomad, listed
+from tests.unit.cli.check.simulated_nomad import JOBS_TOKEN, S1, Nomad, listed
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ from nomad_exporter.cli.check.jobs.hints import Place, other_places
 from nomad_exporter.cluster.jobs.report.selection import select_jobs
 from nomad_exporter.nomad.reply import Reply
 from tests.support.job_server import DENIED, json_reply
-from tests.unit.cli.check.test_deployment import Pipeline
+from tests.unit.cli.check.pipeline import Pipeline
 
 PROD = {"NOMAD_NAMESPACE": "prod"}
 EU = {"NOMAD_REGION": "eu"}

@@ -3,109 +3,22 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
 from dataclasses import replace
-from email.utils import formatdate
-from pathlib import Path
 
 import pytest
 
-from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.regions import MAX_CLIENTS, choose_candidates
-from nomad_exporter.cli.check.jobs.run import JobsCheck
-from nomad_exporter.cli.check.selection import Selection
 from nomad_exporter.cluster.discovery.trust import Seed
-from nomad_exporter.cluster.jobs.report.answer import JobsReport
 from nomad_exporter.cluster.jobs.report.output import format_jobs_json, format_jobs_lines
-from nomad_exporter.cluster.jobs.report.selection import select_jobs
-from nomad_exporter.config.checks import ChecksConfig
-from nomad_exporter.nomad.agent import Address, Agent, Credentials
-from nomad_exporter.nomad.client.tls import Certificates
-from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.reply import Reply
 from nomad_sim.api.routes import NomadApi
-from tests.support.answers import REFUSED
 from tests.support.clusters import pass_time
-from tests.support.job_server import CORE, DENIED, EVERYTHING, JobServer, allocation, json_reply
+from tests.support.job_server import CORE, EVERYTHING, allocation, json_reply
 from tests.support.sentences import JOBS_OK
-from tests.support.sim_requests import api_of_two_regions, respond, with_clients
-
-S1, S2, S3, C1 = "s1.global", "s2.global", "s3.global", "c1"
-
-JOBS_TOKEN = Credentials(jobs_token_file=Path("jobs.token"))
-
-
-def listed(name: str, **changed: object) -> Agent:
-    return replace(Agent(name, Address("http", name, 4646)), **changed)
-
-
-class Nomad:
-    """Simulated agents, whose requests about jobs a ``JobServer`` answers. It has the running service ``web``."""
-
-    def __init__(self, api: NomadApi) -> None:
-        self.api = api
-        self.jobs = JobServer()
-        self.jobs.put("web", wanted=2)
-        self.faults: dict[str, Mapping[str, Reply | Failure]] = {}
-        """For an agent's name, the reply or the failure for the paths that contain a text."""
-        self.requests: list[tuple[str, str]] = []
-        self.warnings: list[str] = []
-        self.clock_ahead = 0.0
-        self.checks = ChecksConfig()
-
-    def check(self, *agents: Agent | str, **selected: str) -> JobsCheck:
-        configured = [listed(agent) if isinstance(agent, str) else agent for agent in agents]
-
-        return JobsCheck(
-            Selection(configured, (), frozenset()),
-            select_jobs(**selected),
-            poll_timeout=4.0,
-            checks=CheckReader(self.checks, self.connect, lambda: self.jobs.now, sleep=self._sleep),
-            connect=self.connect,
-            clock=lambda: self.jobs.now.skewed(self.clock_ahead),
-            warn=self.warnings.append,
-        )
-
-    def connect(self, agent: Agent) -> _Wire:
-        return _Wire(self, agent.name)
-
-    def _sleep(self, seconds: float) -> None:
-        self.jobs.now += seconds
-
-    def ask(self, *agents: Agent | str, **selected: str) -> JobsReport:
-        return self.check(*agents, **selected).attempt(30.0)
-
-    def deny_all_but_jobs(self) -> None:
-        for name in self.api.cluster.world.agents:
-            self.faults[name] = {"/v1/agent/self": DENIED, "/v1/agent/members": DENIED}
-
-    def stop(self, name: str) -> None:
-        self.faults[name] = {"/": REFUSED}
-
-    def asked_for_jobs(self) -> set[str]:
-        return {name for name, path in self.requests if path.startswith("/v1/job")}
-
-
-class _Wire:
-    certificates = Certificates()
-    closures = 0
-    token = None
-
-    def __init__(self, nomad: Nomad, name: str) -> None:
-        self._nomad = nomad
-        self._name = name
-
-    def get(self, path: str, seconds: float, body_limit: int, **options: bool) -> Reply | Failure:
-        self._nomad.requests.append((self._name, path))
-        for text, fault in self._nomad.faults.get(self._name, {}).items():
-            if text in path:
-                return fault
-        if not path.startswith(("/v1/agent/", "/v1/status/")):
-            return self._nomad.jobs.send(path, seconds, body_limit, **options)
-        response = respond(self._nomad.api, self._name, f"GET {path}")
-        date = formatdate(self._nomad.jobs.now.wall, usegmt=True)
-        return Reply(response.status, response.body, {b"date": date.encode()})
+from tests.support.sim_requests import api_of_two_regions, with_clients
+from tests.unit.cli.check.simulated_nomad import C1, JOBS_TOKEN, S1, S2, S3, Nomad, listed
 
 
 @pytest.fixture

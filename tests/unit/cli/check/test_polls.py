@@ -17,26 +17,18 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire, recorded
+from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire
 from tests.support.schedules import recorded_log
 from tests.support.waiting import PATIENCE, SHORTEST_DEADLINE
 from tests.unit.cli.check.once import collect
+from tests.unit.cli.check.wires import CLIENT, FOLLOWER, LEADER, NO_HEALTH, replies
 
 pytestmark = pytest.mark.slow  # Real threads and timeouts.
 
-FOLLOWER, LEADER, CLIENT = "2.0.5/healthy/s1-follower", "2.0.5/healthy/s2-leader", "2.0.5/healthy/c1-client"
 LEADERLESS = "2.0.5/no-leader/s3-follower"
 
 OTHER_PATHS = (SELF.path, MEMBERS.path, AUTOPILOT.path)
 HEALTH_PATHS = {STALE_PATH, HEALTH.path}
-
-
-def replies(name: str) -> dict[str, Reply | Failure]:
-    """Return the recorded reply of an agent on each path; recordings do not include autopilot."""
-    recordings: dict[str, Reply | Failure] = {source.path: REFUSED for source in SOURCES}
-    for path in (SELF.path, MEMBERS.path, HEALTH.path, STALE_PATH):
-        recordings[path] = REFUSED if (path, name) == (MEMBERS.path, CLIENT) else recorded(name, path)
-    return recordings
 
 
 class BlockedWire(FakeWire):
@@ -141,9 +133,6 @@ def test_answers_are_in_snapshot() -> None:
     assert agent_self
     assert agent_self.is_leader
     assert [snapshot[source].polls for source in sources] == [1, 1, 1]
-
-
-NO_HEALTH = dict.fromkeys((STALE_PATH, HEALTH.path), Reply(404, b"404 page not found\n"))
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ from nomad_exporter.nomad.mistakes import Mistake
 from nomad_exporter.nomad.reply import Reply
 from tests.support.sentences import NOT_ASKED
 from tests.support.web_files import HASH, write_credentials
-from tests.unit.cli.init.conftest import (
+from tests.unit.cli.init.runs import (
     ALERTMANAGER,
     JOB,
     PLAIN_SEED,

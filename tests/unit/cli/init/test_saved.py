@@ -16,7 +16,7 @@ from nomad_exporter.cli.errors import ERRORS
 from nomad_exporter.cli.init.saved import to_flags
 from nomad_exporter.cli.init.saved_file import KEYS, Saved, format_saved, read_saved
 from nomad_exporter.config.settings import SETTINGS
-from tests.unit.cli.init.conftest import JOB, PLAIN_SEED, TLS_SEED, TOKEN, alerts_file, config_file, written
+from tests.unit.cli.init.runs import JOB, PLAIN_SEED, TLS_SEED, TOKEN, alerts_file, config_file, written
 
 SAVED = Path("setup/init.yml")
 RULES = Path("setup/prometheus/nomad.rules.yml")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.unit.cluster.drain.test_forecast import NO, UNKNOWN, YES, cluster_with, constraint, reasons
+from tests.unit.cluster.drain.forecasts import NO, UNKNOWN, YES, cluster_with, constraint, reasons
 
 MINUTE = 60 * 10**9
 

@@ -7,23 +7,7 @@ import pytest
 from nomad_exporter.cluster.drain.output import format_drain_lines
 from tests.support.drain_layouts import Cluster
 from tests.support.work import work
-
-YES, NO, UNKNOWN = "interrupted", "down", "not_judged"
-
-
-def cluster_with(**fields_of_c2):
-    cluster = Cluster()
-    cluster.add_client("c1")
-    cluster.add_client("c2", **fields_of_c2)
-    return cluster
-
-
-def reasons(cluster):
-    return {job.labels["nomad_job"]: job.reason for job in cluster.ask().jobs}
-
-
-def constraint(left, operator, right=""):
-    return {"Constraints": [{"LTarget": left, "Operand": operator, "RTarget": right}]}
+from tests.unit.cluster.drain.forecasts import NO, UNKNOWN, YES, cluster_with, constraint, reasons
 
 
 def volume(**fields):

@@ -6,7 +6,7 @@ import pytest
 
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.record.exported import cause_label
-from tests.unit.problems.record.test_record import STEP, UNREAD, Recording, of_job, problem
+from tests.unit.problems.record.recording import STEP, UNREAD, Recording, of_job, problem
 
 LOST = problem(Kind.NODE_LOST, "c1", is_confirmed=True)
 DOWN = of_job(Kind.JOB_DOWN, is_confirmed=True)

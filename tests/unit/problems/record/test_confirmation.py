@@ -8,7 +8,7 @@ from nomad_exporter.problems.kinds import Kind
 from tests.support.fleets import cluster
 from tests.support.region_jobs import given_up, read
 from tests.support.situations import problems_of
-from tests.unit.problems.record.test_record import STEP, Recording, problem
+from tests.unit.problems.record.recording import STEP, Recording, problem
 
 
 @pytest.mark.parametrize(("is_muted", "is_client_confirmed"), [(False, True), (True, False)])

@@ -11,7 +11,7 @@ from nomad_exporter.problems.record.record import KEEP_SECONDS, Record, first_re
 from nomad_exporter.problems.record.recorder import Recorder
 from nomad_exporter.problems.situation.situation import Situation
 from tests.support.pages import NOW
-from tests.unit.problems.record.test_record import NOT_READY, SILENT, UNREAD, of_job, problem
+from tests.unit.problems.record.recording import NOT_READY, SILENT, UNREAD, of_job, problem
 
 LOST = problem(Kind.NODE_LOST, "c1", is_confirmed=True)
 DOWN = of_job(Kind.JOB_DOWN, is_confirmed=True)
