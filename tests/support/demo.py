@@ -15,10 +15,14 @@ from urllib.parse import urlsplit
 
 import requests
 
+from nomad_sim.incidents.catalogue import INCIDENTS
 from tests.support.exporter import command, environment, send
 from tests.support.waiting import PATIENCE
 
 FREE_PORTS = ("--port", "0", "--control-port", "0", "--exporter-port", "0", "--prometheus-port", "0")
+
+WITH_TLS = [name for name, incident in INCIDENTS.items() if incident.alerts and incident.requirements.tls]
+"""The incidents with alerts that need a demo with TLS. tests/system/test_alerts.py plays them."""
 
 RETRIES = 2
 """Restarts of a demo that finds a port in use, because another process may take a port that was free."""

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from nomad_sim.incidents.catalogue import INCIDENTS
-from tests.support.demo import running_demo
+from tests.support.demo import WITH_TLS, running_demo
 from tests.support.prometheus import Prometheus
 from tests.support.real_tools import require_tool
 from tests.support.waiting import LONG_INTERVAL, eventually
@@ -21,7 +21,6 @@ PACE = "5"
 LONGEST = 400.0
 """The maximum seconds until an alert fires. The slowest takes 25 on an idle machine."""
 
-WITH_TLS = [name for name, incident in INCIDENTS.items() if incident.alerts and incident.requirements.tls]
 
 WITH_TELEMETRY = "job-does-not-fit"
 """An incident with an alert about Nomad's own telemetry, for which Prometheus must find and scrape the agents."""

@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter import __version__
-from tests.contract.docs.test_documents import links
 from tests.support.agents import RecordedAgent, refusing
 from tests.support.exporter import running
+from tests.support.markdown import links
 from tests.support.namespaces import require_unshare
 from tests.support.real_tools import require_tool
 from tests.support.sentences import AGENT_IS_LIVE

@@ -12,15 +12,15 @@ import pytest
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.record import Record
 from nomad_sim.incidents.catalogue import INCIDENTS
-from tests.contract.alerts.test_alerts_have_problems import PROBLEMS
+from tests.contract.alerts.alert_problems import PROBLEMS
 from tests.simulation.incidents.alerts import play_for_alerts
 from tests.simulation.prometheus import Timeline
 from tests.simulation.scrapes import spans
 from tests.support.alertmanager import Labels, running_alertmanager
+from tests.support.demo import WITH_TLS
 from tests.support.profiles import share
 from tests.support.rule_tests import shipped_rules
 from tests.support.waiting import eventually_equal
-from tests.system.test_alerts import WITH_TLS
 from tools.rules import load_alerts
 
 pytestmark = [

@@ -17,7 +17,7 @@ from nomad_sim.asgi import Application, Message, Receive, Send
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.timing import Timing
 from nomad_sim.sockets import Address
-from tests.contract.credentials.test_secrets import visible_text
+from tests.contract.credentials.visible import visible_text
 from tests.support.clusters import client_setups, server_setups
 from tests.support.exporter import running
 from tests.support.sim_cluster import SimCluster, running_loop

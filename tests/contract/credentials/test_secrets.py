@@ -10,11 +10,11 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-import requests
 
 from nomad_exporter.nomad.agent import Agent, Credentials, Secret
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
+from tests.contract.credentials.visible import visible_text
 from tests.support.agents import RecordedAgent, Script, free_port, scripted
 from tests.support.check_server import CheckServer
 from tests.support.exporter import Exporter, run, running
@@ -28,21 +28,6 @@ TOKEN = "5ecret00-70ce-4aaa-bbbb-0123456789ab"
 PASSWORD = "passw0rd-of-the-proxy"
 LICENCE = "02MV4UU43BK5HGYYTOJZWFQMTMNNEWU33J"
 SECRETS = (TOKEN, PASSWORD, LICENCE, "cG9sbGVyOnBhc3N3MHJkLW9mLXRoZS1wcm94eQ", "root-token-of-consul", "vault-tok3n")
-
-PATHS = (
-    "/",
-    "/metrics",
-    "/metrics?agent=s1",
-    "/metrics?agent=nobody",
-    "/health",
-    "/health?type=server",
-    "/health?type=nothing",
-    "/v1/agent/health?stale",
-    "/v1/agent/health?stale=maybe",
-    "/-/healthy",
-    "/-/ready",
-    "/nothing",
-)
 
 
 def self_full_of_secrets() -> bytes:
@@ -113,17 +98,6 @@ def polls(exporter: Exporter) -> float:
     return min(
         float(line.split()[-1]) for line in lines if line.startswith("nomad_exporter_polls") and '"self"' in line
     )
-
-
-def visible_text(exporter: Exporter) -> str:
-    """Return everything that the exporter shows: every page with its headers, and the log."""
-    responses = (
-        [exporter.get(path) for path in PATHS]
-        + [exporter.get("/", headers={"Accept": "text/html"})]
-        + [requests.post(exporter.url + "/metrics", timeout=5)]
-    )
-    pages = [f"{response.headers} {response.text}" for response in responses]
-    return "\n".join([*pages, *exporter.log])
 
 
 def test_no_secret_is_visible(exporter: Exporter) -> None:

@@ -16,7 +16,7 @@ from nomad_exporter.cli.entry import command
 from nomad_exporter.cli.errors import print_error
 from nomad_exporter.config.settings import AGENT, CONSUL, SETTINGS
 from nomad_exporter.config.web_file import SECTIONS
-from tests.contract.credentials.test_secrets import visible_text
+from tests.contract.credentials.visible import visible_text
 from tests.support.agents import free_port
 from tests.support.exporter import running
 from tests.support.waiting import eventually

@@ -2,12 +2,12 @@
 
 import pytest
 
+from tests.contract.dashboards.cluster_series import EAST, TWO_CLIENTS, node, room
 from tests.support.dashboards import assert_results, readings
 
 QUERIES = {query.title.removeprefix("Nomad / "): query.expr for query in readings()}
 
-REGION = 'nomad_cluster="prod", nomad_region="east"'
-POOL = f'{{{REGION}, node_pool="web"}}'
+POOL = f'{{{EAST}, node_pool="web"}}'
 MIB = 2**20
 
 CPU = "Node / CPU allocated / A"
@@ -25,21 +25,6 @@ def expect(tmp_path):
     return check
 
 
-def node(name, condition="ready", pool="web", exporter="a"):
-    labels = f'{REGION}, agent="{name}", condition="{condition}", instance="{exporter}"'
-    if pool:
-        labels += f', node_pool="{pool}"'
-    return {f"nomad_node_condition{{{labels}}}": 1}
-
-
-def room(name, allocated, free, job="agents", status="ready"):
-    """Return the telemetry of a client with this memory in MiB, and with an eighth of its CPU allocated."""
-    labels = f'{REGION}, agent="{name}", job="{job}", node_status="{status}"'
-    values = {"allocated_memory": allocated, "unallocated_memory": free, "allocated_cpu": 1, "unallocated_cpu": 7}
-    return {f"nomad_client_{metric}{{{labels}}}": value for metric, value in values.items()}
-
-
-TWO_CLIENTS = node("c1") | room("c1", 20, 80) | node("c2") | room("c2", 280, 20)
 THEIR_ROOM = {CPU: {POOL: 0.125}, MEMORY: {POOL: 0.75}, FREE: {POOL: 80 * MIB}, LEFT_OUT: {}}
 
 
@@ -62,7 +47,7 @@ def test_pool_without_telemetry_has_a_note_and_no_zero(expect):
 
 
 def test_region_without_pools_is_one_pool(expect):
-    expect(node("c1", pool="") | room("c1", 100, 0), {MEMORY: {f"{{{REGION}}}": 1}, FREE: {f"{{{REGION}}}": 0}})
+    expect(node("c1", pool="") | room("c1", 100, 0), {MEMORY: {f"{{{EAST}}}": 1}, FREE: {f"{{{EAST}}}": 0}})
 
 
 def agent(name):
@@ -72,7 +57,7 @@ def agent(name):
 def timer(name, server, milliseconds, writes):
     """Return the series of a server whose timer rises by these numbers in each minute."""
     return {
-        f'nomad_agent_info{{{REGION}, agent="{server}", role="server"}}': 1,
+        f'nomad_agent_info{{{EAST}, agent="{server}", role="server"}}': 1,
         f"nomad_raft_{name}_sum{agent(server)}": f"600+{milliseconds}x3",
         f"nomad_raft_{name}_count{agent(server)}": f"60+{writes}x3",
     }

@@ -2,6 +2,8 @@
 
 import pytest
 
+from tests.contract.dashboards.cluster_series import EAST, HEALTHY, agent
+from tests.contract.dashboards.expected import UNKNOWN, summary
 from tests.support import telemetry
 from tests.support.dashboards import GAP, assert_results, readings_by_title, tile_text
 from tools.dashboards.minimal import NOTE
@@ -11,38 +13,16 @@ from tools.dashboards.states import CLUSTER_STATES, SERVER_STATES, Color
 
 QUERIES = readings_by_title()
 
-EAST = 'nomad_cluster="prod", nomad_region="east"'
 WEST = 'nomad_cluster="prod", nomad_region="west"'
 WEB = f'{EAST}, nomad_namespace="shop", nomad_job="web"'
 C1 = 'nomad_cluster="prod", agent="c1"'
 
-HEALTHY = {
-    f'nomad_cluster_state{{{EAST}, state="ok"}}': 1,
-    f"nomad_cluster_nodes{{{EAST}}}": 1,
-    f'nomad_cluster_jobs{{{EAST}, condition="unknown"}}': 0,
-    f'nomad_job_state{{{EAST}, nomad_job="api", condition="ok"}}': 1,
-}
 
 CLUSTERS = "Fleet / Clusters, the worst first"
-UNKNOWN = tile_text("Unknown", Color.UNKNOWN)
-
-
-def summary(text):
-    return {f'{{summary="{text}"}}': 1}
 
 
 def control_plane(state):
     return {f"{CLUSTERS} / Control plane": {f"{{{EAST}}}": list(BY_URGENCY).index(state)}}
-
-
-def agent(name, ready, role="client", instance="a"):
-    labels = f'nomad_cluster="prod", agent="{name}", instance="{instance}"'
-    series = {f"nomad_agent_{verdict}{{{labels}}}": ready for verdict in ("live", "ready")}
-    series[f"nomad_exporter_agent_info{{{labels}}}"] = 1
-    series[f"nomad_agent_safe_to_stop{{{labels}}}"] = 1
-    if role:
-        series[f'nomad_agent_info{{{labels}, nomad_region="east", role="{role}"}}'] = 1
-    return series
 
 
 @pytest.mark.ci

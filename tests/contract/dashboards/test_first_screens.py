@@ -3,9 +3,9 @@
 import pytest
 
 from nomad_exporter.problems.kinds import BLIND
-from tests.contract.dashboards.test_capacity_panels import TWO_CLIENTS, node, room
-from tests.contract.dashboards.test_dashboard_outages import EAST, HEALTHY, UNKNOWN, agent, summary
-from tests.contract.dashboards.test_problems_dashboard import problem
+from tests.contract.dashboards.cluster_series import EAST, HEALTHY, TWO_CLIENTS, agent, node, room
+from tests.contract.dashboards.expected import UNKNOWN, summary
+from tests.contract.dashboards.problem_series import problem
 from tests.support.dashboards import GAP, SWITCHED_OFF, tile_text
 from tools.dashboards.server import STATES
 from tools.dashboards.shared.clusters import BY_URGENCY

@@ -12,7 +12,7 @@ import pytest
 from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.traits import NEVER
-from tests.contract.dashboards.test_problems_dashboard import EAST, of_job, of_kind, problem, selector
+from tests.contract.dashboards.problem_series import EAST, of_job, of_kind, problem, selector
 from tests.support.dashboards import FILES, assert_results, load, panels, queries
 from tools.dashboards.shared.problem_timeline import JOB_LINES, MACHINE_LINES, STATES
 

@@ -4,6 +4,7 @@ import pytest
 
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.traits import FaultyPart
+from tests.contract.dashboards.problem_series import EAST, of_job, of_kind, problem, selector
 from tests.support.dashboards import assert_results, queries, readings, with_letters
 
 QUERIES = {query.title.removeprefix("Nomad / "): query.expr for query in readings()}
@@ -18,13 +19,6 @@ FLEET_ROWS = with_letters(
 
 MISSING = "None found, but data is missing"
 
-EAST = {"nomad_cluster": "prod", "nomad_region": "east"}
-
-
-def selector(name, **labels):
-    matchers = ", ".join(f'{label}="{value}"' for label, value in labels.items())
-    return f"{name}{{{matchers}}}"
-
 
 HEALTHY = {
     selector("nomad_exporter_agent_info", agent="s1"): 1,
@@ -37,24 +31,6 @@ HEALTHY = {
 NEW_EXPORTER = {selector("nomad_exporter_build_info", version="0.10.0"): 1}
 OLD_EXPORTER = {selector("nomad_exporter_build_info", version="0.3.0"): 1}
 REGION_WITHOUT_JOBS = {selector("nomad_cluster_state", nomad_cluster="prod", nomad_region="west"): 1}
-
-
-def problem(kind, fault, start=60, **labels):
-    defaults = {**EAST, "instance": "a", "severity": "warning", "confirmed": "true", "summary": kind}
-    return {selector("nomad_problem_start_timestamp_seconds", kind=kind, nomad_fault=fault, **defaults | labels): start}
-
-
-def of_job(name, kind, fault, **labels):
-    return problem(kind, fault, nomad_namespace="shop", nomad_job=name, **labels)
-
-
-def of_kind(kind, fault):
-    """Return a problem whose subject is an agent, a job or a region, as the name of its kind suggests."""
-    if kind.label.startswith(("agent_", "client_", "node_", "driver_", "poll_")):
-        return problem(kind.label, fault, agent=kind.label)
-    if "job_" in kind.label or "deployment_" in kind.label:
-        return of_job(kind.label, kind.label, fault)
-    return problem(kind.label, fault)
 
 
 @pytest.fixture

@@ -30,6 +30,7 @@ from nomad_exporter.output.reports.report import Report, to_dict
 from nomad_exporter.web.self_metrics import SelfMetrics
 from tests.support import fleets
 from tests.support.answers import FakeWire
+from tests.support.markdown import links, prose
 from tests.support.pages import page_of
 from tests.support.queries import JOINS, QUERIES
 from tests.support.real_tools import require_tool
@@ -55,11 +56,6 @@ PACKAGED = re.findall(r"src: ([\w.]+), dst: /usr/share/doc/nomad-exporter/\1\b",
 each_document = pytest.mark.parametrize("document", TEXTS)
 
 
-def prose(text: str) -> str:
-    """Return ``text`` without code blocks."""
-    return re.sub(r"^```.*?^```$", "", text, flags=re.DOTALL | re.MULTILINE)
-
-
 def blocks(document: str, language: str) -> list[str]:
     """Return the code blocks of a document in one language."""
     return re.findall(rf"^```{language}\n(.*?)^```$", TEXTS[document], re.DOTALL | re.MULTILINE)
@@ -73,12 +69,6 @@ def slugs(text: str) -> Iterator[str]:
         slug = re.sub(r"[^\w\- ]", "", plain).replace(" ", "-")
         number = seen[slug] = seen.get(slug, -1) + 1
         yield f"{slug}-{number}" if number else slug
-
-
-def links(text: str) -> list[str]:
-    """Return the targets of all links that stay in the repository."""
-    without_code = re.sub(r"`[^`\n]+`", "", prose(text))
-    return [link for link in re.findall(r"\]\(([^)\s]+)\)", without_code) if not re.match(r"[a-z]+:", link)]
 
 
 def is_valid_link(document: str, link: str) -> bool:
