@@ -1,5 +1,7 @@
 """The panels about what is running out: the room in node pools, the resources of servers, and the limits of tasks."""
 
+from functools import partial
+
 import pytest
 
 from tests.contract.dashboards.cluster_series import EAST, TWO_CLIENTS, node, room
@@ -18,11 +20,9 @@ TASKS = "Node / Tasks, the nearest to their limit first"
 
 
 @pytest.fixture
-def expect(tmp_path):
-    def check(series, results):
-        assert_results(series, {QUERIES[title]: samples for title, samples in results.items()}, tmp_path, minute=3)
-
-    return check
+def expect(expect):
+    """Compare at the third minute, so that rates have samples."""
+    return partial(expect, minute=3)
 
 
 THEIR_ROOM = {CPU: {POOL: 0.125}, MEMORY: {POOL: 0.75}, FREE: {POOL: 80 * MIB}, LEFT_OUT: {}}

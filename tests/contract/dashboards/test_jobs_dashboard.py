@@ -29,11 +29,11 @@ CLUSTER_STATE = {f'nomad_cluster_state{{{REGION}, instance="a", state="ok"}}': 1
 
 
 @pytest.fixture
-def expect(tmp_path: Path) -> Expect:
-    """Assert that the queries have these results, by their titles, if Prometheus has these series."""
+def expect(expect: Expect) -> Expect:
+    """Look up the titles on the dashboard Jobs."""
 
     def check(series: Series, results: Mapping[str, Series]) -> None:
-        assert_results(series, {QUERIES[title]: samples for title, samples in results.items()}, tmp_path)
+        expect(series, {f"Jobs / {title}": samples for title, samples in results.items()})
 
     return check
 
