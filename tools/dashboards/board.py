@@ -24,7 +24,7 @@ from grafana_foundation_sdk.models.dashboard import (
 from tools.dashboards.links import RUNBOOKS, uid
 from tools.dashboards.panels.frame import DATA_SOURCE
 from tools.dashboards.queries import AGENT, CLUSTER_NAME, OF_REGION, TARGET, finish, select
-from tools.dashboards.shared.agents import having_role, with_role
+from tools.dashboards.shared.agents import with_role_in_range, with_role_now
 from tools.dashboards.states import Color
 
 TAG = "nomad-exporter"
@@ -165,7 +165,7 @@ def _variables(board: Board) -> Iterator[Builder[Any]]:
     for variable in [clusters, regions] if board.has_regions else [clusters]:
         yield variable if board.is_single else _with_all(variable, ".*")
     if board.role:
-        agents = having_role(board.role)
+        agents = with_role_now(board.role)
         yield _with_all(_variable(board.role, board.role.capitalize(), select(agents), label="agent"), ".*")
     if board.has_jobs:
         # Jobs are known from the exporter, from Nomad's own telemetry, or from both.
@@ -210,7 +210,7 @@ def _annotation(annotation: Annotation, board: Board) -> builders.AnnotationQuer
     """Return marks at the time that the metric has as its value, so that no change between two steps is missed."""
     # Every selection of agents shows the changes of the whole cluster, such as a new leader.
     role = board.role if "agent" in annotation.by else ""
-    selected = f"and on ({AGENT}) {with_role(role)}" if role else OF_REGION
+    selected = f"and on ({AGENT}) {with_role_in_range(role)}" if role else OF_REGION
     changed = f'nomad_agent_last_change_timestamp_seconds{{change="{annotation.change}"}}'
     return (
         builders.AnnotationQuery()

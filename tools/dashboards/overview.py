@@ -9,7 +9,7 @@ from tools.dashboards.links import tile_link
 from tools.dashboards.panels.tiles import SMALL_TEXT, number_word, share_words, text_tile, word
 from tools.dashboards.queries import AGENT, CLUSTER, JOB, JOINED
 from tools.dashboards.shared import clusters, jobs, needs
-from tools.dashboards.shared.agents import READY, WITHOUT_ROLE, having_role
+from tools.dashboards.shared.agents import READY, WITHOUT_ROLE, with_role_now
 from tools.dashboards.states import Color
 
 # Servers
@@ -18,7 +18,7 @@ from tools.dashboards.states import Color
 _SERVERS = f'{READY} unless on ({AGENT}) nomad_agent_info{{role="client", {JOINED}}}'
 
 _PLANNED = f"max by ({CLUSTER}) ({clusters.VOTERS} or nomad_cluster_voters_expected)"
-_UNSEEN = f"{_PLANNED} - count by ({CLUSTER}) (group by ({CLUSTER}, agent) ({having_role('server')})) > 0"
+_UNSEEN = f"{_PLANNED} - count by ({CLUSTER}) (group by ({CLUSTER}, agent) ({with_role_now('server')})) > 0"
 
 _SERVERS_TILE = text_tile(
     "Servers ready",
@@ -44,15 +44,15 @@ _SERVERS_TILE = text_tile(
 
 _VIEWS = (
     '0 * nomad_node_condition{condition=~"lost|disconnected|initializing|unknown"} or nomad_node_condition '
-    f"or max by ({AGENT}) (nomad_agent_ready{{{JOINED}}}) and on ({AGENT}) {having_role('client')}"
+    f"or max by ({AGENT}) (nomad_agent_ready{{{JOINED}}}) and on ({AGENT}) {with_role_now('client')}"
 )
 """Whether each client works, in the view of the servers and in that of the exporters."""
 
 _CLIENTS = f"min by ({AGENT}) ({_VIEWS}) {clusters.UNLESS_RETIRED}"
 
-_ONLY_LISTED = f"nomad_node_condition unless on ({CLUSTER}) {having_role('client')}"
+_ONLY_LISTED = f"nomad_node_condition unless on ({CLUSTER}) {with_role_now('client')}"
 
-_NO_CLIENTS = f"sum(nomad_cluster_nodes) == 0 unless on () {having_role('client')}"
+_NO_CLIENTS = f"sum(nomad_cluster_nodes) == 0 unless on () {with_role_now('client')}"
 
 _CLIENTS_TILE = text_tile(
     "Clients ready",
@@ -65,13 +65,13 @@ _CLIENTS_TILE = text_tile(
         "there is no client": word("none", "No clients", _NO_CLIENTS),
     },
     {
-        Color.GOOD: {"a client is ready": f"nomad_agent_ready == 1 and on ({AGENT}) {having_role('client')}"},
+        Color.GOOD: {"a client is ready": f"nomad_agent_ready == 1 and on ({AGENT}) {with_role_now('client')}"},
         Color.UNKNOWN: {**clusters.VANISHED, **clusters.WITHOUT_CONDITIONS, **WITHOUT_ROLE},
         Color.NONE: {"no client is polled": _ONLY_LISTED, "there is no client": _NO_CLIENTS},
         Color.WARNING: {"one is broken": f"min({_CLIENTS}) == 0"},
     },
     link=tile_link("Show the clients", "client"),
-    needs=replace(needs.CLIENT, switched_off=f"{needs.NODES.switched_off} unless on () {having_role('client')}"),
+    needs=replace(needs.CLIENT, switched_off=f"{needs.NODES.switched_off} unless on () {with_role_now('client')}"),
 )
 
 # Jobs

@@ -162,7 +162,7 @@ AUTOPILOT_VIEW = f"min by (nomad_cluster, member) (nomad_agent_autopilot_server_
 AUTOPILOT: Parts = {
     "What autopilot reports about each server.": (
         f"max by ({AGENT}) (2 * (1 - {AUTOPILOT_VIEW}) * on (nomad_cluster, member) group_right () "
-        f"{agents.having_role('server')})"
+        f"{agents.with_role_now('server')})"
     ),
     f'"{NOT_MONITORED.text}" if no exporter polls autopilot.': (
         f"group by ({AGENT}) ({of_servers('nomad_exporter_agent_info')}) "

@@ -11,7 +11,7 @@ from tools.dashboards.board import Row
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.queries import AGENT, OF_NOMAD, limited
 from tools.dashboards.shared import needs
-from tools.dashboards.shared.agents import DEFAULTS, having_role, of_servers
+from tools.dashboards.shared.agents import DEFAULTS, of_servers, with_role_now
 from tools.dashboards.states import STEP
 
 small_graph = partial(graph, needs=needs.SERVER, width=8, height=6)
@@ -19,7 +19,7 @@ small_graph = partial(graph, needs=needs.SERVER, width=8, height=6)
 
 def by_server(expr: str, by: str = AGENT) -> str:
     """Return one series of the exporter for each selected server, also if two exporters monitor it."""
-    return limited(f"max by ({by}) ({expr})", AGENT, having_role("server"))
+    return limited(f"max by ({by}) ({expr})", AGENT, with_role_now("server"))
 
 
 def each_server(expr: str) -> dict[str, str]:

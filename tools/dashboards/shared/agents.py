@@ -36,14 +36,14 @@ WITHOUT_ROLE: Parts = {
 """The gap of a panel about one role. Such an agent may be a dead server or a dead client."""
 
 
-def having_role(role: str) -> str:
+def with_role_now(role: str) -> str:
     """Return the selected agents that have this role."""
     return f'nomad_agent_info{{nomad_region=~"$nomad_region", role=~".*{role}.*"}}'
 
 
-def with_role(role: str) -> str:
+def with_role_in_range(role: str) -> str:
     """Return the selected agents that have had this role in the selected time, and so also those that are now dead."""
-    return f"last_over_time({having_role(role)}{WHOLE_RANGE})"
+    return f"last_over_time({with_role_now(role)}{WHOLE_RANGE})"
 
 
 def of_servers(expr: str) -> str:
@@ -51,18 +51,18 @@ def of_servers(expr: str) -> str:
 
     The query checks the role, because a link can put the name of a client into the variable ``server``.
     """
-    return limited(expr, AGENT, with_role("server"))
+    return limited(expr, AGENT, with_role_in_range("server"))
 
 
 def of_clients(expr: str) -> str:
     """Return the series of ``expr`` about the selected clients."""
-    return limited(expr, AGENT, with_role("client"))
+    return limited(expr, AGENT, with_role_in_range("client"))
 
 
 def bars_of(role: str, expr: str) -> str:
     """Return the lines of a timeline about the selected agents of a role, even if they are new in the last step."""
     return limited(
-        expr, AGENT, f"{with_role(role)} or last_over_time({having_role(role)}[$__interval] @ end() {AHEAD})"
+        expr, AGENT, f"{with_role_in_range(role)} or last_over_time({with_role_now(role)}[$__interval] @ end() {AHEAD})"
     )
 
 
