@@ -8,14 +8,16 @@ from nomad_exporter.agents.judge.quorum.conflicts import has_conflict, has_lasti
 from nomad_exporter.agents.judge.quorum.view import View
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.models import Member, Members, RaftServer, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from tests.support.answers import HEALTHY, agent, health
 from tests.support.fleets import (
     after_poll,
     leaderless,
+    member,
     polled_server,
     raft,
+    rpc,
     self_answer,
     view_of,
 )
@@ -79,3 +81,31 @@ def test_view_of_an_earlier_leader_is_no_lasting_conflict(old: View, new: View, 
     assert has_conflict((old, new))
     assert has_lasting_conflict((old, new)) is conflict
     assert has_lasting_conflict((new, old)) is conflict
+
+
+def test_old_view_of_a_third_server_hides_no_lasting_conflict() -> None:
+    old = elected(3, 1, 44, 40, 30, health_at=1)
+    first = elected(1, 1, 25, 20, 2, health_at=1)
+    second = elected(2, 2, 15, 10, 2, health_at=1)
+
+    assert has_lasting_conflict((old, first, second))
+
+
+@pytest.mark.parametrize(
+    ("third", "conflict"),
+    [
+        pytest.param(member(3), False, id="the same server"),
+        pytest.param(member(3, id="another"), True, id="another server"),
+        pytest.param(member(3, "failed", id="another"), False, id="failed predecessor"),
+        pytest.param(member(3, id=""), False, id="no ID"),
+    ],
+)
+def test_two_live_servers_at_one_address_are_a_conflict_below_raft_protocol_3(third: Member, conflict: bool) -> None:
+    voters = tuple(RaftServer("Voter", rpc(number), rpc(number)) for number in (1, 2, 3))
+    views = [
+        view_of(polled_server(1, self_answer(1, voters), Members((member(1), member(2), member(3))))),
+        view_of(polled_server(2, self_answer(2, voters), Members((member(1), member(2), third)))),
+    ]
+
+    assert has_conflict(views) is conflict
+    assert has_lasting_conflict(views) is conflict

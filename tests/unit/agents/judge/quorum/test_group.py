@@ -10,6 +10,7 @@ import pytest
 from nomad_exporter.agents.judge.quorum.group import authoritative_view, find_raft_groups
 from nomad_exporter.agents.judge.quorum.view import View
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.models import RaftServer
 from nomad_exporter.nomad.sources import SELF
 from tests.support.fleets import (
     after_poll,
@@ -18,7 +19,9 @@ from tests.support.fleets import (
     gossip,
     leaderless,
     polled_server,
+    quorum,
     raft,
+    rpc,
     self_answer,
     view_of,
 )
@@ -106,3 +109,30 @@ def test_fresh_view_precedes_newer_term_of_old_view() -> None:
     newer = replace(old, agent_self=replace(old.agent_self, numbers={"raft.term": 99}))
 
     assert authoritative_view((newer, fresh)) is fresh
+
+
+@pytest.mark.parametrize("index", ["raft.latest_configuration_index", "raft.commit_index"])
+def test_lowest_reported_index_precedes_a_missing_index(index: str) -> None:
+    reported = view_of(polled_server(2, self_answer(2, raft(1, 2, 3), numbers={index: 1}), None))
+    missing = view_of(polled_server(3, self_answer(3, raft(1, 2, 3), numbers={}), None))
+
+    assert authoritative_view((missing, reported)) is reported
+
+
+def test_server_is_believed_if_no_server_finds_itself_among_the_voters() -> None:
+    at_old_address = (RaftServer("Voter", rpc(11), rpc(11)),)
+    view = view_of(polled_server(1, self_answer(1, at_old_address), gossip(1)))
+
+    assert authoritative_view((view,)) is view
+
+
+# Views with other voters.
+
+
+@pytest.mark.parametrize("is_fresh", [True, False])
+def test_earlier_voters_forbid_a_stop_only_while_their_view_is_fresh(is_fresh: bool) -> None:
+    behind = polled_server(2, self_answer(2, raft(1, 2)), gossip(1, 2, 3, 4, 5), polls=1)
+    if not is_fresh:
+        behind = after_poll(behind, SELF, DENIED)
+
+    assert quorum({**cluster(5), "s2": behind}, "s1").ok is not is_fresh
