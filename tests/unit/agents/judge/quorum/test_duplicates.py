@@ -2,6 +2,7 @@
 
 import pytest
 
+from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.nomad.models import Members
 from nomad_exporter.nomad.sources import MEMBERS
 from tests.support.fleets import after_poll, cluster, dead, member, quorum
@@ -49,10 +50,32 @@ def test_remedy_removes_the_old_name(voters):
     [problem] = problems_of(with_gossip(cluster(voters), old_name("left")))
 
     assert PRUNE in str(problem.remedy)
+    assert problem.remedy.is_action
 
 
-def test_dead_voter_comes_first_because_the_removal_costs_a_vote():
-    problems = problems_of(with_gossip(with_dead("s2"), old_name("left")))
+def test_remedy_removes_the_old_name_while_the_renamed_server_has_no_vote():
+    verdict = verdict_about_s2(with_gossip(cluster(2), old_name("left"), member(3)))
+
+    assert verdict.reason is VerdictReason.WOULD_LOSE_QUORUM
+    assert verdict.remedy.command == PRUNE
+
+
+def test_remedy_removes_the_first_of_several_old_names():
+    fleet = with_gossip(cluster(3), old_name("left"), member(3, "left", name="older.global"))
+
+    assert verdict_about_s2(fleet).remedy.command == PRUNE
+
+
+def test_remedy_removes_no_name_that_is_alive():
+    remedy = verdict_about_s2(with_gossip(cluster(3), old_name("alive"))).remedy
+
+    assert "old.global, s3.global" in remedy.advice
+    assert not remedy.command
+
+
+@pytest.mark.parametrize("voters", [3, 5, 7])
+def test_dead_voter_comes_first_because_the_removal_costs_a_vote(voters):
+    problems = problems_of(with_gossip(with_dead("s2", voters=voters), old_name("left")))
 
     assert problems
     assert not any(PRUNE in str(problem.remedy) for problem in problems)

@@ -2,20 +2,35 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from nomad_exporter.agents.judge.quorum.count import VoterCount
 from nomad_exporter.agents.judge.quorum.evidence import Loss
-from nomad_exporter.agents.judge.quorum.remedies import lost_quorum_remedy
+from nomad_exporter.agents.judge.quorum.remedies import (
+    ACCEPT_THE_OUTAGE,
+    LIST_EVERY_SERVER,
+    lost_quorum_remedy,
+    running_voters_remedy,
+    shortage_remedy,
+    unreachable_remedy,
+)
 from nomad_exporter.agents.judge.quorum.state import QuorumState
+from nomad_exporter.agents.judge.ready import COMPARE_WITH_LEADER
 from nomad_exporter.agents.judge.reasons import VerdictReason
-from nomad_exporter.nomad.models import RaftServer
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.nomad.agent import Registration
+from nomad_exporter.nomad.models import RaftServer, Role
 from nomad_exporter.nomad.sources import HEALTH
+from tests.support.answers import agent
 from tests.support.fleets import (
     after_poll,
+    behind_firewall,
     cluster,
     dead,
     gossip,
+    judge_fleet,
     leaderless,
     polled_server,
     quorum,
@@ -23,6 +38,7 @@ from tests.support.fleets import (
     rpc,
     self_answer,
 )
+from tests.support.situations import problems_of, with_dead
 
 LAST_RESORT = (
     "Only if too many servers are lost for good, follow Nomad's outage recovery guide "
@@ -58,6 +74,21 @@ def test_lost_quorum_does_not_ask_to_bring_back_a_voter_that_responds(loss: Loss
     )
 
 
+def with_lost_voter(loss: Loss, voters: int) -> QuorumState:
+    """Return the state of a cluster in which s1 is lost."""
+    state = judge_fleet(cluster(voters))["s1"].quorum_state
+    assert state
+    return replace(state, count=VoterCount(voters, healthy=voters - 1), lost=dict.fromkeys(raft(1), loss))
+
+
+def test_remedy_for_the_hanging_only_server_names_its_disk() -> None:
+    assert "(df -h) and the log of s1" in str(lost_quorum_remedy(with_lost_voter(Loss.HANGING, voters=1)))
+
+
+def test_follower_that_commits_nothing_is_first_compared_with_its_leader() -> None:
+    assert shortage_remedy(with_lost_voter(Loss.STILL, voters=3)) == COMPARE_WITH_LEADER
+
+
 def test_only_server_gets_a_no_and_a_way_to_restart() -> None:
     verdict = quorum(cluster(1), "s1")
 
@@ -67,6 +98,12 @@ def test_only_server_gets_a_no_and_a_way_to_restart() -> None:
         "that, restart the server without this check (systemctl restart nomad). An agent that runs with -dev stops its "
         "tasks and forgets all jobs."
     )
+
+
+def test_only_server_that_expects_no_other_gets_a_way_to_restart() -> None:
+    fleet = {"s1": polled_server(1, self_answer(1, raft(1), bootstrap_expect=1), gossip(1))}
+
+    assert quorum(fleet, "s1").remedy == ACCEPT_THE_OUTAGE
 
 
 def test_last_voter_of_a_larger_cluster_gets_no_way_to_restart() -> None:
@@ -95,6 +132,49 @@ def test_missing_tolerance_names_the_server_to_bring_back() -> None:
     )
 
 
+def test_missing_tolerance_still_names_a_dead_server_that_autopilot_has_removed() -> None:
+    third = dead(cluster(3)["s3"])
+
+    assert quorum({**cluster(2), "s3": third}, "s1").remedy == quorum({**cluster(3), "s3": third}, "s1").remedy
+
+
+def test_voter_that_gossip_disputes_comes_before_missing_servers() -> None:
+    fleet = cluster(2)
+    fleet["s1"] = polled_server(1, self_answer(1, raft(1, 2), bootstrap_expect=3), gossip(1, failed=[2]))
+
+    assert "gossip port (4648, TCP and UDP) of s2" in str(quorum(fleet, "s1").remedy)
+
+
+def test_degraded_cluster_with_a_dead_voter_gets_no_advice_about_gossip() -> None:
+    [problem] = [each for each in problems_of(with_dead("s5", voters=5)) if not each.name]
+
+    assert str(problem.remedy).startswith("Bring back")
+
+
+def test_voter_behind_a_firewall_gets_advice_about_the_network() -> None:
+    state = judge_fleet(behind_firewall(3, seconds=100))["s1"].quorum_state
+
+    assert state
+    assert running_voters_remedy(state) == unreachable_remedy("s3")
+
+
+def test_exporter_of_one_server_asks_for_the_others_also_if_a_voter_has_failed() -> None:
+    verdict = quorum(cluster(5, monitor=[1], failed=[5]), "s1")
+
+    assert verdict.reason is VerdictReason.INSUFFICIENT_EVIDENCE
+    assert verdict.remedy == LIST_EVERY_SERVER
+
+
+def test_discovered_server_that_has_never_answered_comes_before_unmonitored_servers() -> None:
+    registration = Registration(Role.SERVER, "id-2", "s2.global", status="alive", rpc_address=rpc(2))
+    silent = dead(Snapshot(replace(agent("s2"), is_discovered=True, registration=registration)))
+
+    verdict = quorum({**cluster(3, monitor=[1]), "s2": silent}, "s1")
+
+    assert verdict.reason is VerdictReason.INSUFFICIENT_EVIDENCE
+    assert "Check that Nomad runs on s2" in str(verdict.remedy)
+
+
 def test_server_that_responds_without_a_leader_is_not_called_dead() -> None:
     fleet = cluster(5)
     fleet = {**fleet, "s5": leaderless(fleet["s5"])}
@@ -112,3 +192,4 @@ def test_removal_of_a_peer_names_the_region() -> None:
     }
 
     assert str(quorum(fleet, "s1").remedy).endswith(": nomad operator raft remove-peer -region=east -peer-id=id-4")
+    assert quorum(fleet, "s1").remedy.is_action
