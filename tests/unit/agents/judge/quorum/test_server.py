@@ -31,6 +31,7 @@ from tests.support.fleets import (
     Timeline,
     after_poll,
     autopilot,
+    behind_firewall,
     cluster,
     confirmed,
     cut_off,
@@ -205,6 +206,14 @@ def test_nonvoter_does_not_count() -> None:
     assert safe(degraded) == {"s3", "s4"}
 
 
+def test_nonvoter_lacks_only_evidence_if_an_unknown_voter_would_complete_the_majority() -> None:
+    answers = {number: self_answer(number, raft(1, 2, 3, nonvoters=[4])) for number in (1, 4)}
+    members = gossip(1, 2, 4, failed=[3])
+    fleet = {f"s{number}": polled_server(number, answer, members) for number, answer in answers.items()}
+
+    assert reasons(fleet) == {"s1": VerdictReason.WOULD_LOSE_QUORUM, "s4": VerdictReason.INSUFFICIENT_EVIDENCE}
+
+
 def test_server_that_left_gossip_remains_an_unhealthy_voter() -> None:
     fleet = cluster(3, monitor=[1, 2], left=[3])
 
@@ -220,6 +229,14 @@ def test_voter_that_is_not_alive_in_gossip_is_unhealthy(status: str) -> None:
     assert "gossip port (4648, TCP and UDP) of s3" in str(quorum(fleet, "s2").remedy)
     assert numbers(fleet) == (3, 2, 0)
     assert safe(fleet) == {"s3"}
+
+
+def test_gossip_port_is_not_blamed_for_a_voter_that_also_fails_its_own_polls() -> None:
+    fleet = cluster(3, failed=[3])
+    verdict = quorum({**fleet, "s3": leaderless(fleet["s3"])}, "s2")
+
+    assert verdict.message.endswith("(s3 is not ready).")
+    assert "gossip port" not in str(verdict.remedy)
 
 
 def test_server_outside_the_configuration_is_not_a_voter() -> None:
@@ -565,6 +582,12 @@ def test_message_names_the_voters_that_are_not_monitored(number: int) -> None:
     assert quorum(cluster(3, monitor=[number]), f"s{number}").message == (
         "The exporter monitors only 1 of 3 voters, so it cannot confirm that the others are healthy "
         f"(not monitored: s{3 - number}.global, s3.global)."
+    )
+
+
+def test_message_says_that_a_silent_voter_is_only_out_of_reach() -> None:
+    assert quorum(behind_firewall(3, seconds=100), "s2").message.endswith(
+        "(s3 unknown: out of the exporter's reach, while another server reaches the leader)."
     )
 
 
@@ -1084,6 +1107,22 @@ def test_voter_that_begins_to_lag_may_stop_only_after_the_others_were_confirmed(
     for number in (1, 2):
         timeline.record(number, 20, HEALTH, cluster(1)["s1"][HEALTH].answer)
     assert timeline.safe() == {"s3"}
+
+
+def test_voter_that_gossip_has_just_given_up_may_stop_only_after_the_others_were_confirmed() -> None:
+    fleet = cluster(3)
+    fleet["s1"] = after_poll(fleet["s1"], MEMBERS, gossip(1, 2, failed=[3]), 0.5)  # s3 itself reports no change.
+
+    assert quorum(fleet, "s3").reason is VerdictReason.INSUFFICIENT_EVIDENCE
+    assert safe(confirmed(fleet, "s1", "s2")) == {"s3"}
+
+
+def test_only_a_healthy_server_confirms_the_voters_that_are_not_monitored() -> None:
+    fleet = cluster(5, monitor=[1, 5])
+    fleet["s5"] = cut_off(fleet["s5"])
+
+    assert quorum(fleet, "s5", GOSSIP).reason is VerdictReason.INSUFFICIENT_EVIDENCE
+    assert quorum(confirmed(fleet, "s1"), "s5", GOSSIP).ok
 
 
 def test_voter_that_refuses_connections_may_stop_at_once() -> None:
