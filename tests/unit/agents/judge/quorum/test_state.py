@@ -7,8 +7,9 @@ import pytest
 from nomad_exporter.agents.judge.quorum.evidence import Loss
 from nomad_exporter.agents.judge.quorum.leader import TermLeader
 from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import Members
+from nomad_exporter.nomad.models import Members, RaftServer
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from tests.support.fleets import (
     AT,
@@ -115,6 +116,65 @@ def test_voters_of_dead_servers_stay_known() -> None:
     assert state
     assert (state.is_current, state.voters_by_health) == (False, {"healthy": 0, "unhealthy": 3, "unknown": 0})
     assert state.failure_tolerance == -2
+
+
+def test_gossip_statuses_come_only_from_a_healthy_server() -> None:
+    server = cluster(3, failed=[3])["s1"]
+    healthy = judge_fleet({"s1": server})["s1"].quorum_state
+    isolated = judge_fleet({"s1": leaderless(server)})["s1"].quorum_state
+
+    assert healthy
+    assert healthy.gossip == {"id-1": "alive", "id-2": "alive", "id-3": "failed"}
+    assert isolated
+    assert isolated.gossip == {}
+
+
+# Servers without a vote.
+
+
+def servers(configuration: tuple[RaftServer, ...], *numbers: int, expect: int | None = None) -> dict[str, Snapshot]:
+    """Return healthy servers that report this Raft configuration and this ``bootstrap_expect``."""
+    answers = {number: self_answer(number, configuration, bootstrap_expect=expect) for number in numbers}
+    return {f"s{number}": polled_server(number, answer, gossip(*numbers)) for number, answer in answers.items()}
+
+
+def test_server_without_a_vote_is_absent_only_if_its_polls_show_a_fault() -> None:
+    fleet = servers(raft(1, 2, nonvoters=[3, 4, 5, 6]), 1, 2, 3, 4, 5, 6)
+    fleet["s4"] = after_poll(fleet["s4"], HEALTH, Failure(FailureReason.DNS, "no such host"))
+    fleet["s5"] = leaderless(fleet["s5"])
+    fleet["s6"] = dead(fleet["s6"])
+    state = judge_fleet(fleet)["s1"].quorum_state
+
+    assert state
+    assert state.absent == ("s5", "s6")
+    assert "Bring back s5, s6 first" in str(quorum(fleet, "s1").remedy)
+
+
+# A single server.
+
+
+@pytest.mark.parametrize(
+    ("fleet", "is_single"),
+    [
+        pytest.param(servers(raft(1), 1), True, id="one voter"),
+        pytest.param(servers(raft(1), 1, expect=1), True, id="one voter as expected"),
+        pytest.param(servers(raft(1), 1, expect=2), False, id="one voter of two expected"),
+        pytest.param(servers(raft(1, nonvoters=[2]), 1, 2), False, id="one voter and a nonvoter"),
+        pytest.param(cluster(3, monitor=[1]), False, id="one monitored voter of three"),
+    ],
+)
+def test_server_is_single_only_if_no_other_votes_or_is_expected_or_monitored(fleet: Fleet, is_single: bool) -> None:
+    state = judge_fleet(fleet)["s1"].quorum_state
+
+    assert state
+    assert state.has_single_server is is_single
+
+
+def test_split_network_is_no_explanation_for_the_loss_of_the_only_server() -> None:
+    verdict = quorum({"s1": dead(cluster(1)["s1"])}, "s1")
+
+    assert verdict.reason is VerdictReason.QUORUM_LOST
+    assert "split network" not in verdict.message
 
 
 # The leader.

@@ -14,6 +14,7 @@ from tests.support.fleets import (
     AT,
     THRESHOLDS,
     Fleet,
+    dead,
     gossip,
     judge_fleet,
     polled_server,
@@ -76,3 +77,14 @@ def test_too_many_sets_of_voters_prove_no_quorum(polls: int, status: ClusterStat
     assert cluster.quorum.voters_by_health == {"healthy": 0, "unhealthy": 0, "unknown": len(SERVERS) + 1}
     assert (cluster.status, cluster.quorum.failure_tolerance) == (status, None)
     assert cluster_verdict(cluster).reason is VerdictReason.CONFLICTING_VIEWS
+
+
+def test_too_many_sets_of_voters_leave_no_doubt_about_a_dead_voter() -> None:
+    fleet = reporting([(9, *others) for others in DIFFERENT])
+    lost = dead(polled_server(9, self_answer(9, raft(*SERVERS, 9)), gossip(*SERVERS, 9)))
+    state = judge_fleet({**fleet, "s9": lost})["s1"].quorum_state
+
+    assert state
+    assert state.has_conflict
+    assert [state.names[voter] for voter in state.evidence if voter not in state.unknown] == ["s9"]
+    assert state.count.unknown == state.count.total - 1
