@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 
 import pytest
 
 from nomad_exporter.agents.judge.cluster import ClusterStatus, cluster_states
+from nomad_exporter.agents.judge.quorum.evidence import Loss
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
-from nomad_exporter.nomad.sources import HEALTH
-from tests.support.answers import REFUSED, START
-from tests.support.fleets import GOSSIP, THRESHOLDS, WITH_AUTOPILOT, Timeline
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.agents.transitions import apply
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
+from tests.support.answers import REFUSED, START, agent
+from tests.support.fleets import GOSSIP, THRESHOLDS, WITH_AUTOPILOT, Timeline, gossip, judge_fleet, raft
 
 ALL = {"s1", "s2", "s3"}
 
@@ -51,6 +55,7 @@ def test_one_answer_that_is_behind_makes_a_voter_unknown() -> None:
     timeline = with_full_disk(1)
 
     assert timeline.reasons(Question.QUORUM)["s3"] is VerdictReason.INSUFFICIENT_EVIDENCE
+    assert "(s2 unknown: it seems to store no new entries)" in quorum_message(timeline, "s3")
     assert set(timeline.reasons(Question.READY).values()) == {VerdictReason.OK}
 
 
@@ -118,6 +123,15 @@ def test_any_interval_shows_the_fault(interval: float) -> None:
 def test_first_answers_of_a_quiet_cluster_are_proof_enough() -> None:
     timeline = Timeline()
     timeline.poll_all(0, 100)
+
+    assert timeline.safe() == ALL
+
+
+def test_leader_is_not_compared_with_its_own_commit_index() -> None:
+    # Raft does not read its stats at one instant, so a busy leader can report a commit beyond its newest entry.
+    timeline = Timeline()
+    timeline.poll_all(0, 100)
+    timeline.poll(1, 15, 102, last_log_index=101)
 
     assert timeline.safe() == ALL
 
@@ -213,6 +227,16 @@ def test_entry_that_waits_for_seconds_is_no_loss_yet_but_permits_no_stop() -> No
     assert set(with_stalled_leader(5).reasons(Question.QUORUM).values()) == {VerdictReason.INSUFFICIENT_EVIDENCE}
 
 
+def test_after_a_late_commit_a_follower_counts_only_when_it_reports_that_entry() -> None:
+    timeline = with_stalled_leader(5)
+    timeline.poll(1, 23, 20)
+    timeline.poll(2, 24, 20)
+    assert timeline.safe() == {"s3"}
+
+    timeline.poll(3, 25, 20)
+    assert timeline.safe() == ALL
+
+
 def test_leader_with_a_pending_entry_is_polled_once_more_but_not_again_and_again() -> None:
     timeline = Timeline()
     timeline.poll_all(0, 2)
@@ -221,6 +245,58 @@ def test_leader_with_a_pending_entry_is_polled_once_more_but_not_again_and_again
 
     timeline.poll(1, 16, 3, last_log_index=4)
     assert "s1" not in timeline.behind(1)
+
+
+# A leader that does not commit what its followers have stored.
+
+
+def with_uncommitted_entry(seconds: float) -> Timeline:
+    """Return a cluster in which all servers have stored an entry that the leader has not committed since second 15."""
+    timeline = Timeline()
+    timeline.poll_all(0, 20)
+    for at in (15, 15 + seconds):
+        timeline.poll_all(at, 20, last_log_index=21)
+    return timeline
+
+
+@pytest.mark.parametrize(("seconds", "safe"), [(9.5, set()), (10, {"s1"})])
+def test_leader_may_be_stopped_as_hanging_only_after_ten_seconds(seconds: float, safe: set[str]) -> None:
+    assert with_uncommitted_entry(seconds).safe() == safe
+
+
+def test_hanging_leader_is_no_healthy_voter_and_may_stop_only_when_the_others_are_confirmed() -> None:
+    timeline = with_uncommitted_entry(15)
+    assert "2 of 3 voters healthy" in quorum_message(timeline, "s1")
+
+    timeline.record(1, 31, MEMBERS, gossip(1, 2, 3, 4))
+    assert timeline.safe() == set()
+
+
+@pytest.mark.parametrize(
+    ("is_monitored", "is_silent", "term", "safe"),
+    [
+        pytest.param(True, False, 2, {"s1"}, id="follows"),
+        pytest.param(True, True, 2, set(), id="silent"),
+        pytest.param(True, False, 1, set(), id="another term"),
+        pytest.param(False, False, 2, set(), id="not monitored"),
+    ],
+)
+def test_leader_hangs_only_if_a_majority_follows_it_and_has_acknowledged_the_entry(
+    is_monitored: bool, is_silent: bool, term: int, safe: set[str]
+) -> None:
+    # Servers 3 and 4 have a queue, so they may not have acknowledged the entry. The majority depends on server 5.
+    stats = {1: {}, 2: {}, 3: {"fsm_pending": 1}, 4: {"fsm_pending": 1}}
+    if is_monitored:
+        stats[5] = {"term": term}
+    timeline = Timeline(servers=5, monitored=stats)
+    timeline.poll_all(0, 20)
+    for at in (15, 30):
+        for number, own_stats in stats.items():
+            timeline.poll(number, at, 20, last_log_index=21, **own_stats)
+    if is_silent:
+        timeline.silence(5, 30)
+
+    assert timeline.safe() == safe
 
 
 # A leader that is not monitored.
@@ -241,6 +317,19 @@ def test_logs_are_unproven_without_a_monitored_leader(thresholds: Thresholds, re
         timeline.poll_all(at, 100)
 
     assert set(timeline.reasons(Question.QUORUM, thresholds).values()) == {reason}
+
+
+def with_still_follower() -> Timeline:
+    """Return a cluster without a monitored leader, in which the commit index of server 2 has stood still for 75s."""
+    timeline = Timeline(monitored=[2, 3])
+    for at in range(0, 76, 15):
+        timeline.poll(2, at, 20)
+        timeline.poll(3, at, 20 + at)
+    return timeline
+
+
+def test_follower_that_commits_nothing_does_not_count_even_if_gossip_is_trusted() -> None:
+    assert with_still_follower().safe(GOSSIP) == {"s2"}
 
 
 # The state machine.
@@ -269,6 +358,7 @@ def test_queue_that_never_becomes_shorter_leaves_open_whether_it_hangs(pending: 
     timeline = with_pending(2, *pending)
 
     assert timeline.reasons(Question.QUORUM)["s3"] is VerdictReason.INSUFFICIENT_EVIDENCE
+    assert "(s2 unknown: its state machine may hang)" in quorum_message(timeline, "s3")
     assert timeline.reasons(Question.READY)["s2"] is VerdictReason.OK
 
 
@@ -309,6 +399,28 @@ def test_one_answer_that_is_behind_is_proof_for_a_check() -> None:
     once = replace(THRESHOLDS, lagging_answers=1)
 
     assert with_full_disk(1).safe(once) == {"s2"}
+
+
+# A server that is monitored under two names.
+
+
+@pytest.mark.parametrize(
+    ("build_timeline", "loss"),
+    [
+        pytest.param(lambda: with_full_disk(2), Loss.LAGGING, id="stores nothing"),
+        pytest.param(lambda: with_pending(2, 0, 128, 128, 128), Loss.HANGING, id="applies nothing"),
+        pytest.param(with_still_follower, Loss.STILL, id="commits nothing"),
+    ],
+)
+def test_second_name_that_was_just_added_hides_no_fault(build_timeline: Callable[[], Timeline], loss: Loss) -> None:
+    fleet = {name: judged.snapshot for name, judged in build_timeline().judged_agents().items()}
+    alias = Snapshot(agent("alias"))
+    for source in (HEALTH, SELF):
+        alias, _ = apply(alias, fleet["s2"][source].last)
+
+    state = judge_fleet(fleet | {"alias": alias}, at=fleet["s3"].last_poll_ended)["s3"].quorum_state
+    assert state
+    assert state.lost == dict.fromkeys(raft(2), loss)
 
 
 # The servers to poll once more.
