@@ -3,28 +3,36 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 import pytest
+from msgspec import structs
 
 from nomad_exporter.agents.judge.quorum.group import authoritative_view
 from nomad_exporter.agents.judge.quorum.view import View, build_view
+from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import AgentSelf, RaftServer, Role
-from nomad_exporter.nomad.sources import AUTOPILOT, MEMBERS, SELF, Source
-from tests.support.answers import agent
+from nomad_exporter.nomad.models import AgentSelf, Autopilot, AutopilotServer, RaftServer, Role
+from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
+from tests.support.answers import HEALTHY, agent, health
 from tests.support.fleets import (
     AT,
     THRESHOLDS,
+    TIMED_OUT,
     after_poll,
     autopilot,
     client,
     cluster,
+    confirmed,
     gossip,
+    member,
     polled_server,
+    quorum,
     raft,
     rpc,
+    safe,
     self_answer,
     shared,
     view_of,
@@ -123,3 +131,61 @@ def test_server_with_unreadable_self_keeps_its_voters() -> None:
     assert view.voters == raft(1, 2, 3)
     assert not view.is_fresh
     assert authoritative_view((view,)) is view
+
+
+def test_term_is_zero_unless_reported() -> None:
+    assert view_of(polled_server(1, self_answer(1, raft(1), numbers={}), gossip(1))).term == 0
+
+
+@pytest.mark.parametrize("source", [HEALTH, SELF], ids=["health", "self"])
+def test_server_that_has_just_fallen_silent_may_stop_only_when_the_others_are_confirmed(source: Source[Any]) -> None:
+    fleet = cluster(3)
+    fleet["s3"] = after_poll(fleet["s3"], source, TIMED_OUT)
+
+    assert quorum(fleet, "s3").reason is VerdictReason.INSUFFICIENT_EVIDENCE
+    assert quorum(confirmed(fleet, "s1", "s2"), "s3").ok
+
+
+def test_server_whose_health_is_overdue_may_stop_only_when_the_others_are_confirmed_after_its_last_poll() -> None:
+    server = after_poll(Snapshot(agent("s3")), HEALTH, health({Role.SERVER: HEALTHY}), 11)
+    for ago in (11, 0):
+        server = after_poll(server, SELF, self_answer(3, raft(1, 2, 3)), ago)
+    fleet = cluster(3) | {"s3": server}
+
+    assert quorum(fleet, "s3").reason is VerdictReason.INSUFFICIENT_EVIDENCE
+    assert quorum(confirmed(fleet, "s1", "s2"), "s3").ok
+
+
+@pytest.mark.parametrize(("is_at_seed", "may_stop"), [(False, True), (True, False)])
+def test_health_at_a_seed_proves_nothing_without_an_answer_to_self(is_at_seed: bool, may_stop: bool) -> None:
+    fleet = cluster(3)
+    server = after_poll(fleet["s3"], SELF, DENIED)
+    fleet["s3"] = structs.replace(server, agent=replace(server.agent, is_discovered=True, is_at_seed=is_at_seed))
+
+    assert quorum(fleet, "s2").ok is may_stop
+
+
+def test_healthy_server_with_a_new_id_does_not_stand_in_for_the_voter_at_its_address() -> None:
+    wiped = polled_server(3, self_answer(3, raft(1, 2, 3), member=member(3, id="id-9")), gossip(1, 2, 3))
+    fleet = cluster(3) | {"s3": after_poll(wiped, SELF, DENIED)}
+
+    assert safe(fleet).isdisjoint({"s1", "s2"})
+
+
+def after_contact(server: Snapshot, ago: float) -> Snapshot:
+    """Return the server after its autopilot has reported a last contact with server 2, always the same."""
+    follower = AutopilotServer("id-2", healthy=True, voter=True, last_contact="12ms")
+    return after_poll(server, AUTOPILOT, Autopilot(healthy=True, servers=(follower,)), ago)
+
+
+def test_last_contact_is_repeated_only_by_another_answer_and_not_by_age() -> None:
+    leader = after_contact(cluster(3)["s1"], 10)
+
+    assert view_of(leader).repeated_contacts == set()
+    assert view_of(after_contact(leader, 5)).repeated_contacts == {"id-2"}
+
+
+def test_server_keeps_its_view_when_autopilot_is_no_longer_polled() -> None:
+    leader = after_contact(cluster(3)["s1"], 1)
+
+    assert view_of(leader.cleared(AUTOPILOT)).autopilot is None
