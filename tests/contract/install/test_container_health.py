@@ -8,6 +8,7 @@ import re
 import signal
 import socket
 import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
@@ -15,6 +16,7 @@ from pathlib import Path
 import pytest
 import trustme
 
+from nomad_exporter.app import container_health
 from nomad_exporter.app.container_health import find_fault
 from tests.support.agents import refusing
 from tests.support.exporter import Exporter, command, environment
@@ -23,6 +25,7 @@ from tests.support.web_files import HASH, SERVER, write_credentials
 
 pytestmark = pytest.mark.slow
 
+ROOT = Path(__file__).parents[3]
 LOOPBACK = "--web.listen-address=127.0.0.1:0"
 MUTUAL_TLS = f"tls_server_config: {{{SERVER}, client_auth_type: RequireAndVerifyClientCert, client_ca_file: ca.pem}}"
 
@@ -109,8 +112,48 @@ def test_newest_exporter_is_unhealthy_if_it_has_stopped_polling(proc):
         assert fault.result().endswith("the exporter has stopped polling")
 
 
+@pytest.mark.parametrize("host", ["0.0.0.0", "127.0.0.2", "::", "::1", "::ffff:127.0.0.1"])
+def test_exporter_is_asked_at_the_address_to_which_it_is_bound(proc, host):
+    is_ipv6 = ":" in host
+    family = socket.AF_INET6 if is_ipv6 else socket.AF_INET
+    try:
+        silent = socket.create_server((host, 0), family=family, dualstack_ipv6=is_ipv6)
+    except (OSError, ValueError):
+        pytest.skip(f"this machine cannot listen on {host}")
+    with silent:
+        add_listener(proc, "7", "nomad-exporter", silent)
+
+        assert find_fault(proc, 0.01) == f"port {silent.getsockname()[1]}: no response (timed out)"
+
+
+def test_other_programs_cost_no_table_of_sockets(proc, monkeypatch):
+    tables = []
+    monkeypatch.setattr(container_health, "_read_table", lambda path: tables.append(path) or [])
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        add_listener(proc, "7", "nginx", listener)
+
+        assert find_fault(proc) == "no exporter listens"
+    assert tables == []
+
+
+def test_check_imports_no_more_than_it_needs_for_a_socket(proc):
+    script = f"""
+import __future__, os, socket, sys
+needed = set(sys.modules)
+from {find_fault.__module__} import find_fault
+assert find_fault({str(proc)!r}, 0.01).endswith("(timed out)")
+print(*set(sys.modules) - needed)
+"""
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        add_listener(proc, "7", "nomad-exporter", silent)
+        # Without -S, the hook of an editable installation would import pathlib and more beforehand.
+        imported = subprocess.check_output([sys.executable, "-S", "-c", script], cwd=ROOT, text=True).split()
+
+    assert sorted(imported) == ["nomad_exporter", "nomad_exporter.app", find_fault.__module__]
+
+
 def test_image_runs_the_check():
-    dockerfile = (Path(__file__).parents[3] / "Dockerfile").read_text()
+    dockerfile = (ROOT / "Dockerfile").read_text()
     [arguments] = re.findall(r"^HEALTHCHECK .* CMD (.*)", dockerfile, re.MULTILINE)
 
     assert json.loads(arguments) == ["python3", "-P", "-m", find_fault.__module__]
