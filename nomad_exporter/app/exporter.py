@@ -124,7 +124,7 @@ class Exporter:
 
         self._tokens = Tokens(self._clock)
         self._workers = runtime.workers("poll")
-        self._credentials = SharedCredentials(self._workers.waiting)
+        self._credentials = SharedCredentials(self._workers.waiting, can_keep_threads=True)
         self._network = Network(max_descriptor=max_descriptor, waiting=self._workers.waiting)
         self._pacer = Pacer(
             self._agents,

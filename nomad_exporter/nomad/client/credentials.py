@@ -62,7 +62,13 @@ class _FileCache(Generic[K, T]):
     """A cache of values that are loaded from files. ``load`` receives the key and the last good value."""
 
     def __init__(
-        self, load: Callable[[K, T | None], T], waiting: Waiting, check_seconds: float, patience: float
+        self,
+        load: Callable[[K, T | None], T],
+        waiting: Waiting,
+        check_seconds: float,
+        patience: float,
+        *,
+        can_keep_thread: bool,
     ) -> None:
         self._load = load
         self._waiting = waiting
@@ -70,7 +76,7 @@ class _FileCache(Generic[K, T]):
         self._patience = patience
         self._lock = threading.Lock()
         self._entries: dict[K, _Entry[T]] = {}
-        self._reads = BlockingCalls[None]("credentials", MAX_READS)
+        self._reads = BlockingCalls[None]("credentials", MAX_READS, can_keep_thread=can_keep_thread)
 
     def get(self, key: K, setting: str, deadline: float, *, force: bool = False) -> T:
         """Return the cached value. Read the files again if ``force`` is set or ``check_seconds`` have passed.
@@ -128,6 +134,9 @@ class SharedCredentials:
     Token files in use are checked every ``token_seconds``, and TLS files every ``tls_seconds``. A poll that has a good
     value waits at most ``patience`` seconds for such a check, inside the context that ``waiting`` returns.
     ``warn`` is called once for each new content of a token file that does not look like a token.
+
+    Files are read in other threads, because a dead mount blocks its reader. With ``can_keep_threads``, each kind of
+    credential keeps one such thread until the process ends. Otherwise most polls over TLS would start a thread.
     """
 
     def __init__(
@@ -137,13 +146,18 @@ class SharedCredentials:
         tls_seconds: float = TLS_SECONDS,
         patience: float = PATIENCE_SECONDS,
         warn: Warn = _log.warning,
+        *,
+        can_keep_threads: bool = False,
     ) -> None:
         self._warn = warn
+        self._can_keep_threads = can_keep_threads
         self._tokens = self._token_cache("token_file", waiting, token_seconds, patience)
         self._jobs_tokens = self._token_cache("jobs_token_file", waiting, token_seconds, patience)
         self._consul_tokens = self._token_cache(token_form.CONSUL_SETTING, waiting, token_seconds, patience)
         # Agents must share their TLS contexts: a context with the system's root certificates takes 900 kB.
-        self._trusts = _FileCache[Tls, tls.Trust](tls.load_trust, waiting, tls_seconds, patience)
+        self._trusts = _FileCache[Tls, tls.Trust](
+            tls.load_trust, waiting, tls_seconds, patience, can_keep_thread=can_keep_threads
+        )
 
     def token(self, file: Path, deadline: float, *, force: bool = False) -> str:
         """Return the token in a file before ``deadline``. With ``force``, read the file again now.
@@ -179,7 +193,8 @@ class SharedCredentials:
         self._trusts.keep({agent.tls for agent in agents})
 
     def _token_cache(self, setting: str, waiting: Waiting, seconds: float, patience: float) -> _FileCache[Path, str]:
-        return _FileCache(partial(self._read_token, setting), waiting, seconds, patience)
+        read = partial(self._read_token, setting)
+        return _FileCache(read, waiting, seconds, patience, can_keep_thread=self._can_keep_threads)
 
     def _read_token(self, setting: str, file: Path, previous: str | None) -> str:
         token = token_form.read_token(file, setting)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import ssl
 import threading
 import time
 from collections.abc import Iterator
@@ -12,13 +13,14 @@ from itertools import count
 from pathlib import Path
 
 import pytest
+import trustme
 
 from nomad_exporter.base.credential_files import CredentialError
 from nomad_exporter.nomad.agent import Address, Agent, Tls
 from nomad_exporter.nomad.client import credentials, tls, token_form
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from tests.support.transports import fresh_credentials
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, eventually
 
 pytestmark = pytest.mark.slow  # Real threads and timeouts.
 
@@ -147,15 +149,81 @@ def test_dead_mount_delays_no_other_file(mount: Path, token_file: Path) -> None:
     assert shared.token(token_file, later()) == "old"
 
 
-def test_token_on_a_mount_that_dies_stays_in_use(token_file: Path, mount: Path) -> None:
-    shared = SharedCredentials(token_seconds=0)
+@pytest.mark.parametrize("can_keep_threads", [False, True])
+def test_token_on_a_mount_that_dies_stays_in_use(token_file: Path, mount: Path, can_keep_threads: bool) -> None:
+    earlier_threads = reading_threads()
+    shared = SharedCredentials(token_seconds=0, can_keep_threads=can_keep_threads)
     shared.token(token_file, later())
     mount.replace(token_file)
 
     assert {shared.token(token_file, later()) for _ in range(3)} == {"old"}
-    assert threads("credentials") == 1
+    assert len(reading_threads() - earlier_threads) == 1
     release(token_file)
 
 
-def threads(name: str) -> int:
-    return sum(thread.name == name for thread in threading.enumerate())
+def reading_threads() -> set[threading.Thread]:
+    return {thread for thread in threading.enumerate() if thread.name == "credentials"}
+
+
+# Threads that are kept.
+
+
+def kept_credentials() -> SharedCredentials:
+    return SharedCredentials(token_seconds=0, tls_seconds=0, patience=PATIENCE, can_keep_threads=True)
+
+
+def test_one_thread_checks_the_tls_files_for_all_polls(monkeypatch: pytest.MonkeyPatch) -> None:
+    readers = []
+    monkeypatch.setattr(tls, "load_trust", lambda *_: readers.append(threading.current_thread()) or "trust")
+    shared = kept_credentials()
+
+    for _ in range(20):
+        shared.trust(Tls(), later())
+
+    assert readers == [readers[0]] * 20
+    assert readers[0] is not threading.current_thread()
+
+
+def test_kept_thread_gives_a_rotated_file_to_the_poll_that_checks_it(token_file: Path, tmp_path: Path) -> None:
+    settings = Tls(ca_file=tmp_path / "ca.pem")
+    shared = kept_credentials()
+
+    for token in ("first", "second", "third"):
+        ca_pem = trustme.CA().cert_pem.bytes()
+        (tmp_path / "new.pem").write_bytes(ca_pem)
+        (tmp_path / "new.pem").replace(settings.ca_file)
+        token_file.write_text(token)
+
+        assert shared.token(token_file, later()) == token
+        assert shared.trust(settings, later()).cas == (ssl.PEM_cert_to_DER_cert(ca_pem.decode()),)
+
+
+def test_kept_thread_on_a_dead_mount_blocks_no_poll_and_no_other_file(tmp_path: Path, mount: Path) -> None:
+    dying = Tls(ca_file=tmp_path / "dying.pem")
+    other = Tls(ca_file=tmp_path / "other.pem")
+    for settings in (dying, other):
+        trustme.CA().cert_pem.write_to_path(settings.ca_file)
+    shared = kept_credentials()
+    before = shared.trust(dying, later())
+    mount.replace(dying.ca_file)
+
+    assert shared.trust(dying, soon()) is before
+    assert shared.trust(other, later()).cas
+    assert shared.trust(dying, soon()) is before
+    release(dying.ca_file)
+
+
+def test_only_one_thread_is_kept_after_a_mount_has_returned(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    has_returned = threading.Event()
+    monkeypatch.setattr(token_form, "read_token", lambda *_: has_returned.wait(PATIENCE) and "token")
+    earlier_threads = reading_threads()
+    shared = kept_credentials()
+    for name in "abc":
+        with pytest.raises(CredentialError):
+            shared.token(tmp_path / name, soon())
+    assert len(reading_threads() - earlier_threads) == 3
+
+    has_returned.set()
+
+    eventually(lambda: len(reading_threads() - earlier_threads) == 1)
+    assert shared.token(tmp_path / "d", later()) == "token"
