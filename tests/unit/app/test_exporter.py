@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import logging
 import sys
+import threading
+import time
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
@@ -11,9 +13,12 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.app.exporter import Exporter
+from nomad_exporter.app.runtime import Runtime
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.http_server.systemd import READY
+from nomad_exporter.nomad.client import token_form
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.site import ReloadError
 from tests.support.answers import AGENT, REFUSED
@@ -22,7 +27,7 @@ from tests.support.schedules import recorded_log
 from tests.support.sentences import RELOAD_FAILED_IN_LOG
 from tests.support.settings import settings
 from tests.support.simulated_exporter import SimulatedExporter
-from tests.support.waiting import eventually
+from tests.support.waiting import PATIENCE, eventually
 
 CONFIG = build_config(settings(), (AGENT,))
 ERRORS = [
@@ -130,3 +135,20 @@ def test_only_a_single_healthy_agent_is_judged_less_often(names, has_died, secon
             ages.append(int(exporter.get("/health/problems").headers["Age"]))
 
     assert max(ages) + 1 == seconds
+
+
+def test_polls_share_one_thread_for_reading_a_credential_file(monkeypatch, tmp_path):
+    shared = []
+    readers = []
+    monkeypatch.setattr(token_form, "read_token", lambda *_: readers.append(threading.current_thread()) or "token")
+
+    def connect(agent, credentials, network):
+        shared.append(credentials)
+        return Transport(agent, credentials, network)
+
+    Exporter(CONFIG, lambda: CONFIG, runtime=Runtime(transport=connect))
+    [credentials] = shared
+    for name in "abc":
+        credentials.token(tmp_path / name, time.monotonic() + PATIENCE)
+
+    assert readers == [readers[0]] * 3
