@@ -25,6 +25,7 @@ from tools.bench import (
     check_cost,
     discovered,
     fleet,
+    health_check,
     job_cost,
     panel_cost,
     rule_cost,
@@ -39,6 +40,8 @@ from tools.progress import announce
 
 CLIENT, SERVER = "2.0.5/healthy/c1-client", "2.0.5/healthy/s2-leader"
 """The recorded agents of which the fleets consist."""
+
+FOLLOWER = "2.0.5/healthy/s1-follower"
 
 JOBS_OF_LARGEST_FLEET = 10_000
 
@@ -58,11 +61,12 @@ TitledTables = Iterator[tuple[str, Table]]
 
 
 def measure_agents(repeats: int, others: Sequence[Path]) -> Table:
-    """Measure an exporter beside one client, and one beside a server."""
+    """Measure an exporter beside one client, and beside one follower without and with mutual TLS."""
+    cases = [("client", CLIENT, False), ("follower", FOLLOWER, False), ("follower with TLS", FOLLOWER, True)]
     table: dict[str, Sequence[Figures]] = {}
-    for name, recording in {"client": CLIENT, "server": SERVER}.items():
-        with fleet.running(recording) as port:
-            table |= repeat_together(f"one {name}", partial(measure_rest, name, port, others), repeats)
+    for name, recording, has_tls in cases:
+        measure = partial(measure_rest, name, recording, others, has_tls=has_tls)
+        table |= repeat_together(f"one {name}", measure, repeats)
     return table
 
 
@@ -300,6 +304,14 @@ def _measure_agent_tables(arguments: argparse.Namespace) -> TitledTables:
     yield "Clients", measure_listed(arguments.clients, arguments.repeats, arguments.seconds, arguments.other)
 
 
+def _measure_image_tables(arguments: argparse.Namespace) -> TitledTables:
+    if not health_check.has_namespaces():
+        print("unshare cannot create a PID namespace: the health check is left out\n")
+        return
+    measure = partial(health_check.measure, arguments.other)
+    yield "Health check", repeat_together("the health check of the image", measure, arguments.repeats)
+
+
 def _measure_discovered_tables(arguments: argparse.Namespace) -> TitledTables:
     yield "Discovered clients", measure_discovered(arguments.discovered, arguments.repeats, arguments.other)
 
@@ -336,6 +348,7 @@ def _measure_panel_tables(arguments: argparse.Namespace) -> TitledTables:
 
 _PARTS: Mapping[str, Callable[[argparse.Namespace], TitledTables]] = {
     "agents": _measure_agent_tables,
+    "image": _measure_image_tables,
     "discovered": _measure_discovered_tables,
     "status": _measure_status_tables,
     "jobs": _measure_job_tables,

@@ -16,6 +16,7 @@ import resource
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Awaitable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from enum import StrEnum
@@ -25,7 +26,7 @@ from typing import IO, NamedTuple, cast
 import uvloop
 
 from nomad_exporter.cluster.nodes.read.source import FIRST_PAGE
-from tests.support.recordings import NO_NODES, situation
+from tests.support.recordings import NO_NODES, situation, with_barriers
 from tools.bench.certificates import agent_context
 from tools.bench.nodes import node_host, node_id
 
@@ -97,10 +98,17 @@ _ANY_NODE_ID = b"xxxxxxxx-0000-4000-8000-000000000000"
 
 
 def _variants(status: int | None, body: bytes) -> Iterator[bytes]:
-    """Yield a response to ``self`` with another number of goroutines each time, as real agents do; others repeat."""
+    """Yield a response to ``self`` with another number of goroutines each time, as real agents do; others repeat.
+
+    The Raft indexes of a server grow once a minute. Otherwise the exporter would soon find that the server is stuck.
+    """
     body = re.sub(rb'(?<="node_id": ")[^"]+', _ANY_NODE_ID, body)
+    has_raft_indexes = b'"commit_index"' in body
+    began = time.monotonic()
     for n in itertools.cycle(range(100, 200)):
         new = body.replace(b'"goroutines": "', b'"goroutines": "%d' % n)
+        if has_raft_indexes:
+            new = with_barriers(new, int(time.monotonic() - began) // 60)
         yield b"HTTP/1.1 %d OK\r\nContent-Length: %d\r\n\r\n%b" % (status or 0, len(new), new)
 
 
