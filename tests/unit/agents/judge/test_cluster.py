@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
+from typing import Any
 
 import pytest
 from hypothesis import given
@@ -22,13 +23,15 @@ from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import Registration
+from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Members, Role
-from nomad_exporter.nomad.sources import HEALTH, SELF
-from tests.support.answers import REFUSED, agent
+from nomad_exporter.nomad.sources import HEALTH, SELF, Source
+from tests.support.answers import HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     AT,
     THRESHOLDS,
     Fleet,
+    Timeline,
     after_poll,
     client,
     cluster,
@@ -43,6 +46,9 @@ from tests.support.fleets import (
     rpc,
     self_answer,
 )
+
+DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
+BAD_CERTIFICATE = Failure(FailureReason.TLS, "unknown authority")
 
 
 def states(fleet: Fleet, at: Instant = AT) -> list[ClusterState]:
@@ -79,6 +85,19 @@ def without_leader(fleet: Fleet) -> Fleet:
     return {name: each if each.consecutive_failures else leaderless(each) for name, each in fleet.items()}
 
 
+def after_polls(fleet: Fleet, source: Source[Any], failure: Failure) -> Fleet:
+    """Return the fleet after a poll of each agent has failed."""
+    return {name: after_poll(each, source, failure) for name, each in fleet.items()}
+
+
+def discovered(server: Snapshot, in_gossip: str, *, is_at_seed: bool = False) -> Snapshot:
+    """Return the server as discovery has found it, with its status in gossip."""
+    number = server.agent.name[1:]
+    registration = Registration(Role.SERVER, f"id-{number}", f"s{number}.global", status=in_gossip)
+    found = replace(server.agent, is_discovered=True, is_at_seed=is_at_seed, registration=registration)
+    return structs.replace(server, agent=found)
+
+
 @pytest.mark.parametrize(
     ("fleet", "status", "has_leader", "tolerance"),
     [
@@ -104,6 +123,72 @@ def test_first_status_that_applies(fleet: Fleet, status: str, has_leader: bool, 
 
 def test_lost_quorum_stays_known_for_days() -> None:
     assert state(with_dead(3), at=AT + 3 * 86_400).status is ClusterStatus.QUORUM_LOST
+
+
+def test_lost_quorum_stays_known_when_gossip_gives_up_all_servers() -> None:
+    fleet = {name: discovered(each, "failed") for name, each in with_dead(3).items()}
+
+    assert state(fleet).status is ClusterStatus.QUORUM_LOST
+
+
+def test_cluster_with_a_leader_but_unknown_voters_is_unknown() -> None:
+    found = state({"s1": polled_server(1, DENIED, DENIED)})
+
+    assert (found.status, found.has_leader, found.quorum) == (ClusterStatus.UNKNOWN, True, None)
+    assert cluster_verdict(found).reason is VerdictReason.UNKNOWN
+
+
+@pytest.mark.parametrize(
+    ("others", "status"),
+    [
+        pytest.param(after_polls(cluster(3), HEALTH, BAD_CERTIFICATE), ClusterStatus.UNKNOWN, id="no server answers"),
+        pytest.param(without_leader(cluster(3)), ClusterStatus.NO_LEADER, id="the other servers answer"),
+    ],
+)
+def test_lockout_hides_the_leader_only_if_no_server_answers(others: Fleet, status: ClusterStatus) -> None:
+    locked = after_poll(cluster(3)["s3"], HEALTH, BAD_CERTIFICATE)
+
+    assert state({**others, "s3": locked}).status is status
+
+
+@pytest.mark.parametrize(
+    ("fleet", "name"),
+    [
+        pytest.param(cluster(3), "s1", id="healthy"),
+        pytest.param(without_leader(cluster(3)), "", id="only earlier answers to self name the leader"),
+        pytest.param(after_polls(cluster(3), SELF, DENIED), "", id="no fresh answer to self"),
+    ],
+)
+def test_leader_is_named_only_while_servers_reach_and_report_it(fleet: Fleet, name: str) -> None:
+    found = state(fleet)
+
+    assert (found.leader.agent if found.leader else "") == name
+    assert found.known_leader == name
+
+
+def not_live(snapshot: Snapshot) -> Snapshot:
+    return dead(dead(dead(snapshot)))
+
+
+DEAD_AT_SEED = {"s1": discovered(not_live(cluster(3)["s1"]), "alive", is_at_seed=True)}
+"""A server that last answered a second ago. It stays live, because its address may be a tunnel."""
+
+
+@pytest.mark.parametrize(
+    ("fleet", "later", "is_silent"),
+    [
+        pytest.param({"s1": refused("s1", {Role.SERVER})}, 0, False, id="first poll failed"),
+        pytest.param({"s1": not_live(refused("s1", {Role.SERVER}))}, 0, True, id="never answered, and not live"),
+        pytest.param(with_dead(3), 0, False, id="one failed poll of each server"),
+        pytest.param(cluster(3), 60, False, id="pause of the exporter"),
+        pytest.param(DEAD_AT_SEED, 44, False, id="live in doubt, until the stall timeout"),
+        pytest.param(DEAD_AT_SEED, 44.5, True, id="live in doubt, after the stall timeout"),
+    ],
+)
+def test_servers_are_silent_if_none_is_live_or_none_has_responded_for_long(
+    fleet: Fleet, later: float, is_silent: bool
+) -> None:
+    assert state(fleet, at=AT + later).are_servers_silent is is_silent
 
 
 def test_total_loss_before_any_answer_has_no_leader() -> None:
@@ -140,6 +225,45 @@ def test_one_of_three_healthy_servers_never_proves_a_loss() -> None:
         assert found.status in (ClusterStatus.UNKNOWN, ClusterStatus.NO_TOLERANCE), members
         assert found.quorum
         assert (found.quorum.failure_tolerance or 0) >= 0
+
+
+# Servers that the configuration omits.
+
+
+def listed_state(judged_agents: Mapping[str, JudgedAgent], at: Instant = AT) -> ClusterState:
+    """Return the state of a cluster without discovery."""
+    [only] = cluster_states([*judged_agents.values()], {"default"}, at, THRESHOLDS, listed={"default"})
+    return only
+
+
+ONLY_FOLLOWER = cluster(3, monitor=[2])
+HALF_POLLED_CLIENT = after_poll(Snapshot(agent("c1")), HEALTH, health({Role.CLIENT: HEALTHY}))
+
+
+@pytest.mark.parametrize(
+    ("fleet", "later", "status"),
+    [
+        pytest.param(ONLY_FOLLOWER, 0, ClusterStatus.OK, id="up to date"),
+        pytest.param(after_polls(ONLY_FOLLOWER, SELF, DENIED), 0, ClusterStatus.UNKNOWN, id="voters not current"),
+        pytest.param(ONLY_FOLLOWER, 20, ClusterStatus.UNKNOWN, id="polls overdue"),
+        pytest.param({**ONLY_FOLLOWER, "c1": HALF_POLLED_CLIENT}, 0, ClusterStatus.UNKNOWN, id="agent not yet polled"),
+    ],
+)
+def test_omitted_servers_count_as_healthy_only_while_the_polls_are_up_to_date(
+    fleet: Fleet, later: float, status: ClusterStatus
+) -> None:
+    found = listed_state(judge_fleet(fleet, at=AT + later), AT + later)
+
+    assert (found.status, found.visible_status) == (ClusterStatus.UNKNOWN, status)
+
+
+def test_omitted_servers_do_not_hide_a_leader_that_cannot_commit() -> None:
+    timeline = Timeline(monitored=[1])
+    timeline.poll(1, 0, 20)
+    timeline.poll(1, 15, 20, last_log_index=21)
+    timeline.poll(1, 30, 20, last_log_index=21)
+
+    assert listed_state(timeline.judged_agents(), AT + 30).visible_status is ClusterStatus.QUORUM_LOST
 
 
 # Labels.
@@ -227,10 +351,8 @@ def test_discovered_server_of_an_earlier_cluster_conflicts_until_gossip_gives_it
     in_gossip: str, status: ClusterStatus
 ) -> None:
     lost = dead(polled_server(7, self_answer(7, raft(7, 8, 9)), gossip(7, 8, 9), "x7"))
-    registration = Registration(Role.SERVER, "id-7", "s7.global", status=in_gossip)
-    discovered = structs.replace(lost, agent=replace(lost.agent, is_discovered=True, registration=registration))
 
-    assert state({**cluster(3), "x7": discovered}).status is status
+    assert state({**cluster(3), "x7": discovered(lost, in_gossip)}).status is status
 
 
 def test_agent_added_by_a_reload_does_not_count_until_polled() -> None:
@@ -346,6 +468,7 @@ def test_servers_that_share_one_name_are_named() -> None:
 
     assert "s1, s2, s3 share the name server.global" in cluster_verdict(state(same)).message
     assert cluster_verdict(state(same)).remedy == NAME_EACH_SERVER
+    assert cluster_verdict(state({**different, "s1": same["s1"], "s2": same["s2"]})).remedy == NAME_EACH_SERVER
     assert "share" not in cluster_verdict(state(different)).message
 
 

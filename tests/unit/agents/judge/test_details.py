@@ -162,6 +162,7 @@ def test_age_of_quorum_is_that_of_oldest_evidence() -> None:
     fleet["s1"] = after_poll(fleet["s1"], HEALTH, fleet["s1"][HEALTH].answer)
 
     assert verdict_age(of(fleet, "s1"), Question.QUORUM, AT) == 1.0
+    assert verdict_age(of(fleet, "s1"), Question.READY, AT) == 0.0
 
 
 def test_age_of_quorum_without_evidence_is_that_of_newest_poll() -> None:

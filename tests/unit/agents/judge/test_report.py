@@ -1,12 +1,13 @@
-"""The reports on agents."""
+"""The reports on agents and clusters."""
 
 from __future__ import annotations
 
 import pytest
 
+from nomad_exporter.agents.judge.cluster import cluster_states
 from nomad_exporter.agents.judge.details import source_ages, verdict_details
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
-from nomad_exporter.agents.judge.report import build_report
+from nomad_exporter.agents.judge.report import build_report, clusters_with_quorum
 from nomad_exporter.agents.judge.summaries import summarize
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
@@ -15,7 +16,7 @@ from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.output.reports.report import to_dict
 from tests.support.answers import agent
-from tests.support.fleets import AT, after_poll, client, cluster, dead, judge_fleet, leaderless
+from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead, judge_fleet, leaderless
 
 EXPIRED = Failure(FailureReason.TLS, "certificate has expired")
 
@@ -57,3 +58,11 @@ def test_own_remedy_is_in_the_object_and_in_the_summary() -> None:
     exact = build_report(JUDGED["s1"], Question.READY, AT, verdict)
 
     assert to_dict(exact)["remedy"] == summarize(Question.READY, 1, 0, [exact])["remedy"] == "Renew it."
+
+
+def test_clusters_of_clients_are_reported_only_if_no_cluster_has_servers() -> None:
+    judged_agents = judge_fleet({**cluster(3), "c1": client(region="eu"), "c2": client("c2", region="us")})
+    with_servers, *with_clients = cluster_states([*judged_agents.values()], {"default"}, AT, THRESHOLDS)
+
+    assert clusters_with_quorum([with_servers, *with_clients]) == [with_servers]
+    assert [each.region for each in clusters_with_quorum(with_clients)] == ["eu", "us"]
