@@ -12,7 +12,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec import structs
 
-from nomad_exporter.agents.judge.all_agents import judge_agent, judge_agents
+from nomad_exporter.agents.judge.all_agents import AgentState, judge_agent, judge_agents
 from nomad_exporter.agents.judge.quorum.agent import server_quorums
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
@@ -25,6 +25,7 @@ from tests.support.fleets import (
     AT,
     GOSSIP,
     THRESHOLDS,
+    TIMED_OUT,
     WITH_AUTOPILOT,
     Fleet,
     after_poll,
@@ -169,6 +170,39 @@ def test_only_live_is_ok_if_the_exporter_stalls() -> None:
 
     assert {question for question, verdict in verdicts.items() if verdict.ok} == {Question.LIVE}
     assert {verdict.reason for verdict in verdicts.values()} == {VerdictReason.EXPORTER_STALLED}
+
+
+ERROR = Failure(FailureReason.STATUS, "HTTP 500", status=500)
+
+
+def failing_self(failure: Failure) -> Snapshot:
+    """Return a server that goes on answering ``health``, while every poll of ``self`` fails."""
+    return polled_server(1, failure, None)
+
+
+@pytest.mark.parametrize(
+    ("snapshot", "reason", "state"),
+    [
+        pytest.param(failing_self(ERROR), "poll_error", AgentState.NOT_READY, id="error of the agent"),
+        pytest.param(failing_self(DENIED), "poll_error", AgentState.UNKNOWN, id="token rejected"),
+        pytest.param(
+            after_poll(failing_self(DENIED), MEMBERS, ERROR),
+            "poll_error",
+            AgentState.UNKNOWN,
+            id="error of a source that readiness does not use",
+        ),
+        pytest.param(failing_self(TIMED_OUT), "poll_error", AgentState.UNKNOWN, id="only short answers arrive"),
+        pytest.param(
+            leaderless(failing_self(TIMED_OUT)), "no_leader", AgentState.NOT_READY, id="a short answer shows a fault"
+        ),
+    ],
+)
+def test_agent_counts_as_not_ready_only_with_evidence_against_it(
+    snapshot: Snapshot, reason: str, state: AgentState
+) -> None:
+    judged = judge_agent(snapshot, None, AT, THRESHOLDS)
+
+    assert (judged.verdicts[Question.READY].reason, judged.state) == (reason, state)
 
 
 def test_server_quorums_need_a_self_answer() -> None:

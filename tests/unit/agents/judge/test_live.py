@@ -7,14 +7,17 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from msgspec import structs
 
-from nomad_exporter.agents.judge.live import live
-from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.attribution import OTHER_AGENT
+from nomad_exporter.agents.judge.live import DISCONNECTED_REMEDY, failed_poll_verdict, live
+from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Reading, Snapshot
-from nomad_exporter.nomad.agent import Address
-from nomad_exporter.nomad.failures import UNRESPONSIVE, Failure, FailureReason
+from nomad_exporter.nomad.agent import Address, Registration
+from nomad_exporter.nomad.failures import UNRESPONSIVE, Failure, FailureReason, failure_remedy
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
 from tests.support.answers import GATEWAY, REFUSED, agent
 from tests.support.fleets import AT, THRESHOLDS, client, cluster, cut_off, leaderless, reading
@@ -143,6 +146,13 @@ def test_response_of_another_service_proves_nothing(failure: Failure) -> None:
     assert after(REFUSED, REFUSED, failure, REFUSED).reason is VerdictReason.UNRESPONSIVE
 
 
+def test_answer_of_another_agent_proves_nothing() -> None:
+    verdict = after(*[OTHER_AGENT] * 10)
+
+    assert verdict.ok
+    assert verdict.message == "Another agent answers at the agent's address, so nothing is known of the agent."
+
+
 def test_nomad_without_health_endpoint_is_responding() -> None:
     old = Snapshot(agent("s1")).after(reading(HEALTH, NOT_FOUND))
 
@@ -239,6 +249,13 @@ def test_agent_is_live_if_the_exporter_stalls() -> None:
     assert verdict.message == "The exporter has not polled the agent for 45.1s."
 
 
+@pytest.mark.parametrize(("later", "reason"), [(145.0, VerdictReason.OK), (145.5, VerdictReason.EXPORTER_STALLED)])
+def test_rest_of_a_client_is_no_stall_of_the_exporter(later: float, reason: VerdictReason) -> None:
+    resting = client().after(structs.replace(reading(HEALTH, client()[HEALTH].answer), rest=100.0))
+
+    assert live(resting, AT + later, THRESHOLDS).reason is reason
+
+
 def test_dead_agent_is_live_if_the_exporter_stalls() -> None:
     refused = reading(HEALTH, REFUSED)
     dead = HEALTHY.after(refused).after(refused).after(refused)
@@ -251,3 +268,65 @@ def test_poll_of_any_source_proves_that_polling_works() -> None:
     late = HEALTHY.after(reading(MEMBERS, REFUSED, ago=-THRESHOLDS.stall_timeout))
 
     assert live(late, AT + (THRESHOLDS.stall_timeout + 1), THRESHOLDS).reason is VerdictReason.OK
+
+
+# Agents that the servers know.
+
+NO_ROUTE = failing(FailureReason.UNREACHABLE)
+BAD_CERTIFICATE = failing(FailureReason.TLS)
+NEVER = Snapshot(agent("a1"))
+
+
+def registered(snapshot: Snapshot, role: Role, status: str, *, is_discovered: bool = True) -> Snapshot:
+    """Return the agent with the role and the status that its servers report."""
+    registration = Registration(role, "id-1", "a1", status=status)
+    known = replace(snapshot.agent, is_discovered=is_discovered, registration=registration)
+    return structs.replace(snapshot, agent=known)
+
+
+@pytest.mark.parametrize(("is_discovered", "is_live"), [(True, True), (False, False)], ids=["discovered", "listed"])
+def test_only_a_guessed_address_excuses_a_server_that_never_answered(is_discovered: bool, is_live: bool) -> None:
+    server = registered(NEVER, Role.SERVER, "alive", is_discovered=is_discovered)
+
+    assert of(server, *[reading(HEALTH, REFUSED)] * 3).ok is is_live
+
+
+RESTART = VERDICT_REASONS[VerdictReason.UNRESPONSIVE].remedy
+
+
+@pytest.mark.parametrize(
+    ("snapshot", "failure", "has_status", "advice"),
+    [
+        pytest.param(registered(client(), Role.CLIENT, "ready"), REFUSED, False, RESTART, id="just fell silent"),
+        pytest.param(registered(client(), Role.CLIENT, "down"), REFUSED, True, RESTART, id="down"),
+        pytest.param(
+            registered(client(), Role.CLIENT, "disconnected"),
+            TIMED_OUT,
+            True,
+            str(DISCONNECTED_REMEDY),
+            id="disconnected",
+        ),
+        pytest.param(
+            registered(client(), Role.CLIENT, "down"), NO_ROUTE, True, failure_remedy(NO_ROUTE), id="no route"
+        ),
+        pytest.param(
+            registered(client(), Role.CLIENT, "disconnected"),
+            BAD_CERTIFICATE,
+            False,
+            failure_remedy(BAD_CERTIFICATE),
+            id="not silent",
+        ),
+        pytest.param(registered(NEVER, Role.CLIENT, "ready"), TIMED_OUT, True, "NAT", id="client never reached"),
+        pytest.param(registered(NEVER, Role.SERVER, "alive"), TIMED_OUT, False, "seed", id="server never reached"),
+        pytest.param(registered(NEVER, Role.SERVER, "failed"), TIMED_OUT, True, RESTART, id="failed server"),
+    ],
+)
+def test_verdict_about_a_silent_agent_fits_what_its_servers_report(
+    snapshot: Snapshot, failure: Failure, has_status: bool, advice: str
+) -> None:
+    verdict = failed_poll_verdict(Question.READY, snapshot.after(reading(HEALTH, failure)), failure, "Any message.")
+    registration = snapshot.agent.registration
+
+    assert registration
+    assert (registration.status in verdict.message) is has_status
+    assert advice in str(verdict.remedy)

@@ -8,17 +8,19 @@ from typing import Any
 import pytest
 from msgspec import structs
 
-from nomad_exporter.agents.judge.ready import apply_lag, ready
+from nomad_exporter.agents.judge.ready import COMPARE_WITH_LEADER, NOT_COMMITTING, apply_lag, judge_identity, ready
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.transitions import apply
-from nomad_exporter.nomad.agent import Credentials, Secret
+from nomad_exporter.nomad.agent import Credentials, Registration, Secret
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Check, Role
+from nomad_exporter.nomad.rpc_errors import RpcError
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
+from nomad_exporter.output.reports.remedy import Remedy
 from tests.support.answers import HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     AT,
@@ -120,6 +122,15 @@ def test_old_health_answer_means_the_exporter_has_stalled(later: float, reason: 
     assert ready(SERVER, AT + later, THRESHOLDS).reason is reason
 
 
+@pytest.mark.parametrize(("later", "is_recent"), [(15.0, True), (15.5, False)])
+def test_resting_client_is_only_known_to_have_been_ready(later: float, is_recent: bool) -> None:
+    resting, _ = apply(CLIENT, structs.replace(reading(HEALTH, CLIENT[HEALTH].answer), rest=100.0))
+    verdict = ready(resting, AT + later, THRESHOLDS)
+
+    assert verdict.ok
+    assert (verdict.message == CLIENT_IS_READY) is is_recent
+
+
 @pytest.mark.parametrize(
     ("snapshot", "reason"),
     [
@@ -206,6 +217,12 @@ def test_client_that_cannot_validate_token_reaches_no_server(before: Snapshot, f
     )
 
 
+def test_client_that_reports_a_failed_rpc_reaches_no_server_even_without_a_token() -> None:
+    failure = replace(ERROR, rpc_error=RpcError.REFUSED)
+
+    assert verdict_on(after_poll(CLIENT, SELF, failure)).reason is VerdictReason.SERVERS_UNREACHABLE
+
+
 @pytest.mark.parametrize("failure", [DENIED, Failure(FailureReason.STATUS, "HTTP 404", status=404)], ids=str)
 def test_other_self_failures_do_not_affect_client(failure: Failure) -> None:
     assert verdict_on(after_poll(CLIENT, SELF, failure)).ok
@@ -264,6 +281,27 @@ def test_rejected_token_after_a_restart_is_a_poll_error() -> None:
     )
 
 
+def test_poll_that_failed_before_a_restart_says_nothing_about_the_new_process() -> None:
+    refused = after_poll(after_poll(SERVER, SELF, ERROR, 0.9), HEALTH, REFUSED, 0.8)
+    restarted = after_poll(refused, HEALTH, health({Role.SERVER: HEALTHY}), 0.2)
+
+    assert verdict_on(restarted).reason is VerdictReason.STARTING
+
+
+def standing_still(number: int) -> Snapshot:
+    """Return a server that has reported the same commit index for 75 seconds."""
+    return polled_server(number, self_answer(number, raft(1, 2, 3)), gossip(1, 2, 3), polls=6)
+
+
+@pytest.mark.parametrize(
+    ("number", "remedy"), [(1, NOT_COMMITTING), (2, COMPARE_WITH_LEADER)], ids=["leader", "follower"]
+)
+def test_only_a_leader_is_to_be_restarted_if_its_commit_index_stands_still(number: int, remedy: Remedy) -> None:
+    verdict = verdict_on(standing_still(number))
+
+    assert (verdict.reason, verdict.remedy) == (VerdictReason.RAFT_APPLY_LAG, remedy)
+
+
 # Faults of the exporter.
 
 
@@ -303,6 +341,7 @@ def test_agent_that_closed_its_connection_may_have_restarted() -> None:
     accepted = after_poll(restarted, SELF, SERVER[SELF].answer, ago=-1)
 
     assert verdict_on(restarted).reason is VerdictReason.POLL_ERROR
+    assert verdict_on(restarted).message.endswith("; the agent may have restarted since.")
     assert ready(accepted, AT + 1, THRESHOLDS).ok
 
 
@@ -535,6 +574,40 @@ def test_several_agents_are_a_problem_before_their_health() -> None:
     assert verdict_on(dead(shared(SERVER))).reason is VerdictReason.UNRESPONSIVE
 
 
+def answered_by(answer: AgentSelf) -> Snapshot:
+    """Return the discovered server after ``self`` and then ``health`` were answered at its address."""
+    registration = Registration(Role.SERVER, "id-2", "s2.global", status="alive")
+    discovered = structs.replace(SERVER, agent=replace(SERVER.agent, is_discovered=True, registration=registration))
+    return after_poll(after_poll(discovered, SELF, answer, 0.5), HEALTH, REACHED, 0.5)
+
+
+TAKEN_OVER = answered_by(self_answer(9, raft(9), leader=9))
+
+
+def test_silence_at_the_address_is_reported_before_another_agent() -> None:
+    assert verdict_on(TAKEN_OVER).reason is VerdictReason.SEVERAL_AGENTS
+    assert verdict_on(dead(TAKEN_OVER)).reason is VerdictReason.UNRESPONSIVE
+
+
+def test_agent_that_has_its_address_back_is_not_ready_until_it_answers_health() -> None:
+    returned = after_poll(TAKEN_OVER, SELF, SERVER[SELF].answer)
+
+    assert verdict_on(returned).reason is VerdictReason.POLL_ERROR
+    assert verdict_on(after_poll(returned, HEALTH, REACHED)).ok
+
+
+@pytest.mark.parametrize(
+    ("question", "reason"),
+    [(Question.READY, VerdictReason.NOT_YET_VOTER), (Question.QUORUM, VerdictReason.SEVERAL_AGENTS)],
+)
+def test_rebuilt_server_has_a_reason_that_fits_the_question(question: Question, reason: VerdictReason) -> None:
+    rebuilt = answered_by(self_answer(2, (), leader=None, member=replace(member(2), id="id-new")))
+    verdict = judge_identity(question, rebuilt)
+
+    assert verdict
+    assert (verdict.ok, verdict.reason) == (False, reason)
+
+
 # Agents with both roles.
 
 
@@ -584,8 +657,9 @@ def test_first_problem_decides() -> None:
     assert verdict_on(failing).reason is VerdictReason.UNRESPONSIVE
 
 
-def test_server_that_became_client_is_judged_as_client() -> None:
-    converted = after_poll(SERVER, HEALTH, health({Role.CLIENT: HEALTHY}))
+@pytest.mark.parametrize("before", [SERVER, standing_still(2)], ids=["healthy", "not committing"])
+def test_server_that_became_client_is_judged_as_client(before: Snapshot) -> None:
+    converted = after_poll(before, HEALTH, health({Role.CLIENT: HEALTHY}))
     converted = after_poll(converted, SELF, CLIENT[SELF].answer)
 
     assert verdict_on(converted) == Verdict(Question.READY, VerdictReason.OK, CLIENT_IS_READY)

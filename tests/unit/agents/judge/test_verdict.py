@@ -35,7 +35,16 @@ def test_live_without_evidence_is_assumed() -> None:
 
 @pytest.mark.parametrize(
     ("seconds", "text"),
-    [(0.0, "0s"), (0.04, "0s"), (1.23, "1.2s"), (10.0, "10s"), (59.94, "59.9s"), (67.4, "1m7s"), (3600.4, "1h")],
+    [
+        (0.0, "0s"),
+        (0.04, "0s"),
+        (1.23, "1.2s"),
+        (10.0, "10s"),
+        (59.94, "59.9s"),
+        (60.4, "1m"),
+        (67.4, "1m7s"),
+        (3600.4, "1h"),
+    ],
 )
 def test_humanize_rounds_durations(seconds: float, text: str) -> None:
     assert humanize(seconds) == text
