@@ -5,63 +5,12 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.cluster.nodes.read.node import Node
-from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.output.metrics.formats import Format
-from nomad_exporter.problems.alerts.context import Context
-from nomad_exporter.problems.alerts.lifecycle import ENDED_SECONDS, SETTLE_SECONDS, Alerts, next_alerts
-from nomad_exporter.problems.finders.all_problems import find_problems
+from nomad_exporter.problems.alerts.lifecycle import ENDED_SECONDS, SETTLE_SECONDS
 from nomad_exporter.problems.kinds import REBOOT, Kind
-from nomad_exporter.problems.metrics import render_alerts
-from nomad_exporter.problems.problem import About, Problem
+from nomad_exporter.problems.problem import About
 from nomad_exporter.problems.record.all_clear import SETTLE
-from nomad_exporter.problems.record.record import first_record, next_step
 from tests.support.situations import situation_of, with_dead
-
-STEP = 15
-HEALTHY = situation_of(with_dead())
-ONE_DEAD = situation_of(with_dead("s3"))
-TWO_DEAD = situation_of(with_dead("s2", "s3"))
-BLIND = replace(HEALTHY, clusters=[replace(HEALTHY.clusters[0], are_polls_overdue=True)])
-
-
-class Run:
-    """The record and the alerts of an exporter that has just started."""
-
-    def __init__(self):
-        self.now = HEALTHY.now
-        self.record = first_record(self.now)
-        self.alerts = Alerts(started=self.now, at=self.now)
-
-    def see(self, situation, seconds, *more):
-        """Take a step every ``STEP`` seconds. Each problem dates from the first step that has it."""
-        found = [replace(problem, since=None) for problem in (*find_problems(situation), *more)]
-        for _ in range(round(seconds / STEP)):
-            self.now += STEP
-            record = self.record = next_step(self.record, found, self.now).record
-            context = Context(replace(situation, now=self.now), [*record.problems, *record.implied], record.all_clears)
-            self.alerts = next_alerts(self.alerts, context)
-        return self
-
-    @property
-    def due(self):
-        return {dict(labels)["alert"]: time for labels, time in self.alerts.due.items()}
-
-    @property
-    def judged(self):
-        return {judgement.alert for judgement in self.alerts.judgements}
-
-    @property
-    def due_lines(self):
-        lines = render_alerts(self.alerts, Format.TEXT).decode().splitlines()
-        return [line for line in lines if line.startswith("nomad_alert_due") and "pending=" not in line]
-
-
-def settled():
-    return Run().see(HEALTHY, SETTLE_SECONDS)
-
-
-def problem(kind, **fields):
-    return Problem(kind=kind, region=RegionKey("default", "global"), message="Measured.", remedy=None, **fields)
+from tests.unit.problems.alerts.runs import BLIND, HEALTHY, ONE_DEAD, STEP, TWO_DEAD, Run, problem, settled
 
 
 def test_new_exporter_judges_nothing_until_it_has_looked_for_old_faults():
