@@ -48,6 +48,14 @@ def test_responding_agent_is_live() -> None:
     assert of(HEALTHY) == Verdict(Question.LIVE, VerdictReason.OK, "The agent is responding.")
 
 
+def test_failed_poll_that_a_newer_answer_has_overtaken_still_gets_a_verdict() -> None:
+    overtaken = reading(HEALTH, TIMED_OUT, seconds=4)
+
+    verdict = of(HEALTHY, overtaken, thresholds=replace(THRESHOLDS, failure_threshold=1))
+
+    assert verdict.reason in (VerdictReason.OK, VerdictReason.UNRESPONSIVE)
+
+
 @pytest.mark.parametrize(
     ("failures", "message"),
     [
