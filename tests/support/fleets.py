@@ -45,6 +45,7 @@ GOSSIP = Thresholds(trust_gossip=True)
 
 NO_LEADER = Check(ok=False, message="no leader")
 TIMED_OUT = Failure(FailureReason.TIMEOUT, "no connection within 4s")
+DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
 
 Fleet = Mapping[str, Snapshot]
 

@@ -23,6 +23,7 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Sourc
 from tests.support.answers import HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     AT,
+    DENIED,
     GOSSIP,
     THRESHOLDS,
     TIMED_OUT,
@@ -47,7 +48,6 @@ from tests.support.fleets import (
 )
 
 NEVER = Snapshot(agent("s9"))
-DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
 
 
 @pytest.mark.parametrize(

@@ -29,6 +29,7 @@ from nomad_exporter.nomad.sources import HEALTH, SELF, Source
 from tests.support.answers import HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     AT,
+    DENIED,
     THRESHOLDS,
     Fleet,
     Timeline,
@@ -47,7 +48,6 @@ from tests.support.fleets import (
     self_answer,
 )
 
-DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
 BAD_CERTIFICATE = Failure(FailureReason.TLS, "unknown authority")
 
 

@@ -24,6 +24,7 @@ from nomad_exporter.nomad.sources import HEALTH, SELF, Source
 from tests.support.answers import GATEWAY, HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     AT,
+    DENIED,
     THRESHOLDS,
     after_poll,
     cluster,
@@ -35,8 +36,6 @@ from tests.support.fleets import (
     view_of,
     without,
 )
-
-DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
 
 
 @pytest.mark.parametrize(

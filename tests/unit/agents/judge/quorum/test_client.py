@@ -9,10 +9,10 @@ import pytest
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.agent import Registration
-from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Members, Role
 from tests.support.answers import agent
 from tests.support.fleets import (
+    DENIED,
     client,
     cluster,
     dead,
@@ -24,8 +24,6 @@ from tests.support.fleets import (
     rpc,
     self_answer,
 )
-
-DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
 
 
 @pytest.mark.parametrize(

@@ -7,11 +7,11 @@ import pytest
 from nomad_exporter.agents.judge.quorum.conflicts import has_conflict, has_lasting_conflict
 from nomad_exporter.agents.judge.quorum.view import View
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member, Members, RaftServer, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from tests.support.answers import HEALTHY, agent, health
 from tests.support.fleets import (
+    DENIED,
     after_poll,
     leaderless,
     member,
@@ -22,8 +22,6 @@ from tests.support.fleets import (
     view_of,
 )
 from tests.unit.agents.judge.quorum.views import healthy_view
-
-DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
 
 
 @pytest.mark.parametrize(

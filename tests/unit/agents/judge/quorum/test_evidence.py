@@ -17,6 +17,7 @@ from nomad_exporter.nomad.models import Health, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS
 from tests.support.answers import HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
+    DENIED,
     GOSSIP,
     Fleet,
     after_poll,
@@ -33,7 +34,6 @@ from tests.support.fleets import (
     self_answer,
 )
 
-DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
 UNKNOWN_HOST = Failure(FailureReason.DNS, "no such host")
 
 [S3] = raft(3)

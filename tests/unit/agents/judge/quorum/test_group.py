@@ -9,10 +9,10 @@ import pytest
 
 from nomad_exporter.agents.judge.quorum.group import authoritative_view, find_raft_groups
 from nomad_exporter.agents.judge.quorum.view import View
-from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import RaftServer
 from nomad_exporter.nomad.sources import SELF
 from tests.support.fleets import (
+    DENIED,
     after_poll,
     cluster,
     dead,
@@ -26,9 +26,6 @@ from tests.support.fleets import (
     view_of,
 )
 from tests.unit.agents.judge.quorum.views import healthy_view
-
-DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
-
 
 # Groups.
 

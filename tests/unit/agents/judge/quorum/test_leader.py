@@ -8,10 +8,10 @@ import pytest
 
 from nomad_exporter.agents.judge.quorum.leader import TermLeader
 from nomad_exporter.agents.judge.reasons import VerdictReason
-from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Members
 from nomad_exporter.nomad.sources import SELF
 from tests.support.fleets import (
+    DENIED,
     GOSSIP,
     Fleet,
     after_poll,
@@ -27,8 +27,6 @@ from tests.support.fleets import (
     rpc,
     self_answer,
 )
-
-DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
 
 
 def elected(fleet: Fleet) -> TermLeader | None:

@@ -8,11 +8,11 @@ import pytest
 
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from tests.support.answers import REFUSED, agent, health
 from tests.support.fleets import (
+    DENIED,
     GOSSIP,
     NO_LEADER,
     THRESHOLDS,
@@ -32,8 +32,6 @@ from tests.support.fleets import (
     self_answer,
     with_blocked_leader,
 )
-
-DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
 
 
 def state_of(fleet):

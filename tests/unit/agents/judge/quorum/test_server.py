@@ -24,6 +24,7 @@ from nomad_exporter.nomad.models import Autopilot, AutopilotServer, Member, Memb
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
 from tests.support.answers import GATEWAY, HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
+    DENIED,
     GOSSIP,
     THRESHOLDS,
     WITH_AUTOPILOT,
@@ -52,7 +53,6 @@ from tests.support.fleets import (
     without,
 )
 
-DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
 TIMED_OUT = Failure(FailureReason.TIMEOUT, "no complete response within 4s")
 
 

@@ -13,12 +13,12 @@ from nomad_exporter.agents.judge.quorum.group import authoritative_view
 from nomad_exporter.agents.judge.quorum.view import View, build_view
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Autopilot, AutopilotServer, RaftServer, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
 from tests.support.answers import HEALTHY, agent, health
 from tests.support.fleets import (
     AT,
+    DENIED,
     THRESHOLDS,
     TIMED_OUT,
     after_poll,
@@ -38,8 +38,6 @@ from tests.support.fleets import (
     view_of,
     without,
 )
-
-DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
 
 
 def test_view_of_healthy_server() -> None:
