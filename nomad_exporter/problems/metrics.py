@@ -94,7 +94,7 @@ class ProblemsText:
         self._newest: tuple[Sequence[ExportedProblem], SharedText] = ((), SharedText(()))
 
     def render(self, exported: Sequence[ExportedProblem], format: Format) -> list[Part]:
-        """Return the header and the lines, or nothing if there are no ``exported``."""
+        """Return the header and the lines, or nothing if no problem is exported."""
         rendered, text = self._newest
         if exported is not rendered:
             text = SharedText((problem_lines(exported),))

@@ -61,7 +61,7 @@ class Cluster:
     @property
     def has_acls(self) -> bool | None:
         """Whether the cluster has ACLs. None if no agent has told."""
-        answers = [told.has_acls for told in self.surveyed.values() if told.has_acls is not None]
+        answers = [each.has_acls for each in self.surveyed.values() if each.has_acls is not None]
         if not answers:
             return None
         return any(answers)
@@ -91,8 +91,8 @@ def survey_clusters(config: Config) -> list[Cluster]:
     surveyed: dict[str, dict[Agent, SurveyedAgent]] = defaultdict(dict)
     are_seeds = [agent.cluster in seeds for agent in attempts]
     with ThreadPoolExecutor(MAX_THREADS) as threads:
-        for agent, told in zip(attempts, threads.map(ask, attempts.values(), are_seeds), strict=True):
-            surveyed[agent.cluster][agent] = told
+        for agent, surveyed_agent in zip(attempts, threads.map(ask, attempts.values(), are_seeds), strict=True):
+            surveyed[agent.cluster][agent] = surveyed_agent
     return [
         Cluster(
             name=name,

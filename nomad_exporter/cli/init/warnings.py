@@ -20,8 +20,8 @@ from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS
 def list_failures(clusters: Sequence[Cluster]) -> Iterator[str]:
     """Yield one line for each agent that could not be asked."""
     for cluster in clusters:
-        for agent, told in cluster.surveyed.items():
-            failure = told.failure
+        for agent, surveyed_agent in cluster.surveyed.items():
+            failure = surveyed_agent.failure
             if failure:
                 yield f"Nomad at {agent.address} could not be asked ({failure}). {failure_remedy(failure)}"
 
@@ -69,7 +69,7 @@ def _about_regions(cluster: Cluster) -> Iterator[str]:
     if not cluster.seeds:
         return
     regions = list(seeds_by_region(cluster))
-    has_answered = any(told.regions for told in cluster.surveyed.values())
+    has_answered = any(surveyed_agent.regions for surveyed_agent in cluster.surveyed.values())
     has_tls = any(may_have_tls(seed.agent) for seed in cluster.seeds)
     if has_tls and not has_answered:
         yield (

@@ -42,7 +42,7 @@ class ExportedProblem(NamedTuple):
 
 
 def to_exported(problems: Sequence[Problem]) -> list[ExportedProblem]:
-    """Return those of all ``problems`` of a record that are exported, in the same order."""
+    """Return the problems that get a series, in the same order. Pass all ``problems`` of a record."""
     audible = [problem for problem in problems if not problem.about.is_muted]
 
     affected_jobs: dict[ProblemKey, list[Problem]] = defaultdict(list)

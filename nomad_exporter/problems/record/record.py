@@ -167,7 +167,7 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
 def all_exported(
     problems: Sequence[Problem], all_clears: Mapping[ProblemKey, PendingAllClear]
 ) -> list[ExportedProblem]:
-    """Return what is exported of the present ``problems``, and of those whose all-clear is not due yet."""
+    """Return the problems that ``/metrics`` exports. An ended problem is among them until its all-clear is due."""
     return [*to_exported(problems), *export_ended(all_clears.values())]
 
 

@@ -119,7 +119,7 @@ class Recorder:
         if trouble:
             return _as_unknown(record, trouble, known, now)
         if _is_starting(record, known, now):
-            # The series stay, because installed rules may learn from them what a restarted exporter has not read yet.
+            # Keep exporting the problems. Installed rules may use them to see which data a restarted exporter lacks.
             return replace(_as_unknown(record, _NOT_YET, known, now), exported=record.exported)
         return record
 
