@@ -19,7 +19,7 @@ from tests.support.web_files import write_credentials
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
-COMMITS = {"0.5.0": "5315d286", "0.6.0": "83cb4362", "0.7.0": "4350208d"}
+COMMITS = {"0.5.0": "5315d286", "0.6.0": "83cb4362", "0.7.0": "4350208d", "0.8.0": "68d4511e"}
 ALERTMANAGER = Path("setup/alertmanager/alertmanager.yml")
 EXTERNAL_URL = "--web.external-url=https://ops.example.org/nomad"
 
@@ -88,6 +88,16 @@ def test_update_loses_no_setting_and_no_receiver(releases, version, flags, is_re
     assert read_rules_and_dashboards("setup") == read_rules_and_dashboards("fresh")
     assert ALERTMANAGER.read_text() == edited
     assert "Our routes and inhibit rules have not changed" in ended.stderr
+
+
+def test_update_applies_the_settings_that_an_earlier_release_has_saved(releases):
+    flags = [EXTERNAL_URL, "--alerts-file=alerts.yml", "--web.config.file=web.yml"]
+    init(releases["0.8.0"], "setup", *flags).check_returncode()
+
+    init(ROOT, "setup", "--update").check_returncode()
+
+    init(ROOT, "fresh", *flags)
+    assert read_rules_and_dashboards("setup") == read_rules_and_dashboards("fresh")
 
 
 @pytest.mark.parametrize("version", COMMITS)
