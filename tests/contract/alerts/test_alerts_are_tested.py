@@ -1,4 +1,4 @@
-"""Each alert about the exporter's metrics has a test. test_workload_rules.py checks that for Nomad's telemetry."""
+"""Each alert about the exporter's metrics has a test with a real exporter, at least in the daily run."""
 
 import re
 from pathlib import Path
@@ -9,8 +9,8 @@ from tools.rules import JOB_RULES, RULES, load_alerts
 
 FOLDER = Path(__file__).parent
 
-WITHOUT_CASES = {"test_alert_rows.py", "test_alerts_have_problems.py", "test_rules.py"}
-"""The files that name alerts, but raise none."""
+WITHOUT_CASES = {"test_alert_rows.py", "test_alerts_have_problems.py", "test_every_alert_fires.py", "test_rules.py"}
+"""The files that name alerts, but play no incident."""
 
 
 def test_every_alert_has_an_incident_or_a_test_that_names_it():

@@ -1,0 +1,92 @@
+"""Each rule about the exporter's metrics fires on promtool. test_workload_rules.py shows that for Nomad's telemetry.
+
+The series are made up, so these tests replace no incident: they try neither the exporter nor the exceptions of a rule.
+"""
+
+import math
+
+import pytest
+
+from nomad_exporter.problems.alerts.table import ALL_ROWS, AlertRow
+from tests.support.rule_tests import RuleTest, ended
+from tools.rules import FILES, WORKLOAD_RULES, load_alerts
+
+RULE_FILES = [file for file in FILES if file != WORKLOAD_RULES]
+
+LONG = 250
+"""Minutes: to the end of any test."""
+
+CLOCK = "1+60"
+"""The Unix time of each scrape, in the notation of promtool."""
+
+
+def series(name, value=1, instance="e1", **labels):
+    """Return a series about a region."""
+    return own_series(name, value, instance, nomad_cluster="prod", nomad_region="global", **labels)
+
+
+def own_series(name, value=1, instance="e1", **labels):
+    """Return a series about an exporter."""
+    more = "".join(f',{label}="{text}"' for label, text in labels.items())
+    return {f'{name}{{job="nomad",instance="{instance}"{more}}}': [(value, LONG)]}
+
+
+def due(row, severity):
+    """Return a test in which the exporter calls an alert due for as long as its rule waits."""
+    labels = {"alert": row.name, "severity": severity, "topic": row.topic, "scope": "region global"}
+    served = series("nomad_alert_due_timestamp_seconds", CLOCK, **labels)
+    return case(row.name, served, math.ceil(row.rule_wait / 60) + 1, [severity])
+
+
+def case(name, served, minute, severities=("warning",)):
+    firing = {(name, severity): 1 for severity in severities}
+    return RuleTest(" ".join([name, *severities]), served, {minute: firing}, RULE_FILES)
+
+
+def dividing(instance):
+    """Return the series of an exporter whose filter selects half of the clients."""
+    selected = series("nomad_exporter_discovery_clients", 50, instance, filter=instance, selected="true")
+    return selected | series("nomad_exporter_discovery_clients", 50, instance, filter=instance, selected="false")
+
+
+def seeing(instance, state):
+    """Return the series of an exporter of two agents."""
+    agents = series("nomad_agent_info", 1, instance, agent="s1") | series("nomad_agent_info", 1, instance, agent="s2")
+    return agents | series("nomad_cluster_state", 1, instance, state=state)
+
+
+BOTH = ("warning", "critical")
+
+JUDGED_BY_EXPORTER = [
+    due(row, severity) for row in ALL_ROWS if isinstance(row, AlertRow) for severity in row.severities
+]
+
+JUDGED_BY_PROMETHEUS = [
+    case("NomadClientsNotPolled", dividing("e1") | ended(dividing("e2"), 6), 10),
+    case("NomadExporterDown", ended(own_series("nomad_exporter_build_info"), 1) | own_series("up", 0), 12, BOTH),
+    case("NomadExporterStalled", own_series("nomad_exporter_build_info", version="0.5.0"), 3, BOTH),
+    case("NomadExportersDisagree", seeing("e1", "ok") | seeing("e2", "degraded"), 12),
+    case("NomadExporterReloadFailed", own_series("nomad_exporter_config_last_reload_successful", 0), 3),
+    case(
+        "NomadVersionSkew",
+        series("nomad_agent_info", agent="s1", version="1.9.7")
+        | series("nomad_agent_info", agent="s2", version="1.6.3"),
+        241,
+        ["info"],
+    ),
+]
+
+TESTS = {test.name: test for test in JUDGED_BY_EXPORTER + JUDGED_BY_PROMETHEUS}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", TESTS)
+def test_alert_fires_and_no_other(complaints, name):
+    assert complaints[name] == []
+
+
+def test_every_rule_has_a_case():
+    fired = [alert for test in TESTS.values() for firing in test.firing.values() for alert in firing]
+    rules = [(rule["alert"], rule["labels"]["severity"]) for rule in load_alerts(RULE_FILES)]
+
+    assert sorted(fired) == sorted(rules), "add a case to JUDGED_BY_PROMETHEUS in this file"
