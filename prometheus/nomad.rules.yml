@@ -1905,6 +1905,8 @@ groups:
           time() * group without (nomad_region, state) (
             nomad_cluster_state or nomad_cluster_servers or nomad_cluster_clients or nomad_exporter_discovery_agents
           )
+          # If Prometheus drops a scrape job or restarts, the series of a removed target stay for five minutes.
+          and on (job, instance) last_over_time(nomad_exporter_build_info[75s])
 
       # The identity of the monitored agents: Nomad's name for them, and the Raft ID of a server. A name alone is weak
       # evidence, so clients count only for an exporter without servers.
@@ -1968,7 +1970,7 @@ groups:
             last_over_time(nomad_exporter_build_info[3m])
           # It was renamed: it has no target left, and each of its clusters has a successor.
           unless on (job) (
-            nomad_internal:removed_cluster:info unless on (job) up
+            nomad_internal:removed_cluster:info unless on (job) last_over_time(up[2m])
             # One of its clusters has no successor.
             unless on (job) (
               nomad_internal:cluster_last_seen:timestamp unless on (job, nomad_cluster)

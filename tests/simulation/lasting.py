@@ -26,6 +26,7 @@ from tests.simulation.scrapes import Scrapes, Span, told
 from tests.simulation.watched import Document, WatchedCluster, discovering, listing, machines
 from tests.support.rule_tests import shipped_rules
 from tests.support.sim_requests import MONITOR
+from tests.support.staleness import Markers
 from tools.rules import RULES
 
 START = 3
@@ -262,9 +263,9 @@ def play(name: str) -> Played:
     return Played(steady.scrapes, late.scrapes)
 
 
-def alerts_of(scrapes: Scrapes, until: int = 0) -> dict[str, Span]:
+def alerts_of(scrapes: Scrapes, until: int = 0, markers: Markers = Markers.LATE) -> dict[str, Span]:
     """Return the alerts of a Prometheus that loads only the main rule file. No alert may repeat."""
-    return told(scrapes.alerts(until, shipped_rules(RULES)))
+    return told(scrapes.alerts(until, shipped_rules(RULES), markers=markers))
 
 
 @cache

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
 from pathlib import Path
 
@@ -13,6 +13,7 @@ from tests.simulation.datacenter import Datacenter, NoListener
 from tests.support import sim_requests
 from tests.support.alertmanager import Labels
 from tests.support.rule_tests import parse_alerts, parse_labels, run_promtool
+from tests.support.staleness import Markers
 
 Timeline = Mapping[int, Sequence[Labels]]
 """The alerts in each minute that has any."""
@@ -31,14 +32,23 @@ class SimulatedPrometheus:
     """The samples of all targets, by series and by minute.
 
     Only metrics that occur in the ``rules`` or in ``more_queries`` are kept. Only ``scrape`` needs the ``datacenter``.
+    A target that is not scraped in a minute has been removed, and ``markers`` says when its series end.
     """
 
     def __init__(
-        self, rules: Sequence[str], datacenter: Datacenter | None = None, more_queries: Iterable[str] = ()
+        self,
+        rules: Sequence[str],
+        datacenter: Datacenter | None = None,
+        more_queries: Iterable[str] = (),
+        markers: Markers = Markers.LATE,
     ) -> None:
         self.series: defaultdict[str, dict[int, str]] = defaultdict(dict)
         self._rules = rules
         self._datacenter = datacenter
+        self._markers = markers
+        self._restarts: set[int] = set()
+        self._scrapes_of: dict[str, Container[int]] = {}
+        """The minutes in which the target of each series was scraped."""
         self._targets: dict[str, str] = {}
         self._names = frozenset(re.findall(r"nomad_\w+", "\n".join([*rules, *more_queries])))
         # A regular expression such as nomad_client_host_disk_(used|inodes)_percent selects several names.
@@ -85,20 +95,48 @@ class SimulatedPrometheus:
         """Return a test of queries, each in its minute. promtool prints a result only if it expects another one."""
         return {
             "interval": "1m",
-            "input_series": [{"series": key, "values": _values(samples)} for key, samples in self.series.items()],
+            "input_series": [{"series": key, "values": self._values(key)} for key in self.series],
             "promql_expr_test": [{"expr": expr, "eval_time": f"{minute}m"} for expr, minute in queries],
         }
+
+    def _values(self, series: str) -> str:
+        """Return the samples and the staleness markers of a series in the notation of promtool."""
+        samples = self.series[series]
+        ends = {self._marker_minute(series, minute + 1) for minute in samples if minute + 1 not in samples}
+        values = dict.fromkeys(ends - {None}, "stale") | samples
+        return " ".join(_runs([values.get(minute, "_") for minute in range(max(values) + 1)]))
+
+    def _marker_minute(self, series: str, first_missing: int) -> int | None:
+        """Return the minute of the marker of a series that has lost its samples, or None if it gets no marker."""
+        if first_missing in self._scrapes_of[series]:
+            minute = first_missing
+        elif self._markers is Markers.NEVER:
+            return None
+        else:
+            minute = first_missing + self._markers.value
+        waiting = range(first_missing, minute + 1)
+        if any(each in self._restarts or each in self.series[series] for each in waiting):
+            return None
+        return minute
+
+    def restart(self, minute: int) -> None:
+        """Forget which series need a marker, just before the scrapes of a minute. The alerts keep their state."""
+        self._restarts.add(minute)
 
     def store(self, minute: int, target: Labels, body: str | None) -> None:
         """Store one scrape of the target with these labels. ``body`` is None if the scrape has failed."""
         labels = ",".join(f'{name}="{value}"' for name, value in target.items())
-        self.series[f"up{{{labels}}}"][minute] = "0" if body is None else "1"
+        up = f"up{{{labels}}}"
+        samples = {up: "0" if body is None else "1"}
         for line in (body or "").splitlines():
             series, _, value = line.rpartition(" ")
             name, _, own_labels = series.removesuffix("}").partition("{")
             if name in self._names or name.startswith(self._prefixes):
                 exported = re.sub(r'\bjob="', 'exported_job="', own_labels)
-                self.series[f"{name}{{{labels},{exported}}}"][minute] = value
+                samples[f"{name}{{{labels},{exported}}}"] = value
+        for series, value in samples.items():
+            self.series[series][minute] = value
+            self._scrapes_of[series] = self.series[up]
 
 
 def scrape_agents(datacenter: Datacenter, targets: str) -> Iterator[tuple[Labels, str | None]]:
@@ -124,15 +162,12 @@ def _labels_of(alert: str) -> Labels:
     return {name: value for name, value in parse_labels(alert).items() if name != "alertstate"}
 
 
-def _values(samples: Mapping[int, str]) -> str:
-    """Return a series in the notation of promtool. It is stale from the first scrape that lacks it."""
-    return " ".join(_runs([samples.get(minute) for minute in range(max(samples) + 2)]))
-
-
-def _runs(values: Sequence[str | None]) -> Iterator[str]:
+def _runs(values: Sequence[str]) -> Iterator[str]:
     for value, run in groupby(values):
-        repetitions = len(list(run)) - 1
-        if value is None:
-            yield f"stale _x{repetitions}" if repetitions else "stale"
+        length = len(list(run))
+        if value == "_":
+            yield f"_x{length}"
+        elif value == "stale":
+            yield from [value] * length
         else:
-            yield f"{value}+0x{repetitions}" if repetitions else value
+            yield f"{value}+0x{length - 1}" if length > 1 else value

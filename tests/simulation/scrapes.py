@@ -16,6 +16,7 @@ from typing import NamedTuple
 from tests.simulation.prometheus import SimulatedPrometheus, Timeline
 from tests.support.alertmanager import Labels
 from tests.support.rule_tests import shipped_rules
+from tests.support.staleness import Markers
 
 FORMING_MINUTES = 2
 """The Unix time of minute 0, on the clocks of the cluster, the exporters and Prometheus."""
@@ -27,6 +28,8 @@ class Scrape(NamedTuple):
     minute: int
     target: Labels
     body: str | None
+    is_after_restart: bool = False
+    """Whether Prometheus has restarted since the minute before."""
 
 
 class Scrapes(tuple[Scrape, ...]):
@@ -49,6 +52,10 @@ class Scrapes(tuple[Scrape, ...]):
         """Return the scrapes, of which those in some minutes have failed."""
         return Scrapes(scrape._replace(body=None) if scrape.minute in minutes else scrape for scrape in self)
 
+    def with_prometheus_restarts(self, minutes: Container[int]) -> Scrapes:
+        """Return the scrapes of a Prometheus that restarts just before each of some minutes."""
+        return Scrapes(scrape._replace(is_after_restart=scrape.minute in minutes) for scrape in self)
+
     def labelled(self, **labels: str) -> Scrapes:
         """Return the scrapes with other or further labels of the targets, such as ``instance``."""
         return Scrapes(scrape._replace(target={**scrape.target, **labels}) for scrape in self)
@@ -63,11 +70,13 @@ class Scrapes(tuple[Scrape, ...]):
         dropped = re.compile(rf"^{prefix}.*\n", re.MULTILINE)
         return Scrapes(scrape._replace(body=scrape.body and dropped.sub("", scrape.body)) for scrape in self)
 
-    def alerts(self, until: int = 0, rules: Sequence[str] = (), state: str = "firing") -> Timeline:
+    def alerts(
+        self, until: int = 0, rules: Sequence[str] = (), state: str = "firing", markers: Markers = Markers.LATE
+    ) -> Timeline:
         """Return the alerts that have a state, up to the last scrape or to the minute ``until``."""
         last = until or max(scrape.minute for scrape in self)
         with TemporaryDirectory() as folder:
-            prometheus = self._stored(rules or shipped_rules())
+            prometheus = self._stored(rules or shipped_rules(), markers)
             timeline = prometheus.alerts(Path(folder), state, FORMING_MINUTES + last)
         return {minute - FORMING_MINUTES: alerts for minute, alerts in timeline.items()}
 
@@ -76,9 +85,11 @@ class Scrapes(tuple[Scrape, ...]):
         with TemporaryDirectory() as folder:
             return self._stored(rules or shipped_rules()).texts(names, FORMING_MINUTES + minute, Path(folder))
 
-    def _stored(self, rules: Sequence[str]) -> SimulatedPrometheus:
-        prometheus = SimulatedPrometheus(rules)
-        for minute, target, body in self:
+    def _stored(self, rules: Sequence[str], markers: Markers = Markers.LATE) -> SimulatedPrometheus:
+        prometheus = SimulatedPrometheus(rules, markers=markers)
+        for minute, target, body, is_after_restart in self:
+            if is_after_restart:
+                prometheus.restart(FORMING_MINUTES + minute)
             prometheus.store(FORMING_MINUTES + minute, target, body)
         return prometheus
 

@@ -16,6 +16,7 @@ from typing import Any
 
 from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from tests.support.real_tools import require_tool
+from tests.support.staleness import Markers
 from tools.rules import FILES, RULES, Group, parse_groups
 
 RULER_LABELS: Mapping[str, str] = {"ruler": "tests"}
@@ -212,6 +213,12 @@ def ended(series: Series, at: float, pattern: str = "") -> Series:
         key: [*_part(segments, 0, at), ("stale", 0)] if re.search(pattern, key) else segments
         for key, segments in series.items()
     }
+
+
+def untargeted(series: Series, at: float, markers: Markers = Markers.LATE, step: float = STEP) -> Series:
+    """Return the series of a target that is removed at a minute. ``step`` is the minutes between its scrapes."""
+    end: list[Segment] = [] if markers is Markers.NEVER else [(None, markers.value * step), ("stale", 0)]
+    return {key: [*_part(segments, 0, at), *end] for key, segments in series.items()}
 
 
 def begun(series: Series, at: float) -> Series:

@@ -7,6 +7,13 @@ from collections.abc import Mapping, Sequence
 import pytest
 
 from tests.support.rule_tests import run_rule_tests
+from tests.support.staleness import Markers
+
+
+@pytest.fixture(params=Markers, ids=lambda markers: f"markers {markers.name.lower()}")
+def markers(request: pytest.FixtureRequest) -> Markers:
+    """Run a test with each way in which Prometheus can end the series of a removed target."""
+    return request.param
 
 
 @pytest.fixture(scope="module")

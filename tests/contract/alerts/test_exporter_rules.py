@@ -32,6 +32,7 @@ from tests.simulation.lasting import (
 from tests.simulation.scrapes import Scrapes
 from tests.simulation.watched import WatchedCluster, discovering, listing, machines
 from tests.support.sim_requests import MONITOR
+from tests.support.staleness import Markers
 
 pytestmark = [
     pytest.mark.ci,
@@ -62,16 +63,24 @@ def partner() -> Scrapes:
     return exporter("e2:9441", "default")
 
 
-def assert_lasting(scrapes: Scrapes, delays: Mapping[str, int], until: int = END) -> None:
+def assert_lasting(
+    scrapes: Scrapes, delays: Mapping[str, int], until: int = END, markers: Markers = Markers.LATE
+) -> None:
     """Check that only these alerts fire, from some minutes after ``START`` on. Prometheus 3 can be a minute earlier."""
-    alerts = alerts_of(scrapes, until)
+    alerts = alerts_of(scrapes, until, markers)
     assert {alert: span.last for alert, span in alerts.items()} == dict.fromkeys(delays, until)
     for alert, delay in delays.items():
         assert delay - 1 <= alerts[alert].first - START <= delay, alert
 
 
-def test_vanished_exporter_pages():
-    assert_lasting(exporter().until(START), ALL_DOWN, until=60)
+def assert_prod_is_missed(scrapes: Scrapes, markers: Markers) -> None:
+    """Check the page for a removed target. Without a prompt marker, its last scrape counts for one more evaluation."""
+    delay = 6 if markers is Markers.PROMPT else 7
+    assert_lasting(scrapes, dict.fromkeys(LAST_OF_PROD, delay), markers=markers)
+
+
+def test_vanished_exporter_pages(markers):
+    assert_lasting(exporter().until(START), ALL_DOWN, until=60, markers=markers)
 
 
 def test_last_exporter_pages():
@@ -82,16 +91,22 @@ def test_one_exporter_of_a_pair_is_a_warning():
     assert_lasting(exporter().failing(AFTER_START) + exporter("e2:9441"), DOWN)
 
 
-def test_removed_exporter_of_a_pair_is_not_missed():
-    assert_lasting(exporter().until(START) + exporter("e2:9441"), {})
+def test_removed_exporter_of_a_pair_is_not_missed(markers):
+    assert_lasting(exporter().until(START) + exporter("e2:9441"), {}, markers=markers)
 
 
-def test_vanished_exporter_pages_although_another_cluster_has_one():
-    assert_lasting(exporter().until(START) + exporter("e2:9441", "staging"), LAST_OF_PROD)
+def test_vanished_exporter_pages_although_another_cluster_has_one(markers):
+    assert_prod_is_missed(exporter().until(START) + exporter("e2:9441", "staging"), markers)
 
 
 def test_last_exporter_pages_although_another_cluster_has_one():
     assert_lasting(exporter().failing(AFTER_START) + exporter("e2:9441", "staging"), LAST_OF_PROD | DOWN)
+
+
+def test_exporter_that_dies_while_prometheus_restarts_pages_although_another_cluster_has_one():
+    scrapes = exporter().failing(AFTER_START) + exporter("e2:9441", "staging")
+
+    assert_lasting(scrapes.with_prometheus_restarts({START + 1}), {"NomadExporterDown prod critical": 7} | DOWN)
 
 
 def test_last_exporter_pages_although_another_site_has_one_at_the_same_address():
@@ -101,8 +116,8 @@ def test_last_exporter_pages_although_another_site_has_one_at_the_same_address()
     assert_lasting(east + west, LAST_OF_PROD)
 
 
-def test_loss_of_all_exporters_of_two_clusters_is_one_page():
-    assert_lasting((exporter() + exporter("e2:9441", "staging")).until(START), ALL_DOWN)
+def test_loss_of_all_exporters_of_two_clusters_is_one_page(markers):
+    assert_lasting((exporter() + exporter("e2:9441", "staging")).until(START), ALL_DOWN, markers=markers)
 
 
 # Planned changes. Until ``CHANGE``, the exporter e1 monitors the cluster prod.
@@ -114,105 +129,117 @@ def with_clusters(instance: str, *clusters: str) -> Scrapes:
     return sum((exporter(instance, cluster) for cluster in clusters), Scrapes())
 
 
+def changed_with(markers: Markers, scrapes: Scrapes) -> Scrapes:
+    """Return the scrapes. A target that stays gets no markers only if Prometheus restarts."""
+    return scrapes.with_prometheus_restarts({CHANGE + 1}) if markers is Markers.NEVER else scrapes
+
+
+@pytest.mark.parametrize("instance", ["e1:9441", "new:9441"])
+def test_exporter_that_is_away_for_three_minutes_is_not_missed(instance, markers):
+    assert_lasting(exporter().until(CHANGE) + exporter(instance).since(CHANGE + 4), {}, markers=markers)
+
+
 @pytest.mark.parametrize("instance", ["e1:9441", "new:9441"])
 @pytest.mark.parametrize(
     ("before", "after"), [(["prod"], ["live"]), (["prod", "staging"], ["staging"])], ids=["renamed", "removed"]
 )
-def test_cluster_that_has_left_the_configuration_is_not_missed(before, after, instance):
+def test_cluster_that_has_left_the_configuration_is_not_missed(before, after, instance, markers):
     earlier = with_clusters("e1:9441", *before).until(CHANGE)
+    scrapes = earlier + with_clusters(instance, *after).since(CHANGE + 1)
 
-    assert_lasting(earlier + with_clusters(instance, *after).since(CHANGE + 1), {})
+    assert_lasting(changed_with(markers, scrapes), {}, markers=markers)
 
 
-def test_new_pod_for_another_cluster_does_not_replace_a_vanished_exporter():
+def test_new_pod_for_another_cluster_does_not_replace_a_vanished_exporter(markers):
     staging = exporter("e2:9441", "staging").until(CHANGE) + exporter("new:9441", "staging").since(CHANGE + 1)
 
-    assert set(alerts_of(exporter().until(CHANGE) + staging)) == set(LAST_OF_PROD)
+    assert set(alerts_of(exporter().until(CHANGE) + staging, markers=markers)) == set(LAST_OF_PROD)
 
 
 def test_new_cluster_does_not_replace_an_exporter_whose_scrapes_fail():
     assert_lasting(exporter().failing(AFTER_START) + exporter("new:9441", "lab").since(START + 1), LAST_OF_PROD | DOWN)
 
 
-@pytest.mark.parametrize("added", [START - 2, pytest.param(START + 2, marks=pytest.mark.full)])
-def test_new_cluster_with_other_servers_does_not_replace_a_vanished_exporter(added):
-    assert_lasting(exporter().until(START) + exporter("new:9441", "lab").since(added), LAST_OF_PROD)
+@pytest.mark.parametrize("added", [START - 2, START + 2])
+def test_new_cluster_with_other_servers_does_not_replace_a_vanished_exporter(added, markers):
+    assert_prod_is_missed(exporter().until(START) + exporter("new:9441", "lab").since(added), markers)
 
 
 def test_new_name_does_not_replace_an_exporter_whose_scrapes_fail():
     assert_lasting(exporter().failing(AFTER_START) + exporter("new:9441", "live").since(START + 1), LAST_OF_PROD | DOWN)
 
 
-def test_loss_of_the_successor_pages_although_its_predecessor_was_forgiven():
+def test_loss_of_the_successor_pages_although_its_predecessor_was_forgiven(markers):
     scrapes = exporter().until(2) + exporter("new:9441", "live").since(3).until(START + 3)
 
-    assert set(alerts_of(scrapes, END)) == set(ALL_DOWN)
+    assert set(alerts_of(scrapes, END, markers=markers)) == set(ALL_DOWN)
 
 
-@pytest.mark.full
-def test_new_exporter_of_another_region_does_not_replace_a_vanished_exporter():
+def test_new_exporter_of_another_region_does_not_replace_a_vanished_exporter(markers):
     west = Site(FEDERATED.setups, listing(FEDERATED.setups[-1:]))
 
     scrapes = exporter(site=FEDERATED).until(START) + exporter("new:9441", "west", west).since(START)
 
-    assert_lasting(scrapes, LAST_OF_PROD)
+    assert_prod_is_missed(scrapes, markers)
 
 
-def test_exporter_that_shares_one_cluster_does_not_replace_a_vanished_exporter_even_as_a_new_pod():
+def test_exporter_that_shares_one_cluster_does_not_replace_a_vanished_exporter_even_as_a_new_pod(markers):
     staging = exporter("e2:9441", "staging").until(START) + exporter("new:9441", "staging").since(START + 1)
 
-    assert_lasting(with_clusters("e1:9441", "prod", "staging").until(START) + staging, LAST_OF_PROD)
+    assert_prod_is_missed(with_clusters("e1:9441", "prod", "staging").until(START) + staging, markers)
 
 
-def test_renamed_scrape_job_is_not_missed():
-    assert_lasting(exporter().until(CHANGE) + exporter().since(CHANGE + 1).labelled(job="renamed"), {})
+def test_renamed_scrape_job_is_not_missed(markers):
+    assert_lasting(exporter().until(CHANGE) + exporter().since(CHANGE + 1).labelled(job="renamed"), {}, markers=markers)
 
 
-@pytest.mark.full
-def test_scrape_job_that_gets_its_name_back_is_not_missed():
+def test_scrape_job_that_gets_its_name_back_is_not_missed(markers):
     scrapes = exporter(until=26)
 
-    assert_lasting(scrapes.until(6) + scrapes.since(7).until(16).labelled(job="renamed") + scrapes.since(17), {}, 26)
+    assert_lasting(
+        scrapes.until(6) + scrapes.since(7).until(16).labelled(job="renamed") + scrapes.since(17),
+        {},
+        26,
+        markers=markers,
+    )
 
 
-def test_exporter_of_the_same_servers_on_the_same_machine_does_not_replace_a_vanished_exporter():
-    assert_lasting(exporter().until(START) + exporter().labelled(job="nodes"), ALL_DOWN)
+def test_exporter_of_the_same_servers_on_the_same_machine_does_not_replace_a_vanished_exporter(markers):
+    assert_lasting(exporter().until(START) + exporter().labelled(job="nodes"), ALL_DOWN, markers=markers)
 
 
-@pytest.mark.full
 def test_new_scrape_job_does_not_replace_an_exporter_whose_scrapes_fail():
     assert_lasting(exporter().failing(AFTER_START) + exporter().since(START).labelled(job="new"), ALL_DOWN | DOWN)
 
 
-@pytest.mark.full
-@pytest.mark.parametrize("added", [START - 1, pytest.param(START + 7, marks=pytest.mark.full)])
-def test_new_scrape_job_on_the_servers_does_not_replace_a_vanished_exporter(added):
-    assert_lasting(exporter().until(START) + exporter("s1:9441").since(added).labelled(job="nodes"), ALL_DOWN)
+@pytest.mark.parametrize("added", [START - 1, START + 7])
+def test_new_scrape_job_on_the_servers_does_not_replace_a_vanished_exporter(added, markers):
+    assert_lasting(
+        exporter().until(START) + exporter("s1:9441").since(added).labelled(job="nodes"), ALL_DOWN, markers=markers
+    )
 
 
-@pytest.mark.full
-def test_name_that_the_servers_have_had_for_a_while_does_not_replace_a_vanished_exporter():
+def test_name_that_the_servers_have_had_for_a_while_does_not_replace_a_vanished_exporter(markers):
     scrapes = exporter(until=35).until(25) + exporter("e2:9441", "live", until=35).since(3)
 
-    assert set(alerts_of(scrapes)) == set(LAST_OF_PROD)
+    assert set(alerts_of(scrapes, markers=markers)) == set(LAST_OF_PROD)
 
 
-@pytest.mark.full
-def test_scrape_job_is_missed_if_only_one_of_its_clusters_has_a_successor():
+def test_scrape_job_is_missed_if_only_one_of_its_clusters_has_a_successor(markers):
     scrapes = exporter().until(START) + exporter("e2:9441", "staging").until(START)
 
-    assert_lasting(scrapes + exporter().since(START + 1).labelled(job="new"), ALL_DOWN)
+    assert_lasting(scrapes + exporter().since(START + 1).labelled(job="new"), ALL_DOWN, markers=markers)
 
 
-@pytest.mark.full
-@pytest.mark.parametrize(("client", "delays"), [("c1", {}), ("c2", LAST_OF_PROD)])
-def test_exporter_on_a_client_is_replaced_only_by_one_on_a_client_with_that_name(client, delays):
+def test_exporter_on_a_client_is_replaced_only_by_one_on_a_client_with_that_name(markers):
     setups = machines(servers=1, clients=2)
     sites = {setup.name: Site(setups, listing([setup])) for setup in setups}
 
-    scrapes = exporter(site=sites["c1"]).until(START) + exporter("new:9441", "live", sites[client]).since(START + 1)
+    old = exporter(site=sites["c1"]).until(START)
+    new = {name: exporter("new:9441", "live", sites[name]).since(START + 1) for name in ("c1", "c2")}
 
-    assert_lasting(scrapes, delays)
+    assert_lasting(old + new["c1"], {}, markers=markers)
+    assert_prod_is_missed(old + new["c2"], markers)
 
 
 @pytest.mark.parametrize("cluster", ["", "prod"])
@@ -239,6 +266,18 @@ def test_stalled_exporter_pages_unless_its_partner_works():
     assert_lasting(scrapes + partner(), warning)
     assert_lasting(scrapes + exporter("e2:9441", "staging"), warning | page)
     assert_lasting(scrapes + scrapes.labelled(instance="e2"), warning | page | {"NomadExporterStalled e2": 6})
+
+
+def test_page_about_a_stalled_exporter_ends_when_it_polls_again():
+    with WatchedCluster(LISTED.setups) as watched:
+        running = watched.start_exporter(LISTED.config)
+        watched.watch(START)
+        with stalled(*SERVERS)(watched):
+            watched.watch(8)
+        repair = watched.minute
+        watched.watch(5)
+
+    assert repair <= alerts_of(running.scrapes)["NomadExporterStalled critical"].last < repair + 2
 
 
 @pytest.mark.full

@@ -6,7 +6,8 @@ from collections.abc import Mapping, Sequence
 
 import pytest
 
-from tests.support.rule_tests import Firing, RuleTest, Segment, Series, alert_texts, begun, changed, ended
+from tests.support.rule_tests import Firing, RuleTest, Segment, Series, alert_texts, begun, changed, ended, untargeted
+from tests.support.staleness import Markers
 
 pytestmark = [pytest.mark.ci, pytest.mark.slow]
 
@@ -36,8 +37,8 @@ def exporter(instance: str, expression: str, selected: int) -> Series:
     }
 
 
-def removed(series: Series) -> Series:
-    return ended(series, CHANGE)
+def removed(series: Series, markers: Markers = Markers.LATE) -> Series:
+    return untargeted(series, CHANGE, markers, STEP)
 
 
 def added(series: Series) -> Series:
@@ -49,9 +50,9 @@ def down(series: Series) -> Series:
     return changed(ended(series, CHANGE, "^nomad"), ("^up", [(0, END)]), start=CHANGE)
 
 
-def away(series: Series, minutes: float) -> Series:
+def away(series: Series, minutes: float, *, has_marker: bool = True) -> Series:
     """Return series that have no samples for some minutes."""
-    gap: list[Segment] = [("stale", 0), (None, minutes - STEP)]
+    gap: list[Segment] = [("stale", 0), (None, minutes - STEP)] if has_marker else [(None, minutes)]
     return {key: [(value, CHANGE), *gap, (value, END)] for key, [(value, _)] in series.items()}
 
 
@@ -64,6 +65,7 @@ AS_FOR_ANY_PAIR = {CHANGE + 9: {}, CHANGE + 11: {("NomadExporterDown", "warning"
 CASES: Mapping[str, tuple[Series, Mapping[float, Firing]]] = {
     "target is down": (A | down(B), ON_TIME),
     "target disappears": (A | removed(B), ON_TIME),
+    "target disappears while Prometheus restarts": (A | removed(B, Markers.NEVER), ON_TIME),
     "exporter is lost while most clients are left out on purpose": (
         exporter("a", "A", 10) | removed(exporter("b", "B", 10)),
         ON_TIME,
@@ -88,7 +90,10 @@ CASES: Mapping[str, tuple[Series, Mapping[float, Firing]]] = {
         AS_FOR_ANY_PAIR,
     ),
     "restart takes almost two minutes": (A | away(B, 1.75), NEVER),
-    "restarted Prometheus scrapes one exporter first": (away(A, 4) | away(B, 4.75), NEVER),
+    "restarted Prometheus scrapes one exporter first": (
+        away(A, 4, has_marker=False) | away(B, 4.75, has_marker=False),
+        NEVER,
+    ),
     "only filter leaves out more clients": (removed(exporter("a", "A", 40)) | added(exporter("a2", "C", 10)), NEVER),
     "one of two filters is edited while most clients are left out": (
         exporter("a", "A", 20) | removed(exporter("b", "B", 20)) | added(exporter("b2", "C", 18)),
@@ -112,7 +117,7 @@ def test_alert(complaints: Mapping[str, Sequence[str]], name: str) -> None:
 @pytest.mark.parametrize("are_jobs_read", [True, False])
 def test_texts_name_what_is_no_longer_monitored(tmp_path, are_jobs_read):
     jobs: Series = {'nomad_cluster_jobs{job="nomad",nomad_cluster="prod",nomad_region="global"}': [(1, END)]}
-    series = A | removed(B) | (jobs if are_jobs_read else removed(jobs))
+    series = A | removed(B) | (jobs if are_jobs_read else ended(jobs, CHANGE))
 
     texts = alert_texts(series, "NomadClientsNotPolled", CHANGE + 3, tmp_path)
 

@@ -395,7 +395,18 @@ def test_silent_agents_that_were_seen_as_clients_are_no_lost_quorum(shares):
     assert "NomadQuorumLost" in pages(scrapes.since(START + 1)), "without their past, the agents may be servers"
 
 
-@full
+def test_page_about_a_seed_that_never_responded_ends_when_it_responds(watched):
+    with killed(S1)(watched):
+        exporter = watched.start_exporter(DISCOVERED.config)
+        watched.watch(5)
+    watched.watch(5)
+
+    [(alert, span)] = alerts_of(exporter.scrapes).items()
+
+    assert alert == "NomadDiscoveryFailing unknown critical"
+    assert 5 <= span.last < 9
+
+
 def test_seed_that_never_responded_pages_unless_a_partner_polls_servers():
     setups = machines(servers=1, clients=1)
     scrapes = observe(DISCOVERED, 4, killed(S1), start=0)

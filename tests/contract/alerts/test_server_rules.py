@@ -13,6 +13,7 @@ from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from nomad_exporter.problems.finders.servers import FLAPPING_ELECTIONS
 from tests.simulation.lasting import INCIDENTS, LISTED, START, alerts_of, healthy, play
 from tests.simulation.scrapes import Span, told
+from tests.support.staleness import Markers
 from tools.rules import FILES, load_groups
 
 pytestmark = [
@@ -30,6 +31,8 @@ FOR_EVERY_CHANGE = (
     "hanging leader",
     "most clients dead",
     "ACLs off and certificates on their last day",
+    "server that starts its own cluster",
+    "broken proxy",
 )
 
 
@@ -57,6 +60,14 @@ def firing_in(minute: int, alerts: Mapping[str, Span]) -> set[str]:
     return {alert for alert, span in alerts.items() if span.first <= minute <= span.last}
 
 
+def critical_alerts(names: Iterable[str]) -> set[str]:
+    return {alert.split()[0] for name in names for alert in INCIDENTS[name].alerts if alert.endswith(" critical")}
+
+
+def test_each_critical_alert_has_an_incident_that_runs_for_every_change():
+    assert critical_alerts([OUTAGE, *FOR_EVERY_CHANGE]) == critical_alerts(INCIDENTS)
+
+
 # Every incident.
 
 
@@ -75,6 +86,15 @@ def test_failed_scrape_delays_an_alert_by_at_most_one_scrape_and_ends_none(name)
     scrapes = play(name).steady.failing({(START + all_fire) // 2, all_fire + 2})
 
     assert_on_time(name, alerts_of(scrapes), later=1)
+
+
+@pytest.mark.ci
+@incidents()
+def test_series_from_before_a_restart_of_prometheus_hide_no_fault(name):
+    incident = INCIDENTS[name]
+    scrapes = play(name).steady.with_prometheus_restarts({START + 1})
+
+    assert firing_in(incident.all_fire, alerts_of(scrapes, incident.all_fire)) >= set(incident.alerts)
 
 
 @pytest.mark.ci
@@ -120,11 +140,11 @@ def test_new_partner_neither_ends_nor_repeats_an_alert(name):
 
 @pytest.mark.ci
 @incidents()
-def test_alerts_outlast_their_exporter(name):
+def test_alerts_outlast_their_exporter(name, markers):
     incident = INCIDENTS[name]
     much_later = incident.all_fire + 15
 
-    alerts = alerts_of(play(name).steady.until(incident.all_fire + 1), much_later)
+    alerts = alerts_of(play(name).steady.until(incident.all_fire + 1), much_later, markers)
 
     assert firing_in(much_later, alerts) == {*incident.alerts, NO_EXPORTER}
 
@@ -184,11 +204,12 @@ def test_partner_that_knows_nothing_does_not_contradict_a_hanging_leader():
 
 
 @pytest.mark.ci
-def test_predecessor_does_not_contradict_an_exporter_whose_polls_all_fail():
+@pytest.mark.parametrize(("markers", "delay"), [(Markers.PROMPT, 2), (Markers.LATE, 3), (Markers.NEVER, 4)])
+def test_predecessor_contradicts_an_exporter_whose_polls_all_fail_only_while_its_series_last(markers, delay):
     steady = play("broken proxy").steady
     predecessor = steady.until(START).labelled(instance="old:9441")
 
-    assert "NomadAllPollsFailing critical" in alerts_of(predecessor + steady, START + 2)
+    assert "NomadAllPollsFailing critical" in alerts_of(predecessor + steady, START + delay, markers)
 
 
 # Other people's monitoring.
@@ -219,11 +240,24 @@ def test_same_fault_in_two_places_raises_each_alert_twice(label, usual):
 
 
 @pytest.mark.ci
-def test_new_labels_of_the_target_change_no_alert():
+def test_new_labels_of_the_target_change_no_alert(markers):
     steady = play(OUTAGE).steady
     change = INCIDENTS[OUTAGE].restart
+    scrapes = steady.until(change).labelled(pod="a") + steady.since(change).labelled(pod="b")
 
-    assert_on_time(OUTAGE, alerts_of(steady.until(change).labelled(pod="a") + steady.since(change).labelled(pod="b")))
+    assert_on_time(OUTAGE, alerts_of(scrapes, markers=markers))
+
+
+@pytest.mark.ci
+def test_outage_pages_under_the_new_name_of_its_scrape_job_and_is_held_under_the_old_name(markers):
+    incident = INCIDENTS[OUTAGE]
+    steady = play(OUTAGE).steady
+    scrapes = steady.until(incident.restart - 1) + steady.since(incident.restart).labelled(job="new")
+
+    alerts = alerts_of(scrapes, markers=markers)
+
+    assert alerts["NomadQuorumLost new servers critical"].first == incident.restart
+    assert firing_in(incident.end, alerts) == set(incident.alerts)
 
 
 @pytest.mark.ci

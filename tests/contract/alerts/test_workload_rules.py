@@ -17,6 +17,7 @@ from tests.support.rule_tests import (
     firing_alerts,
     interrupted,
     problem,
+    untargeted,
 )
 from tests.support.telemetry import METRIC, NOT_RECORDED, recorded_labels, scraped
 from tools.rules import WORKLOAD_RULES, load_alerts
@@ -124,7 +125,7 @@ def with_new_leader(series, at, after=0):
 def with_outage(series, at, until):
     """Return the series if the exporter is away between two minutes. Its successor judges after two more minutes."""
     successor = begun(only(series, '"e1"'), until) | begun({JUDGED: series[JUDGED]}, until + 2)
-    return ended(series, at, '"e1"') | renamed(successor, '"e1"', '"e2"')
+    return series | untargeted(only(series, '"e1"'), at) | renamed(successor, '"e1"', '"e2"')
 
 
 def in_west(series):
@@ -388,7 +389,7 @@ TIMELINES = [
         always({}),
     ),
     case("purged jobs end", ended(TOO_BIG | CRASHED, 25, "too-big|crashes"), {24: QUEUED | FAILING, 31: {}}),
-    case("removed cluster ends", ended(TOO_BIG | CRASHED, 25), {24: QUEUED | FAILING, 95: {}}),
+    case("removed cluster ends", untargeted(TOO_BIG | CRASHED, 25), {24: QUEUED | FAILING, 95: {}}),
     case("repaired job ends", web(failed=steps(3), running=steps(0, 3, every=15)), {19: FAILING, 26: {}}),
     case("failed update leaves half", HALF_IS_LEFT, {30: {}, 31: FAILING, 100: FAILING}),
     case("collected run is still a failure", COLLECTED, always(FAILING, 15)),

@@ -12,6 +12,7 @@ from tests.simulation.paging.promises import ALL_CLEAR_MINUTES, Minute, check_pr
 from tests.simulation.play import Outcome
 from tests.simulation.scrapes import describe, spans
 from tests.support.rule_tests import shipped_rules
+from tests.support.staleness import Markers
 from tools.rules import JOB_RULES, RULES
 
 WARM_UP_SECONDS = 200
@@ -25,6 +26,7 @@ class PagingPlay:
         self._history = history
         self._report = report
         self._monitoring = Monitoring(history)
+        self._minutes_of_steps: set[int] = set()
 
     @property
     def seconds(self) -> float:
@@ -35,14 +37,26 @@ class PagingPlay:
         """Return the outcome of the history. It has recovered if no alert fires at the end."""
         with self._monitoring.watched:
             self._take_steps()
+        for markers in Markers:
+            outcome = self._judge(markers)
+            if outcome.violation:
+                break
+        return outcome
+
+    def _judge(self, markers: Markers) -> Outcome:
+        """Check the alerts of one Prometheus. The one that writes no markers restarts with every step."""
+        scrapes = self._monitoring.scrapes
+        if markers is Markers.NEVER:
+            scrapes = scrapes.with_prometheus_restarts(self._minutes_of_steps)
         last = self._monitoring.watched.minute
-        timeline = self._monitoring.scrapes.alerts(last, shipped_rules([RULES, JOB_RULES]))
+        timeline = scrapes.alerts(last, shipped_rules([RULES, JOB_RULES]), markers=markers)
+        self._report(f"with {markers}:")
         for span in spans(timeline):
             self._report(f"  minute {span.first} to {span.last}: {describe(span.labels)}")
         cluster_name = self._monitoring.settings.cluster
         try:
             for number in range(1, last + 1):
-                check_promises(Minute(number, self._history, self._monitoring.facts, timeline, cluster_name))
+                check_promises(Minute(number, self._history, self._monitoring.facts, timeline, cluster_name, markers))
         except Violation as violation:
             return Outcome(self.seconds, violation, has_recovered=False)
         return Outcome(self.seconds, None, has_recovered=last not in timeline)
@@ -52,6 +66,7 @@ class PagingPlay:
         monitoring.pass_time(WARM_UP_SECONDS)
         for step in self._history.steps:
             self._report(str(step))
+            self._minutes_of_steps.add(monitoring.watched.minute + 1)
             take_step(monitoring, step)
             monitoring.pass_time(step.wait)
         self._report("all faults end")

@@ -12,6 +12,7 @@ from tests.simulation.paging.actions import CLOCK_ERROR_MINUTES
 from tests.simulation.paging.monitoring import MOMENT_SECONDS, Fact
 from tests.simulation.prometheus import Timeline
 from tests.simulation.scrapes import describe
+from tests.support.staleness import Markers
 
 PAGE_MINUTES = 6
 """The documented five minutes until a critical alert, and one more for a scrape every minute."""
@@ -36,6 +37,7 @@ class Minute:
     timeline: Timeline
     cluster_name: str
     """The name of the cluster at the end of the history."""
+    markers: Markers
 
     def firing(self, minutes_ago: int = 0, **labels: str) -> set[str]:
         """Return the alerts that have these labels."""
@@ -121,6 +123,8 @@ def find_needless_page(minute: Minute) -> str:
     pages = minute.firing(severity="critical") & minute.unexcused
     if minute.ever(Fact.DEAD_SEED, ALL_CLEAR_MINUTES):
         pages -= minute.firing(alertname="NomadDiscoveryFailing")  # A new exporter then monitors nothing.
+    if minute.markers is Markers.NEVER:
+        pages -= minute.firing(alertname="NomadTwoLeaders")  # Prometheus still has the claim of an earlier leader.
     if not pages or minute.had_outage(ALL_CLEAR_MINUTES):
         return ""
     if minute.history.layout == "tunnel" and minute.ever(Fact.DEAD_SEED, ALL_CLEAR_MINUTES):
