@@ -2063,7 +2063,10 @@ groups:
           count by (job) (nomad_internal:exporter_without_alerts:info)
           # Another exporter of the scrape job can raise alerts.
           unless on (job) (
-            nomad_exporter_build_info unless on (job, instance) nomad_internal:exporter_without_alerts:info
+            # The range leaves out a removed target whose series Prometheus still has.
+            nomad_exporter_build_info and last_over_time(nomad_exporter_build_info[75s])
+            # That exporter cannot raise alerts either.
+            unless on (job, instance) nomad_internal:exporter_without_alerts:info
           )
           # That does not help if it monitors only other clusters, or has found no agent.
           or count by (job) (

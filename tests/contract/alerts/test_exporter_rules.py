@@ -316,10 +316,10 @@ def test_prometheus_that_drops_the_metrics_of_alerts_pages_while_the_cluster_is_
     assert_lasting(scrapes, {"NomadExporterStalled critical": 7, "NomadExporterStalled e1:9441": 7})
 
 
-def test_new_pod_does_not_end_the_page_about_dropped_metrics():
+def test_new_pod_does_not_end_the_page_about_dropped_metrics(markers):
     scrapes = (exporter().until(8) + exporter("new:9441").since(11)).without("nomad_alert_")
 
-    assert alerts_of(scrapes)["NomadExporterStalled critical"].last == END
+    assert alerts_of(scrapes, markers=markers)["NomadExporterStalled critical"].last == END
 
 
 @pytest.mark.parametrize(("version", "advice"), [(__version__, "add nomad_alert_.*"), ("0.5.0", "upgrade")])
