@@ -13,14 +13,19 @@ jobs:
   run:
     runs-on: ubuntu-latest
     timeout-minutes: 40
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [quick, unit, alerts, system]
     container:
       image: python:3.11-bookworm # Debian, whose packages .ci/run installs
       options: --privileged # Some tests call unshare.
     steps:
       - uses: actions/checkout@v7
         with:
+          fetch-depth: 0 # The tests of upgrades take earlier releases from the history, and skip without them.
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v3 # for actionlint, Helm, Nomad and the Python of the image
         with:
           init-shell: none
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}

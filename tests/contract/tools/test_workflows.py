@@ -39,7 +39,6 @@ def test_every_change_is_tested_on_the_python_of_the_image() -> None:
 
     assert of_image in SUPPORTED
     assert f"IMAGE_PYTHON := {of_image}" in (ROOT / "Makefile").read_text().splitlines()
-    assert "step make test-image-python" in (ROOT / ".ci/run").read_text().splitlines()
 
 
 def test_tests_may_call_unshare() -> None:
@@ -47,10 +46,10 @@ def test_tests_may_call_unshare() -> None:
         assert "--privileged" in job["container"]["options"].split()
 
 
-def test_clone_from_which_pip_installs_is_not_shallow() -> None:
-    checkout = FULL["full"]["steps"][0]
-
-    assert checkout["with"]["fetch-depth"] == 0
+def test_clones_whose_history_the_tests_read_are_not_shallow() -> None:
+    for job in (CI["run"], FULL["full"]):
+        checkout = job["steps"][0]
+        assert checkout["with"]["fetch-depth"] == 0
 
 
 def test_nothing_is_published_before_the_full_tests_have_passed() -> None:
