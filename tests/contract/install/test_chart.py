@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Collection, Iterator
 from typing import Any
 
@@ -77,3 +78,11 @@ def test_every_template_first_sets_the_defaults() -> None:
 
 def test_readme_links_to_no_file_outside_the_package() -> None:
     assert "](../" not in (CHART / "README.md").read_text()
+
+
+def test_readme_gives_the_cluster_the_same_name_as_the_projects_readme() -> None:
+    # Users follow both pages in turn. A new name pages if the first exporter has never read a server.
+    [name] = re.findall(r"config\.defaults\.cluster=(\w+)", (CHART.parents[1] / "README.md").read_text())
+    first_values, *_ = re.findall(r"```yaml\n(.*?)```", (CHART / "README.md").read_text(), re.DOTALL)
+
+    assert yaml.safe_load(first_values)["config"]["defaults"]["cluster"] == name
