@@ -147,7 +147,7 @@ _OPTIONS: Mapping[str, Sequence[click.Option]] = {
 
 
 def _demo(
-    context: click.Context, series: str, tls: bool, verify_https_client: bool, incident: str | None, **values: Any
+    context: click.Context, /, series: str, tls: bool, verify_https_client: bool, incident: str | None, **values: Any
 ) -> int:
     options = Options(
         version=VERSIONS[series], tls=tls or verify_https_client, verify_https_client=verify_https_client, **values

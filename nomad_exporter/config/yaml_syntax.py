@@ -75,10 +75,12 @@ def _restore_tabs_in_values(text: str, with_spaces: str) -> str:
     pieces = []
     position = 0
     for token in yaml.scan(with_spaces, Loader=yaml.SafeLoader):
+        if not isinstance(token, yaml.ScalarToken) or not token.start_mark or not token.end_mark:
+            continue
         start = token.start_mark.index
         end = token.end_mark.index
         value = text[start:end]
-        if not isinstance(token, yaml.ScalarToken) or "\t" not in value:
+        if "\t" not in value:
             continue
         if token.plain:  # The parser accepts a tab only in quotes or in a block of text.
             value = "'" + value.replace("'", "''") + "'"

@@ -129,7 +129,7 @@ def client_config(name: str, layout: Layout, ports: Ports, version: Version, con
         "chroot_env": {os.path.realpath(path): path for path in _files_to_run(MEMORY_HOG)},
         "options": {"fingerprint.denylist": ",".join(denied), "driver.allowlist": drivers},
     }
-    config = _agent_config(name, layout, ports) | {"client": client, "plugin": plugins}
+    config: Config = _agent_config(name, layout, ports) | {"client": client, "plugin": plugins}
     if layout.consul:
         config["consul"] |= {"address": f"{layout.host(name)}:{ports.consul_http}", "token": consul_token}
     return config

@@ -225,7 +225,7 @@ class Cluster:
         return bool(self.ask_consul(client, "GET", f"/v1/catalog/node/{agent_of(client)}"))
 
     def _bootstrap_consul(self) -> str:
-        self._consul_token = self.ask_consul(CONSUL_SERVER, "PUT", "/v1/acl/bootstrap")["SecretID"]
+        self._consul_token = str(self.ask_consul(CONSUL_SERVER, "PUT", "/v1/acl/bootstrap")["SecretID"])
         return self._consul_token
 
     def _start_consul_agent(self, program: Path, machine: str) -> None:

@@ -64,7 +64,7 @@ def _aliases_as_words(text: str) -> str:
     """
     characters = list(text)
     for token in yaml.scan(text, Loader=_LOADER):
-        if isinstance(token, yaml.AliasToken):
+        if isinstance(token, yaml.AliasToken) and token.start_mark:
             characters[token.start_mark.index] = "_"
     return "".join(characters)
 
