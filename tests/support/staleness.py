@@ -11,8 +11,10 @@ A scrape job is removed, or gets another job_name.   none
 Prometheus restarts before it has written a marker.  none
 ===================================================  ===================================================
 
-A reload alone ends no series. promtool cannot play two details: Prometheus dates a late marker back to the first
-missed scrape, and a restart also leaves the results of rules without markers.
+A reload alone ends no series. If it changes the settings of a scrape job, the next markers of that job are late, too.
+
+promtool cannot play two details: Prometheus dates a late marker back to the first missed scrape, and a restart also
+leaves the results of rules without markers.
 """
 
 from enum import Enum
