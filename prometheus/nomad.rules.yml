@@ -1906,7 +1906,8 @@ groups:
             nomad_cluster_state or nomad_cluster_servers or nomad_cluster_clients or nomad_exporter_discovery_agents
           )
           # If Prometheus drops a scrape job or restarts, the series of a removed target stay for five minutes.
-          and on (job, instance) last_over_time(nomad_exporter_build_info[75s])
+          # The range allows for one scrape a minute that takes 25 seconds. A longer range delays NomadExporterDown.
+          and on (job, instance) last_over_time(nomad_exporter_build_info[85s])
 
       # The identity of the monitored agents: Nomad's name for them, and the Raft ID of a server. A name alone is weak
       # evidence, so clients count only for an exporter without servers.
@@ -2064,7 +2065,7 @@ groups:
           # Another exporter of the scrape job can raise alerts.
           unless on (job) (
             # The range leaves out a removed target whose series Prometheus still has.
-            nomad_exporter_build_info and last_over_time(nomad_exporter_build_info[75s])
+            nomad_exporter_build_info and last_over_time(nomad_exporter_build_info[3m])
             # That exporter cannot raise alerts either.
             unless on (job, instance) nomad_internal:exporter_without_alerts:info
           )

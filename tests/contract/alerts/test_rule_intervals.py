@@ -1,4 +1,4 @@
-"""``NomadQuorumLost`` at the intervals that people use, with the ranges of Prometheus 2 and of Prometheus 3.
+"""Critical alerts at the intervals that people use, with the ranges of Prometheus 2 and of Prometheus 3.
 
 Prometheus 2 includes a sample that is exactly as old as a range is long, and Prometheus 3 does not.
 Timestamps are whole milliseconds, so promtool 2 behaves like version 3 if each range is a millisecond shorter.
@@ -18,7 +18,7 @@ import yaml
 from tests.simulation.lasting import LISTED, SERVERS
 from tests.simulation.prometheus import SimulatedPrometheus
 from tests.simulation.watched import WatchedCluster, listing
-from tests.support.rule_tests import Firing, RuleTest, Segment, Series, run_rule_tests, shipped_rules
+from tests.support.rule_tests import Firing, RuleTest, Segment, Series, run_promtool, run_rule_tests, shipped_rules
 from tools.rules import RULES
 
 pytestmark = [
@@ -165,3 +165,17 @@ def test_total_loss_raises_the_alert_in_the_documented_time(rules, tmp_path):
     evaluation = own_interval() or max(EVALUATION_INTERVALS)
 
     assert failed(total_loss(), rules, evaluation, tmp_path) == []
+
+
+def test_slow_scrapes_are_no_lost_exporter(tmp_path):
+    # A sample is dated at the start of its scrape, and stored at the end. So each evaluation may find it 80 s old.
+    target = 'job="nomad",instance="e1"'
+    names = [f"nomad_exporter_build_info{{{target}}}", f'nomad_cluster_state{{{target},nomad_cluster="prod"}}']
+    query = {"expr": "count(nomad_internal:exporter_clusters:timestamp)", "eval_time": "80s"}
+    test = {
+        "interval": "80s",
+        "input_series": [{"series": name, "values": "1"} for name in names],
+        "promql_expr_test": [{**query, "exp_samples": [{"value": 1}]}],
+    }
+
+    assert "SUCCESS" in run_promtool(shipped_rules(RULES), test, tmp_path)
