@@ -30,9 +30,9 @@ def releases(tmp_path_factory):
     sources = {}
     for version, commit in COMMITS.items():
         folders = ["nomad_exporter", "prometheus", "grafana", "deploy"]
-        archive = subprocess.run(
-            [require_tool("git"), "-C", ROOT, "archive", commit, *folders], capture_output=True, check=False
-        )
+        # In the containers of GitHub, the checkout belongs to another user.
+        git = [require_tool("git"), "-c", f"safe.directory={ROOT}", "-C", ROOT]
+        archive = subprocess.run([*git, "archive", commit, *folders], capture_output=True, check=False)
         if archive.returncode:
             pytest.skip(f"this checkout lacks the commit of {version}")
         sources[version] = tmp_path_factory.mktemp("release")

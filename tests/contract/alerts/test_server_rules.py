@@ -64,7 +64,7 @@ def critical_alerts(names: Iterable[str]) -> set[str]:
     return {alert.split()[0] for name in names for alert in INCIDENTS[name].alerts if alert.endswith(" critical")}
 
 
-def test_each_critical_alert_has_an_incident_that_runs_for_every_change():
+def test_no_critical_alert_of_these_incidents_is_left_to_the_daily_run():
     assert critical_alerts([OUTAGE, *FOR_EVERY_CHANGE]) == critical_alerts(INCIDENTS)
 
 

@@ -45,9 +45,8 @@ class PagingPlay:
 
     def _judge(self, markers: Markers) -> Outcome:
         """Check the alerts of one Prometheus. The one that writes no markers restarts with every step."""
-        scrapes = self._monitoring.scrapes
-        if markers is Markers.NEVER:
-            scrapes = scrapes.with_prometheus_restarts(self._minutes_of_steps)
+        restarts = self._minutes_of_steps if markers is Markers.NEVER else set()
+        scrapes = self._monitoring.scrapes.with_prometheus_restarts(restarts)
         last = self._monitoring.watched.minute
         timeline = scrapes.alerts(last, shipped_rules([RULES, JOB_RULES]), markers=markers)
         self._report(f"with {markers}:")
@@ -56,7 +55,7 @@ class PagingPlay:
         cluster_name = self._monitoring.settings.cluster
         try:
             for number in range(1, last + 1):
-                check_promises(Minute(number, self._history, self._monitoring.facts, timeline, cluster_name, markers))
+                check_promises(Minute(number, self._history, self._monitoring.facts, timeline, cluster_name, restarts))
         except Violation as violation:
             return Outcome(self.seconds, violation, has_recovered=False)
         return Outcome(self.seconds, None, has_recovered=last not in timeline)
@@ -66,8 +65,9 @@ class PagingPlay:
         monitoring.pass_time(WARM_UP_SECONDS)
         for step in self._history.steps:
             self._report(str(step))
-            self._minutes_of_steps.add(monitoring.watched.minute + 1)
+            began = monitoring.watched.minute
             take_step(monitoring, step)
+            self._minutes_of_steps.update(range(began + 1, monitoring.watched.minute + 2))
             monitoring.pass_time(step.wait)
         self._report("all faults end")
         end_all_faults(monitoring)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
@@ -12,7 +12,6 @@ from tests.simulation.paging.actions import CLOCK_ERROR_MINUTES
 from tests.simulation.paging.monitoring import MOMENT_SECONDS, Fact
 from tests.simulation.prometheus import Timeline
 from tests.simulation.scrapes import describe
-from tests.support.staleness import Markers
 
 PAGE_MINUTES = 6
 """The documented five minutes until a critical alert, and one more for a scrape every minute."""
@@ -26,6 +25,9 @@ ABSENCE_SECONDS = 180
 ALL_CLEAR_MINUTES = 8
 """The time after a repair in which a new exporter ends the alerts of its predecessors."""
 
+OLD_CLAIM_MINUTES = 8
+"""How long ``NomadTwoLeaders`` may fire wrongly after a restart of Prometheus."""
+
 
 @dataclass(frozen=True)
 class Minute:
@@ -37,7 +39,8 @@ class Minute:
     timeline: Timeline
     cluster_name: str
     """The name of the cluster at the end of the history."""
-    markers: Markers
+    prometheus_restarts: Collection[int]
+    """The minutes before which Prometheus has restarted."""
 
     def firing(self, minutes_ago: int = 0, **labels: str) -> set[str]:
         """Return the alerts that have these labels."""
@@ -123,7 +126,7 @@ def find_needless_page(minute: Minute) -> str:
     pages = minute.firing(severity="critical") & minute.unexcused
     if minute.ever(Fact.DEAD_SEED, ALL_CLEAR_MINUTES):
         pages -= minute.firing(alertname="NomadDiscoveryFailing")  # A new exporter then monitors nothing.
-    if minute.markers is Markers.NEVER:
+    if any(0 <= minute.number - restart < OLD_CLAIM_MINUTES for restart in minute.prometheus_restarts):
         pages -= minute.firing(alertname="NomadTwoLeaders")  # Prometheus still has the claim of an earlier leader.
     if not pages or minute.had_outage(ALL_CLEAR_MINUTES):
         return ""
