@@ -7,7 +7,8 @@ import math
 
 import pytest
 
-from nomad_exporter.problems.alerts.table import ALL_ROWS, AlertRow
+from tests.contract.alerts.alert_problems import JUDGED
+from tests.contract.dashboards.problem_series import selector
 from tests.support.rule_tests import RuleTest, ended
 from tools.rules import FILES, WORKLOAD_RULES, load_alerts
 
@@ -27,8 +28,7 @@ def series(name, value=1, instance="e1", **labels):
 
 def own_series(name, value=1, instance="e1", **labels):
     """Return a series about an exporter."""
-    more = "".join(f',{label}="{text}"' for label, text in labels.items())
-    return {f'{name}{{job="nomad",instance="{instance}"{more}}}': [(value, LONG)]}
+    return {selector(name, job="nomad", instance=instance, **labels): [(value, LONG)]}
 
 
 def due(row, severity):
@@ -57,9 +57,7 @@ def seeing(instance, state):
 
 BOTH = ("warning", "critical")
 
-JUDGED_BY_EXPORTER = [
-    due(row, severity) for row in ALL_ROWS if isinstance(row, AlertRow) for severity in row.severities
-]
+JUDGED_BY_EXPORTER = [due(row, severity) for row in JUDGED for severity in row.severities]
 
 JUDGED_BY_PROMETHEUS = [
     case("NomadClientsNotPolled", dividing("e1") | ended(dividing("e2"), 6), 10),

@@ -129,11 +129,6 @@ def with_clusters(instance: str, *clusters: str) -> Scrapes:
     return sum((exporter(instance, cluster) for cluster in clusters), Scrapes())
 
 
-def changed_with(markers: Markers, scrapes: Scrapes) -> Scrapes:
-    """Return the scrapes. A target that stays gets no markers only if Prometheus restarts."""
-    return scrapes.with_prometheus_restarts({CHANGE + 1}) if markers is Markers.NEVER else scrapes
-
-
 @pytest.mark.parametrize("instance", ["e1:9441", "new:9441"])
 def test_exporter_that_is_away_for_three_minutes_is_not_missed(instance, markers):
     assert_lasting(exporter().until(CHANGE) + exporter(instance).since(CHANGE + 4), {}, markers=markers)
@@ -146,8 +141,11 @@ def test_exporter_that_is_away_for_three_minutes_is_not_missed(instance, markers
 def test_cluster_that_has_left_the_configuration_is_not_missed(before, after, instance, markers):
     earlier = with_clusters("e1:9441", *before).until(CHANGE)
     scrapes = earlier + with_clusters(instance, *after).since(CHANGE + 1)
+    if markers is Markers.NEVER:
+        # If the target stays, only a restart keeps Prometheus from writing markers.
+        scrapes = scrapes.with_prometheus_restarts({CHANGE + 1})
 
-    assert_lasting(changed_with(markers, scrapes), {}, markers=markers)
+    assert_lasting(scrapes, {}, markers=markers)
 
 
 def test_new_pod_for_another_cluster_does_not_replace_a_vanished_exporter(markers):

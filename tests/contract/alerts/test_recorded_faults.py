@@ -73,6 +73,9 @@ def test_stuck_deployment_is_one_alert_until_it_has_ended(critical, severity):
     later = 900
     exporter = ReplayedExporter(NOW + later)
     exporter.see(2, jobs=[replace(read(deploying(), critical=critical, ago=-later), age=0.0)])
+
+    assert alert_minutes(exporter.scrapes) == {f"{severity}NomadDeploymentStuck web": [range(1, 3)]}
+
     exporter.see(5, jobs=[replace(read(service(), critical=critical, ago=-later), age=0.0)])
 
     assert deviations(alert_minutes(exporter.scrapes), {f"{severity}NomadDeploymentStuck web": Once(1, 2)}) == {}
