@@ -117,6 +117,8 @@ def _keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool
     # A suspicion of a fault is enough to keep the server from counting.
     if own_log.may_hang or own_log.lagging_answers or server.is_outdated:
         return None
+    if not server.is_fresh:  # A network that loses large packets stops both the poll and the entries.
+        return None
     if leader_log and own_log.may_have_delayed(leader_log):
         return None
 

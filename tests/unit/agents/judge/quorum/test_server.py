@@ -770,14 +770,15 @@ def test_one_failed_health_poll_makes_voter_unhealthy(failed: FailureReason) -> 
     assert safe(confirmed(fleet, "s1", "s2")) == {"s3"}
 
 
-@pytest.mark.parametrize("source", [SELF, MEMBERS])
-def test_unresponsive_poll_makes_voter_unhealthy_for_a_while(source: Source[Any]) -> None:
+@pytest.mark.parametrize(("source", "safe_agents"), [(SELF, {"s3"}), (MEMBERS, {"s1", "s2", "s3"})])
+def test_unresponsive_poll_makes_voter_unhealthy_for_a_while(source: Source[Any], safe_agents: set[str]) -> None:
     fleet = cluster(3)
     fleet["s3"] = after_poll(fleet["s3"], source, TIMED_OUT, 0.5)
     assert safe(confirmed(fleet, "s1", "s2")) == {"s3"}
 
     fleet["s3"] = after_poll(fleet["s3"], HEALTH, fleet["s1"][HEALTH].answer)
-    assert safe(fleet) == {"s1", "s2", "s3"}
+    assert safe(confirmed(fleet, "s1", "s2")) == safe_agents
+    assert VerdictReason.WOULD_LOSE_QUORUM not in reasons(fleet).values()
 
 
 @pytest.mark.parametrize("reason", [FailureReason.DNS, FailureReason.INTERNAL, FailureReason.CREDENTIALS])
@@ -807,11 +808,12 @@ def test_poll_started_before_the_health_answer_is_ignored() -> None:
     assert safe(fleet) == {"s1", "s2", "s3"}
 
 
-def test_rejected_token_does_not_make_voter_unhealthy() -> None:
+def test_rejected_token_makes_voter_unknown_but_not_unhealthy() -> None:
     fleet = cluster(3)
     fleet["s3"] = after_poll(after_poll(fleet["s3"], SELF, DENIED), MEMBERS, DENIED)
 
-    assert safe(fleet) == {"s1", "s2", "s3"}
+    assert numbers(fleet) == (3, 2, 1)
+    assert safe(confirmed(fleet, "s1", "s2")) == {"s3"}
 
 
 def test_recovered_voter_is_unhealthy_after_next_failed_poll() -> None:
@@ -921,10 +923,10 @@ def test_server_that_denies_its_vote_is_unhealthy() -> None:
     assert safe(fleet, GOSSIP) == {"s2"}
 
 
-def test_expired_denial_of_vote_is_ignored() -> None:
+def test_failed_poll_does_not_give_a_server_its_vote_back() -> None:
     fleet = {**cluster(3), "s2": after_poll(without_vote(2, ago=1), SELF, DENIED)}
 
-    assert safe(fleet) == {"s1", "s2", "s3"}
+    assert safe(confirmed(fleet, "s1", "s3")) == {"s2"}
 
 
 def restarted(number: int, ago: float, failure: Failure = REFUSED) -> Snapshot:
@@ -979,7 +981,6 @@ def test_old_self_answers_are_unknown(ago: float, reason: VerdictReason) -> None
 def test_old_answer_does_not_prove_that_a_voter_still_stores_entries(ago: float, safe_agents: set[str]) -> None:
     fleet = cluster(3)
     fleet["s2"] = after_poll(without(fleet["s2"], SELF), SELF, self_answer(2, raft(1, 2, 3)), ago)
-    fleet["s2"] = after_poll(fleet["s2"], SELF, DENIED)
 
     assert safe(confirmed(fleet, "s1", "s3")) == safe_agents
 

@@ -154,13 +154,14 @@ def test_server_whose_health_is_overdue_may_stop_only_when_the_others_are_confir
     assert quorum(confirmed(fleet, "s1", "s2"), "s3").ok
 
 
-@pytest.mark.parametrize(("is_at_seed", "may_stop"), [(False, True), (True, False)])
-def test_health_at_a_seed_proves_nothing_without_an_answer_to_self(is_at_seed: bool, may_stop: bool) -> None:
+@pytest.mark.parametrize(("is_at_seed", "is_healthy"), [(False, True), (True, False)])
+def test_health_at_a_seed_proves_nothing_without_an_answer_to_self(is_at_seed: bool, is_healthy: bool) -> None:
     fleet = cluster(3)
     server = after_poll(fleet["s3"], SELF, DENIED)
     fleet["s3"] = structs.replace(server, agent=replace(server.agent, is_discovered=True, is_at_seed=is_at_seed))
 
-    assert quorum(fleet, "s2").ok is may_stop
+    assert view_of(fleet["s3"]).is_healthy is is_healthy
+    assert not quorum(fleet, "s2").ok
 
 
 def test_healthy_server_with_a_new_id_does_not_stand_in_for_the_voter_at_its_address() -> None:
