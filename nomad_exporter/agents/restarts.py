@@ -7,7 +7,7 @@ between two polls is not detected.
 
 One more proof, ``refused``, is a connection that the agent has refused between the answers. A 502 from a proxy proves
 no restart. If a proxy refuses a connection, or an agent does so while it reloads its certificates, the exporter
-mistakes that for a restart.
+counts that as a restart. So this proof alone discards nothing that is known about the Raft log.
 """
 
 from __future__ import annotations

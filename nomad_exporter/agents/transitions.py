@@ -13,7 +13,7 @@ from nomad_exporter.agents.history import Gossip, History, LastLeader, Transitio
 from nomad_exporter.agents.identity import Identity
 from nomad_exporter.agents.outdated import find_outdated_until
 from nomad_exporter.agents.replication import Replication
-from nomad_exporter.agents.restarts import find_restart_proofs
+from nomad_exporter.agents.restarts import PROOFS, find_restart_proofs
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Members, Role
@@ -40,7 +40,9 @@ def apply(
     restart_proofs = _restart_proofs(before, after)
     has_restarted = bool(restart_proofs)
     history = _update_history(before, after, reading, has_restarted)
-    replication = _update_replication(after, reading, required_index, has_restarted)
+    # A proxy can refuse a connection, too. That must not erase what is known about a server that hangs.
+    is_restart_certain = any(proof in PROOFS for proof in restart_proofs)
+    replication = _update_replication(after, reading, required_index, is_restart_certain)
     changes = tuple(find_changes(before, structs.replace(after, history=history), restart_proofs))
     counted = [change.transition for change in changes if change.transition]
     transitions = [(Transition(name), labels) for name, labels in counted]
