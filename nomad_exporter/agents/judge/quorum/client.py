@@ -68,12 +68,13 @@ def _known_servers(servers: Sequence[Snapshot]) -> KnownServers:
 
 def _unnamed_voters(servers: Sequence[Snapshot], keys_with_name: Container[ServerKey]) -> Mapping[str, list[str]]:
     """Return the sorted addresses of the voters whose names are not known, by region."""
-    # Prefer servers that respond. The last answer of a dead server may have voters that were removed long ago.
-    responding = [snapshot for snapshot in servers if snapshot.server_answer and not is_unresponsive(snapshot)]
+    responding_regions = {snapshot.server_region for snapshot in servers if not is_unresponsive(snapshot)}
     locations: dict[ServerKey, tuple[str, str]] = {}
-    for snapshot in responding or servers:
+    for snapshot in servers:
         answer = snapshot.server_answer
-        if answer is None:
+        # The last answer of a dead server may have voters that were removed long ago.
+        is_superseded = is_unresponsive(snapshot) and snapshot.server_region in responding_regions
+        if answer is None or is_superseded:
             continue
         for voter in answer.voters:
             key = server_key(voter)
