@@ -220,6 +220,9 @@ class Poller:
                 self.on_membership_change(agent)
             return
         if reading.source is SELF:
+            # No server may stop until the leader answers members. That poll may have failed during a restart.
+            if after[MEMBERS].failure and _is_newly_elected(before, after):
+                self.poll(agent, MEMBERS)
             for behind in self.store.find_behind(agent):
                 self.on_behind(behind)
             for region in _joined_or_left(before, after):
@@ -309,6 +312,11 @@ def _may_be_from_other_process(before: Snapshot, health: Reading[Any]) -> bool:
         return health.was_closed or before.history.may_have_restarted
     # Some gateways close every connection. To poll self each time is affordable for the servers, but not for clients.
     return health.was_closed and not previous.was_closed
+
+
+def _is_newly_elected(before: Snapshot, after: Snapshot) -> bool:
+    has_new_term = after.replication.progress.term != before.replication.progress.term
+    return after.is_leader and (has_new_term or not before.is_leader)
 
 
 def _joined_or_left(before: Snapshot, after: Snapshot) -> list[RegionKey]:

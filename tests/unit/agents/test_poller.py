@@ -402,6 +402,15 @@ def test_server_that_returns_is_asked_at_once_whether_it_votes(away: Replies) ->
     assert follow_ups_after(SERVER, away, SERVER, SERVER).count("return") == 1
 
 
+@pytest.mark.parametrize(("replies", "polls"), [(LEADER, 2), (FOLLOWER, 1)], ids=["leader", "follower"])
+def test_failed_poll_of_members_is_repeated_once_after_an_election(replies: Replies, polls: int) -> None:
+    harness = Harness({**replies, MEMBERS.path: REFUSED})
+    for source in (HEALTH, MEMBERS, SELF, SELF):
+        harness.poller.poll(AGENT, source)
+
+    assert harness.snapshot[MEMBERS].polls == polls
+
+
 def test_follower_that_may_be_catching_up_is_asked_again_soon() -> None:
     replies = dict(SERVER)
     harness = Harness(replies, takes=REPLICATION_SECONDS)

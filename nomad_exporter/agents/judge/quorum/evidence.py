@@ -1,7 +1,8 @@
 """The evidence about each voter: whether the voter is healthy, why it is lost, or why that is unknown.
 
 Many functions here have three results: True for proven healthy, False for proven unhealthy, and None for not known.
-``leader`` is always the fresh view of the group's leader. It is None if the leader is not monitored or not known.
+``leader`` is always the view of the group's leader. It is None if the leader is not known, or has no recent answer. If
+that view is not fresh, it can speak against a voter, but not for a voter.
 """
 
 from __future__ import annotations
@@ -61,7 +62,7 @@ def collect_evidence(voter: RaftServer, leader: View | None, lookup: ServerLooku
 
     # If the exporter polls both the voter and its leader, these polls prove more than autopilot does. Then autopilot
     # counts only when it calls the voter unhealthy.
-    is_polled_with_leader = bool(views and leader)
+    is_polled_with_leader = bool(views and leader and leader.is_fresh)
     if thresholds.autopilot and (not is_polled_with_leader or voter.id in lookup.autopilot_unhealthy):
         evidence[EvidenceSource.AUTOPILOT] = _autopilot_evidence(voter, lookup)
     return evidence
@@ -125,12 +126,14 @@ def _keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool
     if own_log.is_compared or server is leader:
         # A follower's newest answer was compared with its leader's commit index, and no entry was missing.
         return True
-    if leader_log is None:
-        # There is no log to compare with. So autopilot must vouch for the server, unless gossip alone is trusted.
-        return True if thresholds.autopilot or thresholds.trust_gossip else None
     # The answer could not be compared when it arrived, as happens right after the exporter's start or in an election.
     # Missing entries prove no fault now, because a busy leader may have committed them after the server answered.
-    return True if own_log.has_stored(leader_log) else None
+    if leader_log and not own_log.has_stored(leader_log):
+        return None
+    if leader and leader.is_fresh:
+        return True
+    # There is no current log to compare with. So autopilot must vouch for the server, unless gossip alone is trusted.
+    return True if thresholds.autopilot or thresholds.trust_gossip else None
 
 
 def _is_stalled_by_itself(voter: RaftServer, leader: View | None, lookup: ServerLookup) -> bool:

@@ -52,7 +52,17 @@ def evidence_remedy(state: QuorumState) -> Remedy | None:
     has_autopilot = any(EvidenceSource.AUTOPILOT in evidence for evidence in all_evidence)
     if len(monitored_voters) <= 1 and not has_autopilot:
         return LIST_EVERY_SERVER
-    return silent_voters_remedy(state)
+    return silent_voters_remedy(state) or unread_leader_remedy(state)
+
+
+def unread_leader_remedy(state: QuorumState) -> Remedy | None:
+    """Return the remedy that names the leader's missing poll, or None if no such poll is missing."""
+    if not state.missing_leader_poll:
+        return None
+    return Remedy(
+        f"Ask again in half a minute. If the reason persists, repair the poll of /v1/agent/{state.missing_leader_poll} "
+        f"on {state.leader}. The status page and nomad-exporter check show why a poll fails."
+    )
 
 
 def unreachable_remedy(servers: str) -> Remedy:

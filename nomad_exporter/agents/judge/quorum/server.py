@@ -24,6 +24,7 @@ from nomad_exporter.agents.judge.quorum.remedies import (
     lost_quorum_remedy,
     shortage_remedy,
     silent_voters_remedy,
+    unread_leader_remedy,
 )
 from nomad_exporter.agents.judge.quorum.state import QuorumState, latest
 from nomad_exporter.agents.judge.quorum.view import View
@@ -77,6 +78,7 @@ def _judge_in_state(server: View, state: QuorumState, thresholds: Thresholds) ->
         is_healthy_voter=is_healthy_voter,
         may_be_healthy_voter=state.may_be_healthy_voter(server),
         is_hanging_leader=_is_hanging_leader(server, state),
+        is_dead_or_hanging=state.is_dead_or_hanging(server),
     )
     if no:
         return no
@@ -96,6 +98,7 @@ def judge_stop(
     is_healthy_voter: bool,
     may_be_healthy_voter: bool,
     is_hanging_leader: bool = False,
+    is_dead_or_hanging: bool = False,
 ) -> Verdict | None:
     """Return why a server may not be stopped, or None if the group keeps its quorum without the server.
 
@@ -105,6 +108,7 @@ def judge_stop(
     - ``is_healthy_voter``: the server is proven healthy, so its stop costs a healthy voter.
     - ``may_be_healthy_voter``: the server is a voter that no source reports unhealthy.
     - ``is_hanging_leader``: the server leads, but hangs. Only its stop lets another server lead.
+    - ``is_dead_or_hanging``: the server acknowledges no entry, so no news from the leader could make it needed.
     """
     no = _judge_group(state)
     if no:
@@ -118,6 +122,8 @@ def judge_stop(
     if is_safe(count.healthy, count.quorum_size, is_healthy_voter):
         if state.may_be_stalled and not is_hanging_leader:
             return _MAY_BE_STALLED
+        if state.missing_leader_poll and not is_dead_or_hanging:
+            return _unread_leader_verdict(state)
         return None
     # The stop is not proven safe. If it were safe with all unknown voters healthy, only evidence is missing.
     if is_safe(count.healthy + count.unknown, count.quorum_size, may_be_healthy_voter):
@@ -126,6 +132,11 @@ def judge_stop(
         return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, describe_voters(state), evidence_remedy(state))
     message = f"Do not stop: {describe_voters(state, effect)}"
     return quorum_verdict(VerdictReason.WOULD_LOSE_QUORUM, message, shortage_remedy(state))
+
+
+def _unread_leader_verdict(state: QuorumState) -> Verdict:
+    message = f"Do not stop: only the leader {state.leader} shows some faults of the voters, and it cannot be read."
+    return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, unread_leader_remedy(state))
 
 
 def _judge_group(state: QuorumState) -> Verdict | None:

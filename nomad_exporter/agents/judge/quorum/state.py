@@ -41,6 +41,7 @@ from nomad_exporter.agents.judge.quorum.view import UnseenServer, View
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.models import Member, RaftServer, ServerKey, member_keys, server_key
+from nomad_exporter.nomad.sources import MEMBERS, SELF
 
 
 class VoterHealth(StrEnum):
@@ -95,6 +96,8 @@ class QuorumState:
     """Whether the leader has been unable to commit an entry for so long that it must have lost its majority."""
     may_be_stalled: bool = False
     """Whether an uncommitted entry is at least a second old, or of unknown age. The cause may be only a slow disk."""
+    missing_leader_poll: str = ""
+    """``self`` or ``members``, if the leader is or may be monitored, and that answer is not fresh. Otherwise empty."""
     has_conflict: bool = False
     """Whether healthy servers contradict each other."""
     has_lasting_conflict: bool = False
@@ -211,6 +214,13 @@ class QuorumState:
             return True
         return any(not is_unhealthy(evidence) for evidence in self._evidence_about(member))
 
+    def is_dead_or_hanging(self, server: View) -> bool:
+        """Return whether ``server`` is of no use to its group. Silence counts only if gossip or Raft agrees."""
+        member = server.agent_self.member
+        if member and server.is_unresponsive:
+            return all(evidence[EvidenceSource.GOSSIP] is False for evidence in self._evidence_about(member))
+        return any(loss is Loss.HANGING and server.is_view_of(voter) for voter, loss in self.lost.items())
+
     def _evidence_about(self, member: Member) -> list[Evidence]:
         """Return the evidence about every voter that a user may mean by this member of gossip."""
         # The server may have been replaced by a server with the same name, at an address that is not monitored. A user
@@ -266,7 +276,7 @@ def _as_conflict(state: QuorumState) -> QuorumState:
 def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, thresholds: Thresholds) -> QuorumState:
     """Build the state of a group on the assumption that one view has the right voters and the right leader."""
     leader = find_leader(authoritative, group)
-    leader_view = _fresh_view_of(leader, lookup)
+    leader_view = _recent_view_of(leader, lookup)
     seemingly_lost = find_lost(authoritative, leader_view, lookup, thresholds)
     unreachable = find_unreachable(authoritative, leader, seemingly_lost, lookup)
     lost = {voter: loss for voter, loss in seemingly_lost.items() if voter not in unreachable}
@@ -315,6 +325,7 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         blocked_leader=leader if is_blocked else None,
         is_stalled=is_stalled,
         may_be_stalled=may_be_stalled,
+        missing_leader_poll=_find_missing_poll(evidence[leader], leader_view) if leader else "",
         has_conflict=has_conflict(group),
         has_lasting_conflict=has_lasting_conflict(group),
         expected=_expected_voters(authoritative, group),
@@ -346,10 +357,21 @@ def _gossip_statuses(view: View) -> Mapping[str, str]:
     return {member.id: member.status for member in without_old_names(view.gossip.members)}
 
 
-def _fresh_view_of(server: RaftServer | None, lookup: ServerLookup) -> View | None:
-    if server is None:
-        return None
-    return next((view for view in lookup.views_of(server) if view.is_fresh), None)
+def _recent_view_of(server: RaftServer | None, lookup: ServerLookup) -> View | None:
+    """Return the fresh view of a server. After a failed poll, return its last view until that expires."""
+    views = lookup.views_of(server) if server else ()
+    fresh = [view for view in views if view.is_fresh]
+    # The stall of a leader that has stopped responding ends with the next election.
+    recent = [view for view in views if view.replication and not view.is_unresponsive]
+    return next(iter(fresh or recent), None)
+
+
+def _find_missing_poll(evidence: Evidence, view: View | None) -> str:
+    if EvidenceSource.DIRECT not in evidence:
+        return ""
+    if view is None or not view.is_fresh:
+        return SELF.name
+    return MEMBERS.name if view.gossip is None else ""
 
 
 def _confirmed_at(voter: RaftServer, group: RaftGroup, lookup: ServerLookup) -> Instant | None:

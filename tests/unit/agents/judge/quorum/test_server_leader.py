@@ -7,8 +7,21 @@ import pytest
 from nomad_exporter.agents.judge.quorum.remedies import REPAIR_EACH_SERVER
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import SELF
-from tests.support.fleets import GOSSIP, Timeline, after_poll, cluster, reasons
+from nomad_exporter.nomad.sources import MEMBERS, SELF
+from tests.support.fleets import (
+    DENIED,
+    GOSSIP,
+    WITH_AUTOPILOT,
+    Timeline,
+    after_poll,
+    autopilot,
+    cluster,
+    dead,
+    quorum,
+    reasons,
+    safe,
+    with_autopilot,
+)
 
 
 def with_stalled_leader(voters: int, lagging: tuple[int, ...] = ()) -> Timeline:
@@ -80,3 +93,41 @@ def test_log_of_a_leader_whose_newest_poll_failed_proves_no_follower_up_to_date(
     fleet["s1"] = after_poll(fleet["s1"], SELF, Failure(FailureReason.UNAUTHORIZED, "HTTP 403"))
 
     assert set(reasons(fleet).values()) == {VerdictReason.INSUFFICIENT_EVIDENCE}
+
+
+def test_quorum_stays_lost_after_a_failed_poll_of_the_stalled_leader() -> None:
+    timeline = with_stalled_leader(3)
+    timeline.record(1, 35, SELF, DENIED)
+
+    assert set(timeline.reasons(Question.QUORUM).values()) == {VerdictReason.QUORUM_LOST}
+
+
+@pytest.mark.parametrize("source", [SELF, MEMBERS], ids=str)
+def test_remedy_names_the_failed_poll_of_the_leader(source) -> None:
+    fleet = cluster(3)
+    fleet["s1"] = after_poll(fleet["s1"], source, DENIED)
+
+    assert set(reasons(fleet).values()) == {VerdictReason.INSUFFICIENT_EVIDENCE}
+    assert f"repair the poll of {source.path} on s1." in str(quorum(fleet, "s2").remedy)
+
+
+@pytest.mark.parametrize("source", [SELF, MEMBERS], ids=str)
+@pytest.mark.parametrize(("failed", "safe_agents"), [([5], {"s5"}), ([], set())])
+def test_silent_server_may_stop_despite_an_unread_leader_if_gossip_agrees(source, failed, safe_agents) -> None:
+    fleet = with_autopilot(cluster(5, failed=failed), autopilot(1, 2, 3, 4, 5))
+    fleet["s5"] = dead(fleet["s5"])
+    fleet["s1"] = after_poll(fleet["s1"], source, DENIED)
+
+    assert safe(fleet, WITH_AUTOPILOT) == safe_agents
+
+
+@pytest.mark.parametrize("source", [SELF, MEMBERS], ids=str)
+@pytest.mark.parametrize("hanging", [1, 5])
+def test_hanging_server_may_stop_despite_an_unread_leader(source, hanging) -> None:
+    timeline = Timeline(5)
+    for at in (0, 15, 30, 45):
+        for number in range(1, 6):
+            timeline.poll(number, at, 2, fsm_pending=128 if number == hanging else 0)
+    timeline.record(1, 45, source, DENIED)
+
+    assert timeline.safe() == {f"s{hanging}"}
