@@ -34,16 +34,13 @@ def counted_groups(job: ListedJob, scale: Scale, answers: Answers) -> tuple[Grou
 def _is_unused(job: ListedJob, name: str, answers: Answers) -> bool:
     """Return whether the group of a system job is for a kind of client that the cluster lacks, or has retired."""
     summary = job.summaries.get(name)
-    if summary is None or replace(summary, complete=0, failed=0, lost=0) != _NO_ALLOCATIONS:
+    if summary is None or replace(summary, complete=0) != _NO_ALLOCATIONS:
         return False
     if summary == _NO_ALLOCATIONS:
         return True
     # As long as Nomad has the allocations that have ended, they show whether a drain was the reason.
     listed = answers.facts.allocations.last_known(job)
-    if listed is None or any(allocation.group == shown(name) for allocation in answers.allocations_of(job)):
-        return False
-    has_obsolete_allocations = any(allocation.group == shown(name) for allocation in listed)
-    return has_obsolete_allocations or not (summary.failed or summary.lost)
+    return listed is not None and all(allocation.group != shown(name) for allocation in listed)
 
 
 def uncounted_groups(job: ListedJob, answers: Answers) -> tuple[Group, ...]:

@@ -42,7 +42,7 @@ def node_named(server, name):
         ("client-lost-volume", "missing_on_node", "stopped"),
         ("failed-and-excluded-by-meta", "running", None),
         ("failed-and-allowed-by-meta", "missing_on_node", "exited"),
-        ("client-of-group-left-pool", "running", None),
+        ("client-of-group-left-pool", "not_running", "no_match"),
         ("group-with-wrong-constraint", "not_running", "no_match"),
         ("fixed-after-rollback", "running", None),
         ("not-fixed-after-rollback", "rolled_back", None),
