@@ -296,7 +296,9 @@ def _needs_self_at_once(before: Snapshot, after: Snapshot, health: Reading[Any])
     failure = before[HEALTH].failure
     if failure and failure.is_own:
         return True  # The exporter has seen nothing of the server for a while.
-    return health.was_closed and after[SELF].failure is not None
+    # A quick restart can fall between two polls of health.
+    self_failure = after[SELF].failure
+    return self_failure is not None and (health.was_closed or self_failure.may_mean_restart)
 
 
 def _may_be_from_other_process(before: Snapshot, health: Reading[Any]) -> bool:

@@ -411,6 +411,15 @@ def test_failed_poll_of_members_is_repeated_once_after_an_election(replies: Repl
     assert harness.snapshot[MEMBERS].polls == polls
 
 
+@pytest.mark.parametrize(("failure", "follow_ups"), [(REFUSED, ["return"]), (TIMED_OUT, [])])
+def test_server_that_has_refused_only_self_is_asked_again_at_once(failure: Failure, follow_ups: list[str]) -> None:
+    harness = Harness({**SERVER, SELF.path: failure})
+    for source in (HEALTH, SELF, HEALTH):
+        harness.poller.poll(AGENT, source)
+
+    assert harness.follow_ups == follow_ups
+
+
 def test_follower_that_may_be_catching_up_is_asked_again_soon() -> None:
     replies = dict(SERVER)
     harness = Harness(replies, takes=REPLICATION_SECONDS)
