@@ -225,6 +225,13 @@ class Replication:
             return False
         return (self.stored or 0) < leader.delayed_index
 
+    def shows_unseen_hang_of(self, leader: Replication) -> bool:
+        """Return whether this server's commit index stands still, and the ``leader``'s answers do not show why yet.
+
+        That happens if polls of the leader have failed while its disk began to hang.
+        """
+        return self.progress.is_still and not leader.is_hanging and leader.uncommitted is None
+
     @property
     def keeps_up(self) -> bool:
         """Whether the server stores and applies what its leader commits, as far as that is known."""

@@ -120,7 +120,7 @@ def _keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool
         return None
     if not server.is_fresh:  # A network that loses large packets stops both the poll and the entries.
         return None
-    if leader_log and own_log.may_have_delayed(leader_log):
+    if leader_log and (own_log.may_have_delayed(leader_log) or own_log.shows_unseen_hang_of(leader_log)):
         return None
 
     if own_log.is_compared or server is leader:

@@ -131,3 +131,18 @@ def test_hanging_server_may_stop_despite_an_unread_leader(source, hanging) -> No
     timeline.record(1, 45, source, DENIED)
 
     assert timeline.safe() == {f"s{hanging}"}
+
+
+def test_hang_that_only_the_followers_have_shown_outlasts_the_leaders_next_answer() -> None:
+    timeline = Timeline(3)
+    timeline.poll_all(0, 2)
+    for at in range(15, 91, 15):
+        timeline.record(1, at, SELF, DENIED)
+        timeline.poll(2, at, 2)
+        timeline.poll(3, at, 2)
+    for at in (105, 120):
+        timeline.poll_all(at, 2)
+        assert timeline.safe() == set()
+
+    timeline.poll_all(135, 3)
+    assert timeline.safe() == {"s1", "s2", "s3"}
