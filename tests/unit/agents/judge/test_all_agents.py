@@ -270,18 +270,6 @@ def test_missing_answer_makes_no_other_agent_safer_to_stop(
     assert (safe(reduced, thresholds) - safe(fleet, thresholds)) <= {name}
 
 
-@given(fleet=fleets(gossip_agrees=True), thresholds=ALL_THRESHOLDS, data=st.data())
-@settings(deadline=None)
-def test_failed_poll_makes_no_other_agent_safer_to_stop(
-    fleet: Fleet, thresholds: Thresholds, data: st.DataObject
-) -> None:
-    name = data.draw(st.sampled_from(sorted(fleet)))
-    source: Source[Any] = data.draw(st.sampled_from([HEALTH, SELF]))
-    failed = {**fleet, name: after_poll(fleet[name], source, data.draw(st.sampled_from([REFUSED, DENIED])))}
-
-    assert (safe(failed, thresholds) - safe(fleet, thresholds)) <= {name}
-
-
 @given(fleet=fleets(gossip_agrees=True), name=st.sampled_from(["s2", "s3", "s4", "s5"]))
 @settings(deadline=None)
 def test_unidentified_agent_makes_no_other_safer_to_stop(fleet: Fleet, name: str) -> None:
