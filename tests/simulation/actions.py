@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
+from itertools import product
 
 from nomad_sim.model import gossip, raft, raft_loop
 from nomad_sim.model.agents import Agent, State
@@ -24,6 +26,7 @@ from tests.simulation.machines import (
     server_setup,
 )
 from tests.simulation.scene import Scene
+from tests.simulation.transport import ENDPOINT_FAILURES
 
 MIN_SERVERS = 2
 """How many servers remain at least, so that a seed can always be named."""
@@ -174,6 +177,27 @@ def seed_leads_to_other_region(scene: Scene) -> None:
 @on_scene
 def seed_leads_back(scene: Scene) -> None:
     scene.datacenter.misrouted.clear()
+
+
+# Single endpoints.
+
+
+def _fail_endpoint(endpoint: str, failure: str, scene: Scene, agent: Agent) -> None:
+    scene.datacenter.failing[agent.name, f"/v1/agent/{endpoint}"] = failure
+
+
+FAILING_ENDPOINTS = {
+    f"{endpoint}_gets_{failure}": partial(_fail_endpoint, endpoint, failure)
+    for endpoint, failure in product(("self", "members", "health"), ENDPOINT_FAILURES)
+}
+"""The actions with names such as ``self_gets_403``."""
+
+ON_AGENT.update(FAILING_ENDPOINTS)
+
+
+@on_scene
+def repair_endpoints(scene: Scene) -> None:
+    scene.datacenter.failing.clear()
 
 
 # Membership.
@@ -401,6 +425,7 @@ def end_all_faults(scene: Scene) -> None:
     datacenter = scene.datacenter
     datacenter.lies.clear()
     seed_leads_back(scene)
+    repair_endpoints(scene)
     for agent in datacenter.agents():
         reconnect(scene, agent)
         resume(scene, agent)

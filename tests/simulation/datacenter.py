@@ -68,6 +68,8 @@ class Datacenter:
         """The agents that reach no other agent."""
         self.cut_off: set[str] = set()
         """The agents that the exporter does not reach."""
+        self.failing: dict[tuple[str, str], str] = {}
+        """How single endpoints fail, as a key of ``ENDPOINT_FAILURES``, by the agent's name and the path."""
         self.lies: dict[str, str] = {}
         """The clients that lie, each with the server that it claims to be, or with ``leader``."""
         self.unused_hosts = count(20)
@@ -137,6 +139,9 @@ class Datacenter:
     def is_reachable(self, agent: Agent) -> bool:
         """Return whether an agent runs, and the exporter can reach it at its address."""
         return agent.is_running and agent.name not in self.cut_off and address_of(agent.setup) not in self.misrouted
+
+    def has_failing_endpoint(self, agent: Agent) -> bool:
+        return any(name == agent.name for name, _path in self.failing)
 
     def listeners(self, address: str) -> list[Listener] | NoListener:
         """Return who may accept a connection of the exporter. Only the load balancer has a choice."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from random import Random
 from typing import NamedTuple, get_args
 
-from tests.simulation.actions import ON_SCENE
+from tests.simulation.actions import FAILING_ENDPOINTS, ON_SCENE
 from tests.simulation.history import History, Layout, Step
 
 MAX_STEPS = 8
@@ -45,6 +45,9 @@ THEMES = (
     Theme(("reload", "reload_with_new_labels", "restart_exporter")),
 )
 
+ENDPOINTS = Theme((*FAILING_ENDPOINTS, *["repair_endpoints"] * 3), "all")
+"""Every second history also gets a few of these steps, because a failed poll can hide a fault of any theme."""
+
 
 def generate(number: int) -> History:
     """Return the history with this number.
@@ -57,6 +60,9 @@ def generate(number: int) -> History:
     clients = random.choice((1, 1, 2))
     themes = random.sample(THEMES, random.randint(2, 4))
     steps = [_step(random, random.choice(themes), servers, clients) for _ in range(random.randint(2, MAX_STEPS))]
+    if number % 2:
+        for _ in range(random.randint(1, 3)):
+            steps.insert(random.randrange(len(steps)), _step(random, ENDPOINTS, servers, clients))
     return History(
         layout=random.choice(get_args(Layout)),
         servers=servers,

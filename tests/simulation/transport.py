@@ -29,6 +29,14 @@ _RESET = Failure(FailureReason.RESET, "connection closed before the response was
 _NO_CONNECTION = Failure(FailureReason.TIMEOUT, "no connection in time")
 _NO_RESPONSE = Failure(FailureReason.TIMEOUT, "no complete response in time")
 
+ENDPOINT_FAILURES = {
+    "timeout": _NO_RESPONSE,
+    "403": Reply(403, b"Permission denied"),
+    "500": Reply(500, b"rpc error: stream closed"),
+    "garbage": Reply(200, b'{"config": <html>'),
+}
+"""What a single endpoint can answer, while the other endpoints of its agent work."""
+
 
 class Answer(NamedTuple):
     """A response that the exporter received, the name and the address under which it asked, and who really answered."""
@@ -133,6 +141,13 @@ class SimulatedTransport:
         """Return the response, for which the request waits as long as the agent holds it."""
         process = process_of(listener.agent)
         request = api_request(listener.api.cluster, f"GET {path}", token.reveal() if token else "")
+        failure = self._datacenter.failing.get((listener.agent.name, request.path))
+        if failure and listener.agent.is_running:
+            if failure == "timeout":
+                self._loop.sleep(deadline - self._loop.now)
+            else:
+                self._idle = process
+            return ENDPOINT_FAILURES[failure]
         reply = self._handle(listener, request)
         while not isinstance(reply, http.ApiResponse):
             self._loop.sleep(min(RECHECK_SECONDS, deadline - self._loop.now))

@@ -76,8 +76,9 @@ class Liveness:
                 raise Violation("running agent is not live", f"live of {name} is {describe(response)}")
 
     def known_servers(self) -> list[Agent]:
-        """Return the servers that the exporter has polled, and still reaches."""
-        return [agent for name, agent in self._reachable.items() if agent.server and self._has_been_polled(name, agent)]
+        """Return the servers that the exporter has polled, and can still read."""
+        polled = [agent for name, agent in self._reachable.items() if self._has_been_polled(name, agent)]
+        return [agent for agent in polled if agent.server and not self._datacenter.has_failing_endpoint(agent)]
 
     def _has_been_polled(self, name: str, agent: Agent) -> bool:
         """Return whether a poll of health has ended that the agent answered since it last started or recovered."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.simulation.actions import ON_AGENT, ON_SCENE
-from tests.simulation.generate import THEMES, generate
+from tests.simulation.generate import ENDPOINTS, THEMES, generate
 from tests.simulation.history import History, Step
 from tests.simulation.shrink import shrink
 from tools import simulate
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.no_cover  # Coverage does not follow greenlets.
 
 
 def test_every_action_is_generated() -> None:
-    generated = {action for theme in THEMES for action in theme.actions}
+    generated = {action for theme in (*THEMES, ENDPOINTS) for action in theme.actions}
 
     assert generated | {"wait"} == ON_AGENT.keys() | ON_SCENE.keys()
 
