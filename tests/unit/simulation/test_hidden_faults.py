@@ -1,0 +1,62 @@
+"""A problem does not end because failed polls or a lost capability hide its fault."""
+
+import logging
+
+import pytest
+
+from nomad_exporter.nomad.sources import SELF
+from tests.simulation.watched import WatchedCluster, listing, machines
+from tests.support.clusters import leader
+
+pytestmark = [
+    pytest.mark.slow,  # A quarter of an hour of simulated time.
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
+]
+
+
+@pytest.fixture
+def log(caplog):
+    """Return a function that lists the values of one field in the log lines with a message."""
+    caplog.set_level(logging.INFO)
+    return lambda message, field: [each.fields.get(field) for each in caplog.records if each.getMessage() == message]
+
+
+def followers_of(watched):
+    return [setup.full_name for setup in watched.setups if setup.full_name != leader(watched.cluster)]
+
+
+def fail_once(watched, exporter, name):
+    """Fail one poll of a server's ``self``. Return whether ``/health/problems`` passes in each second after that."""
+    passes = []
+    watched.datacenter.failing[name, SELF.path] = "500"
+    for second in range(1, 46):
+        watched.watch(1 / 60)
+        passes.append(exporter.get_page("/health/problems") is not None)
+        if second == 15:
+            watched.datacenter.failing.clear()
+    return passes
+
+
+@pytest.mark.parametrize("monitored", [2, 3])
+def test_one_failed_poll_of_a_healthy_server_is_no_problem(log, monitored):
+    with WatchedCluster(machines(clients=0)) as watched:
+        setups = watched.setups[-monitored:]
+        exporter = watched.start_exporter(listing(setups))
+        watched.watch(11)
+
+        for setup in setups:
+            assert all(fail_once(watched, exporter, setup.full_name))
+        assert not log("problem confirmed", "kind")
+
+
+@pytest.mark.ci
+def test_one_failed_poll_does_not_end_the_problem_of_a_missing_voter(log):
+    with WatchedCluster(machines(servers=5, clients=0)) as watched:
+        gone, other, *_ = followers_of(watched)
+        watched.cluster.leave(gone)
+        exporter = watched.start_exporter(listing(setup for setup in watched.setups if setup.full_name != gone))
+        watched.watch(22)
+
+        assert not any(fail_once(watched, exporter, other))
+        assert log("problem confirmed", "kind") == ["voters_missing"]
+        assert not log("problem ended", "kind")
