@@ -79,9 +79,12 @@ class Context:
         return region in self._regions_with_answers
 
     def can_see_servers(self, region: RegionKey) -> bool:
-        """Return whether the exporter would notice if a region had no leader."""
+        """Return whether the exporter would notice if a region had no leader that works."""
         cluster = self.clusters.get(region)
         if cluster is None or cluster.servers is None:
+            return False
+        is_unread = cluster.quorum is not None and not cluster.quorum.is_current
+        if is_unread and any(map(_was_leading_in_vain, self.servers_of(region))):
             return False
         return not (cluster.lockout or cluster.are_polls_overdue or cluster.is_out_of_reach)
 
@@ -167,3 +170,9 @@ def _by_kind(problems: Iterable[Problem]) -> _ByKind:
     for problem in problems:
         by_kind[problem.region, problem.kind].append(problem)
     return by_kind
+
+
+def _was_leading_in_vain(server: Snapshot) -> bool:
+    """Return whether a server passes ``health``, but was a stalled or hanging leader in its last answer to ``self``."""
+    log = server.replication
+    return server.reaches_leader and log.is_leader and (log.is_stalled or log.is_hanging)

@@ -10,11 +10,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
+from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.problems.alerts.lifecycle import Alerts
 from nomad_exporter.problems.finders.all_problems import worst_first
-from nomad_exporter.problems.kinds import BLIND, REBOOT, Kind
+from nomad_exporter.problems.kinds import BLIND, OUTAGES, REBOOT, Kind
 from nomad_exporter.problems.problem import PendingAllClear, Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.record.all_clear import export_ended, next_all_clears
 from nomad_exporter.problems.record.confirmation import confirm
@@ -212,6 +213,8 @@ def _is_superseded(ongoing: OngoingProblem, problem: Problem) -> bool:
     """Return whether a problem is another fault than that of an ongoing problem. What cannot be seen ends nothing."""
     if ongoing.paused_at and problem.is_confirmed and not any(each.returns for each in problem.with_causes()):
         return True
+    if ongoing.problem.kind in OUTAGES and problem.reason is VerdictReason.UNKNOWN:
+        return False  # Without answers to self, a lost quorum looks like a missing leader.
     are_confirmed = bool(ongoing.problem.is_confirmed and problem.is_confirmed)
     return are_confirmed and problem.kind is not ongoing.problem.kind and problem.severity is not Severity.UNKNOWN
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 
 from nomad_exporter.agents.events import about_agent
 from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus, cluster_verdict
+from nomad_exporter.agents.judge.quorum.server import NO_CONFIGURATION
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.base.text import name_agents
@@ -89,6 +90,8 @@ def cluster_event(previous: ClusterStatus | None, status: ClusterStatus, state: 
         for health, number in quorum.voters_by_health.items():
             details[str(health)] = str(number)
         details["quorum_size"] = str(quorum.count.quorum_size)
+    if quorum and not quorum.is_current and not quorum.is_quorum_lost:
+        details["message"] = f"The exporter cannot tell whether the cluster has a quorum. {NO_CONFIGURATION}"
     if status is ClusterStatus.CONFLICTING:
         details.update(name_agents(state.agents))
         details["remedy"] = str(cluster_verdict(state).remedy)

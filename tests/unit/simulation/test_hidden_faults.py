@@ -7,6 +7,7 @@ import pytest
 from nomad_exporter.nomad.sources import SELF
 from tests.simulation.watched import WatchedCluster, listing, machines
 from tests.support.clusters import leader
+from tests.support.scraping import parse_page
 
 pytestmark = [
     pytest.mark.slow,  # A quarter of an hour of simulated time.
@@ -21,8 +22,38 @@ def log(caplog):
     return lambda message, field: [each.fields.get(field) for each in caplog.records if each.getMessage() == message]
 
 
+def due_alerts(page):
+    samples = page.samples.get("nomad_alert_due_timestamp_seconds", ())
+    return {labels["alert"] for labels, due in samples if due > 0 and "pending" not in labels}
+
+
 def followers_of(watched):
     return [setup.full_name for setup in watched.setups if setup.full_name != leader(watched.cluster)]
+
+
+@pytest.mark.parametrize(("is_leader_full", "line"), [(False, "cluster state unknown"), (True, "no leader")])
+def test_lost_quorum_does_not_end_while_every_self_fails(log, is_leader_full, line):
+    with WatchedCluster(machines(clients=0)) as watched:
+        exporter = watched.start_exporter(listing(watched.setups))
+        watched.watch(1)
+        first, second = followers_of(watched)
+        full = [second, leader(watched.cluster) if is_leader_full else first]
+        for name in full:
+            watched.cluster.fill_disk(name)
+        watched.watch(2)
+
+        watched.datacenter.failing = {(setup.full_name, SELF.path): "500" for setup in watched.setups}
+        watched.watch(4)
+        assert "quorum_lost" not in log("problem ended", "kind")
+        assert log(line, "message")[-1].startswith("The exporter cannot tell whether the cluster has a quorum.")
+        assert "NomadQuorumLost" in due_alerts(parse_page(exporter.get_page("/metrics")))
+
+        watched.datacenter.failing = {}
+        for name in full:
+            watched.cluster.free_disk(name)
+        watched.watch(3)
+        assert "quorum_lost" in log("problem ended", "kind")
+        assert not due_alerts(parse_page(exporter.get_page("/metrics")))
 
 
 def fail_once(watched, exporter, name):
