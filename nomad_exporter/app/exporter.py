@@ -30,6 +30,7 @@ from nomad_exporter.cluster.discovery.discoverer import poll_name as discovery_p
 from nomad_exporter.cluster.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.cluster.discovery.log import log_discoveries
 from nomad_exporter.cluster.jobs.read.check_results import RegionChecks
+from nomad_exporter.cluster.jobs.subject import JOBS
 from nomad_exporter.cluster.nodes.subject import NODES
 from nomad_exporter.cluster.pace import Pacer
 from nomad_exporter.cluster.regions.listing import Listing
@@ -303,8 +304,9 @@ class Exporter:
             from nomad_exporter.app.job_subjects import job_subjects
 
             find_nodes = partial(self._regions.get, source=NODES)
+            find_jobs = partial(self._regions.get, source=JOBS)
             consul = self._fleet.consul.get if self._fleet.consul else None
-            subjects += job_subjects(config, find_nodes, self._find_checks, consul)
+            subjects += job_subjects(config, find_nodes, self._find_checks, consul, find_jobs)
         self._regions.configure(subjects)
         region_sources = [subject.source for subject in self._regions.subjects]
         self._agents.keep([*_agent_sources(config), *region_sources])

@@ -15,6 +15,7 @@ from nomad_exporter.cluster.jobs.checks.source import Checks, read_checks
 from nomad_exporter.cluster.jobs.checks.summary import sum_checks
 from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs, shift_jobs
 from nomad_exporter.cluster.jobs.judge.patterns import is_selected
+from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.cluster.jobs.metrics import job_metrics
 from nomad_exporter.cluster.jobs.read.check_results import RegionChecks
 from nomad_exporter.cluster.jobs.read.model import Jobs
@@ -37,6 +38,9 @@ from nomad_exporter.nomad.session import Session
 FindNodes = Callable[[RegionKey], Listing[Nodes, JudgedNodes] | None]
 """Returns the newest listing of the nodes of a region."""
 
+FindJobs = Callable[[RegionKey], Listing[Jobs, JudgedJobs] | None]
+"""Returns the newest listing of the jobs of a region."""
+
 FindChecks = Callable[[RegionKey], RegionChecks]
 """Returns what is known now about the service checks of a region."""
 
@@ -49,6 +53,7 @@ def job_subjects(
     find_nodes: FindNodes = lambda _: None,
     find_checks: FindChecks = lambda _: RegionChecks(),
     consul: Send | None = None,
+    find_jobs: FindJobs = lambda _: None,
 ) -> list[Subject[Any, Any, SubjectMetrics[Any, Any]]]:
     """Return the subjects of the jobs and of their service checks.
 
@@ -56,7 +61,7 @@ def job_subjects(
     """
     jobs = Subject(
         source=JOBS,
-        read=partial(_read_jobs, config.jobs, find_nodes),
+        read=partial(_read_jobs, config.jobs, find_nodes, find_jobs),
         clusters=config.jobs.clusters,
         has_jobs_token=True,
         interval=config.jobs.interval,
@@ -82,7 +87,12 @@ def job_subjects(
 
 
 def _read_jobs(
-    config: JobsConfig, find_nodes: FindNodes, session: Session, server: Snapshot, previous: Jobs | None
+    config: JobsConfig,
+    find_nodes: FindNodes,
+    find_jobs: FindJobs,
+    session: Session,
+    server: Snapshot,
+    previous: Jobs | None,
 ) -> Jobs | Failure:
     """Read the jobs with the options that follow from the configuration, and from what is known about the server."""
     nodes = _recent_nodes(find_nodes, server)
@@ -93,10 +103,18 @@ def _read_jobs(
         eligible_nodes=nodes.answer.eligible if nodes else None,
         nodes_age=session.began.since(nodes.requested) if nodes else 0.0,
         read_eligible_nodes=partial(_read_eligible_nodes, session),
+        faulty_namespaces=_faulty_namespaces(find_jobs, server),
     )
     if nodes is None and previous is None:
         options = replace(options, nodes_age=math.inf)
     return read_jobs(session, options, previous)
+
+
+def _faulty_namespaces(find_jobs: FindJobs, server: Snapshot) -> frozenset[str]:
+    region = server.server_region
+    jobs = find_jobs(region) if region else None
+    tallies = jobs.judgement.tally_by_namespace if jobs else {}
+    return frozenset(namespace for namespace, tally in tallies.items() if tally.not_ok)
 
 
 def _read_eligible_nodes(session: Session) -> EligibleNodes | None:

@@ -264,7 +264,9 @@ def _with_cause_from(causes: Mapping[ProblemKey, Problem], problem: Problem) -> 
 def as_last_seen(problems: Iterable[Problem], read_at: float) -> Iterator[Problem]:
     """Yield the faults that an outdated read has shown. A fault does not end because the exporter cannot see it."""
     for problem in problems:
-        if problem.is_confirmed or problem.severity in (Severity.CRITICAL, Severity.WARNING):
+        if problem.last_seen is not None:
+            yield problem
+        elif problem.is_confirmed or problem.severity in (Severity.CRITICAL, Severity.WARNING):
             yield replace(
                 problem,
                 message=f"{problem.message} {_OUTDATED}",

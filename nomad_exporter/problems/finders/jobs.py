@@ -73,6 +73,11 @@ _CAUSES_IN_NORMAL_WORK = (
 
 _UNDER_WAY = (DeploymentStatus.RUNNING, DeploymentStatus.AWAITING_PROMOTION)
 
+_RESTORE_READ_JOB = Remedy(
+    "The exporter has lost read-job, so it cannot see a repair. Check that the jobs token is valid and has read-job. "
+    "If the loss is intended, check the job yourself, and restart the exporter."
+)
+
 
 class _Loss(NamedTuple):
     """What the lack of a capability hides, and how to grant the capability."""
@@ -131,7 +136,7 @@ def problems_of_jobs(situation: Situation, earlier: Iterable[Problem] = ()) -> I
             yield _gap_problem(entry, known)
         if entry.outdated:
             read_at = entry.read_at(situation.now)
-            yield from as_last_seen((_fault(read, judged) for judged in entry.outdated.not_ok), read_at)
+            yield from as_last_seen((_worst_known_fault(read, judged) for judged in entry.outdated.not_ok), read_at)
             yield from as_last_seen(_deployments(read, entry.outdated), read_at)
 
     jobs.sort(key=lambda placed: not placed[1].is_critical)
@@ -141,7 +146,7 @@ def problems_of_jobs(situation: Situation, earlier: Iterable[Problem] = ()) -> I
         if known_fault and known_fault.since and known_fault.since.time == judged.since - read.skew:
             yield known_fault
         else:
-            yield _fault(read, judged)
+            yield _worst_known_fault(read, judged)
 
 
 def _is_reusable(problem: Problem) -> bool:
@@ -157,6 +162,16 @@ def _describe_read(entry: RegionJobs, situation: Situation) -> _Read:
     namespaces = entry.last_known.jobs.namespaces if entry.last_known else {}
     unreadable = frozenset(name for name, denied in namespaces.items() if Capability.READ_JOB_SCALING in denied)
     return _Read(entry.region, read_at + entry.skew, entry.skew, pools, unreadable)
+
+
+def _worst_known_fault(read: _Read, judged: JudgedJob) -> Problem:
+    """Return the present problem of a job, unless the job had a worse fault when the token lost ``read-job``."""
+    present = _fault(read, judged)
+    if judged.last_seen is None:
+        return present
+    earlier = _fault(read._replace(time=judged.last_seen_at), judged.last_seen)
+    hidden = as_last_seen([replace(earlier, remedy=_RESTORE_READ_JOB)], judged.last_seen_at - read.skew)
+    return min([present, *hidden], key=lambda problem: problem.kind.rank)
 
 
 def _fault(read: _Read, judged: JudgedJob) -> Problem:

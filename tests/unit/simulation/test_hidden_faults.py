@@ -1,13 +1,20 @@
 """A problem does not end because failed polls or a lost capability hide its fault."""
 
+import json
 import logging
 
 import pytest
 
 from nomad_exporter.nomad.sources import SELF
+from nomad_sim.api.acl import JOB_COUNTING, JOB_READING, LIST_JOBS, in_namespace
+from nomad_sim.job_faults import REPAIR
+from nomad_sim.model.jobs.catalogue import WEB
+from tests.simulation.jobs import ClusterWithJobs
 from tests.simulation.watched import WatchedCluster, listing, machines
 from tests.support.clusters import leader
+from tests.support.profiles import share
 from tests.support.scraping import parse_page
+from tests.support.sim_requests import JOB_READER
 
 pytestmark = [
     pytest.mark.slow,  # A quarter of an hour of simulated time.
@@ -91,3 +98,66 @@ def test_one_failed_poll_does_not_end_the_problem_of_a_missing_voter(log):
         assert not any(fail_once(watched, exporter, other))
         assert log("problem confirmed", "kind") == ["voters_missing"]
         assert not log("problem ended", "kind")
+
+
+REDUCED_POLICIES = {
+    "counts": JOB_COUNTING,
+    "list": frozenset({LIST_JOBS}),
+    "another namespace": JOB_COUNTING | in_namespace("shop", JOB_READING),
+}
+
+
+@pytest.fixture
+def world(tmp_path):
+    started = ClusterWithJobs(tmp_path)
+    yield started
+    started.stop()
+
+
+def job_problems(exporter):
+    problems = json.loads(exporter.get("/health/problems")[1])["problems"]
+    return {(each["kind"], each["nomad_job"]) for each in problems if each["nomad_job"] and each["confirmed"]}
+
+
+def with_hidden_fault(world, policy):
+    """Return an exporter that has confirmed a crash loop, which counts do not show, and then lost ``read-job``."""
+    exporter = world.start_exporter(jobs_token=JOB_READER)
+    world.inject("leak-memory")
+    world.pass_time(420)
+    assert job_problems(exporter) == {("job_down", "web")}
+    world.set_policy(JOB_READER, REDUCED_POLICIES[policy])
+    return exporter
+
+
+def assert_web_stays_down(world, exporter, seconds):
+    for _ in range(seconds // 10):
+        world.pass_time(10)
+        assert job_problems(exporter) == {("job_down", "web")}
+        assert exporter.get("/health/jobs?job=web")[0] == 503
+    assert "NomadJobDown" in due_alerts(exporter.metrics())
+
+
+@pytest.mark.parametrize("policy", share(REDUCED_POLICIES))
+def test_job_stays_down_while_the_token_has_lost_read_job(world, log, policy):
+    exporter = with_hidden_fault(world, policy)
+    assert_web_stays_down(world, exporter, 180)
+    assert "has lost read-job" in exporter.get("/health/problems")[1]
+
+    world.set_policy(JOB_READER, JOB_READING)
+    assert_web_stays_down(world, exporter, 330)
+    assert "job_down" not in log("problem ended", "kind")
+
+    world.inject(REPAIR)
+    world.pass_time(420)
+    assert exporter.probe("/health/problems") == (200, "ok")
+
+
+@pytest.mark.ci
+def test_loss_of_read_job_keeps_only_the_faults_of_jobs_that_still_exist(world):
+    exporter = with_hidden_fault(world, "another namespace")
+    world.pass_time(60)
+    assert exporter.states()["default/api"] == "running"
+
+    world.cluster.jobs_of_first_region().purge(WEB.key)
+    world.pass_time(60)
+    assert exporter.probe("/health/problems") == (200, "ok")

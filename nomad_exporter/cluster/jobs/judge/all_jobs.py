@@ -8,13 +8,13 @@ from dataclasses import fields, replace
 from typing import NamedTuple
 
 from nomad_exporter.cluster.jobs.judge.awaited_checks import await_checks, await_first_checks
-from nomad_exporter.cluster.jobs.judge.one_job import judge_job
+from nomad_exporter.cluster.jobs.judge.one_job import in_doubt, judge_job
 from nomad_exporter.cluster.jobs.judge.patience import has_stayed_down
 from nomad_exporter.cluster.jobs.judge.patterns import is_selected, named_jobs
 from nomad_exporter.cluster.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs, tally_jobs, tally_namespaces
 from nomad_exporter.cluster.jobs.read.check_results import NO_CHECKS, JobChecks
-from nomad_exporter.cluster.jobs.read.model import JobKey, Jobs
+from nomad_exporter.cluster.jobs.read.model import Job, JobKey, Jobs
 
 
 class _Patterns(NamedTuple):
@@ -55,6 +55,8 @@ def judge_jobs(
             by_key[key] = await_first_checks(new, jobs.checks.monitored, now)
         elif can_reuse and old.job is job and old.checks == _checks_of(jobs, key) and now < old.verdict.valid_until:
             by_key[key] = old
+        elif _has_hidden_fault(old, job):
+            by_key[key] = _follow_hidden(old, _judge_new(patterns, jobs, key, now, is_first_read=False), now)
         else:
             new = _judge_new(patterns, jobs, key, now, is_first_read=False)
             by_key[key] = _follow(old, await_checks(old, new, jobs.checks.monitored, now))
@@ -63,17 +65,20 @@ def judge_jobs(
 
 def shift_jobs(known: JudgedJobs, seconds: float) -> JudgedJobs:
     """Return the verdicts with their remembered times on a clock that has been set forward by so many ``seconds``."""
-    by_key = {
-        key: replace(
-            judged,
-            since=judged.since + seconds,
-            state_since=judged.state_since + seconds,
-            first_failure=judged.first_failure + seconds,
-            awaits_checks_until=judged.awaits_checks_until + seconds,
-        )
-        for key, judged in known.by_key.items()
-    }
+    by_key = {key: _shift(judged, seconds) for key, judged in known.by_key.items()}
     return _summarize(_Patterns(known.critical, known.muted), known.jobs, by_key, known.judged_at)
+
+
+def _shift(judged: JudgedJob, seconds: float) -> JudgedJob:
+    return replace(
+        judged,
+        since=judged.since + seconds,
+        state_since=judged.state_since + seconds,
+        first_failure=judged.first_failure + seconds,
+        awaits_checks_until=judged.awaits_checks_until + seconds,
+        last_seen=_shift(judged.last_seen, seconds) if judged.last_seen else None,
+        last_seen_at=judged.last_seen_at + seconds,
+    )
 
 
 def _is_equal_except_for_jobs(new: Jobs, old: Jobs) -> bool:
@@ -130,6 +135,21 @@ def _follow(old: JudgedJob, new: JudgedJob) -> JudgedJob:
         was_down=old.was_down,
         has_stayed_down=has_stayed_down(old, new.verdict.condition, now=new.since),
     )
+
+
+def _has_hidden_fault(old: JudgedJob, job: Job) -> bool:
+    """Return whether the token has lost ``read-job`` since a job was last seen with a fault."""
+    if job.has_details or job.is_stopped or job.is_scaled_to_zero:
+        return False
+    had_fault = old.job.has_details and not old.verdict.ok
+    return had_fault or old.last_seen is not None
+
+
+def _follow_hidden(old: JudgedJob, new: JudgedJob, now: float) -> JudgedJob:
+    """Return ``new`` with the fault that was last seen. The job is not ok, because counts alone prove no repair."""
+    followed = _follow(old, replace(new, verdict=in_doubt(new.job, new.verdict)))
+    last_seen = replace(old.last_seen or old, is_critical=new.is_critical, is_muted=new.is_muted)
+    return replace(followed, last_seen=last_seen, last_seen_at=old.last_seen_at if old.last_seen else now)
 
 
 def _summarize(patterns: _Patterns, jobs: Jobs, by_key: Mapping[JobKey, JudgedJob], now: float) -> JudgedJobs:

@@ -27,10 +27,14 @@ def judge_job(job: Job, now: float, checks: JobChecks = NO_CHECKS) -> JobVerdict
         return build_verdict(job, Diagnosis(JobState.SCALED_TO_ZERO), "scaled to 0")
     job = without_old_marks(job, checks)
     verdict = with_checks(_judge_by_kind(job, now), job, checks)
-    if verdict.ok and not job.is_read:
-        unread = Diagnosis(JobState.UNREAD)
-        return build_verdict(job, unread, "not read completely", valid_until=verdict.valid_until)
-    return verdict
+    return verdict if job.is_read else in_doubt(job, verdict)
+
+
+def in_doubt(job: Job, verdict: JobVerdict) -> JobVerdict:
+    """Return the verdict about a job whose facts are incomplete. A fault stays, and anything else is unread."""
+    if not verdict.ok:
+        return verdict
+    return build_verdict(job, Diagnosis(JobState.UNREAD), "not read completely", valid_until=verdict.valid_until)
 
 
 def _judge_by_kind(job: Job, now: float) -> JobVerdict:

@@ -48,9 +48,7 @@ def check_access(
         if namespace in previous and previous[namespace].deleted_after in (None, newest[namespace])
     }
     unchecked = [namespace for namespace in namespaces if namespace not in access]
-    expired = [
-        namespace for namespace, known in access.items() if session.began.since(known.checked) >= RECHECK_SECONDS
-    ]
+    expired = [namespace for namespace, known in access.items() if _is_due(session, namespace, known)]
     doubtful = _doubtful_namespaces(jobs) if unchecked or expired else set()
     for namespace in unchecked + expired:
         if not session.can_get_single:
@@ -63,6 +61,12 @@ def check_access(
             deleted_after = newest[namespace] if is_deleted else None
             access[namespace] = NamespaceAccess(is_granted=True, checked=session.began, deleted_after=deleted_after)
     return access
+
+
+def _is_due(session: JobSession, namespace: str, known: NamespaceAccess) -> bool:
+    # If the token loses read-job in one namespace, the faults there vanish from the lists as if they were repaired.
+    may_hide_fault = known.is_granted and namespace in session.faulty_namespaces
+    return may_hide_fault or session.began.since(known.checked) >= RECHECK_SECONDS
 
 
 def _doubtful_namespaces(jobs: Sequence[ListedJob]) -> set[str]:

@@ -29,6 +29,8 @@ class JobOptions:
     """How many seconds ago the ``eligible_nodes`` were requested. Infinity if their first list is still expected."""
     read_eligible_nodes: Callable[[], EligibleNodes | None] | None = None
     """Reads the ``eligible_nodes`` anew, if a verdict cannot wait for their next list. Returns None after a failure."""
+    faulty_namespaces: frozenset[str] = frozenset()
+    """The namespaces in which a job was not ok after the previous read."""
     allows_stale: bool = True
     """Whether the server may answer from its own copy of the state. Otherwise it asks its leader."""
     has_jobs_token: bool = False

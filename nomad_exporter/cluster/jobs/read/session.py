@@ -59,6 +59,7 @@ class JobSession:
         self._is_interrupted = False
         self._stale = "&stale" if options.allows_stale else ""
         self.has_jobs_token = options.has_jobs_token
+        self.faulty_namespaces = options.faulty_namespaces
         self.began = session.began
         self.failure: Failure | None = None
         """The first failure that has left a gap in the answer."""
