@@ -70,6 +70,12 @@ class Case(NamedTuple):
         return self.agent in (number, ALL) and self.source in (source, ALL) and second in PERIODS[self.period]
 
 
+def is_due(number, source, second):
+    if source is HEALTH:
+        return second % LOOKS.step == 0  # Old answers to health must not be the only reason for a no.
+    return (second - 4 * number) % INTERVAL == 0
+
+
 def play(case):
     """Return the agents that may be stopped, by the second."""
     world = WORLDS[case.world]
@@ -83,9 +89,7 @@ def play(case):
         hastened = behind
         behind = set()
         for number, source in polls:
-            interval = 5 if source is HEALTH else INTERVAL
-            is_due = (second - 4 * number) % interval == 0
-            if not is_due and not (source is SELF and f"s{number}" in hastened):
+            if not is_due(number, source, second) and not (source is SELF and f"s{number}" in hastened):
                 continue
             if case.fails(number, source, second):
                 timeline.record(number, second, source, FAILURES[case.failure])
@@ -115,7 +119,7 @@ def exceptions(case):
     """Return the agents to which the law does not apply."""
     world = WORLDS[case.world]
     # What a server alone says against others ends when its health is unknown. Otherwise nobody could restart it.
-    if world.with_old_name == (LEADER,) and (case.source, case.failure) == (HEALTH, "garbage"):
+    if world.with_old_name == (LEADER,) and case.source in (HEALTH, ALL) and case.failure == "garbage":
         return {f"s{LEADER}"}
     # Once the leader's last answer has expired, autopilot or gossip may allow the stop of a dead server.
     if case.agent == LEADER and case.settings != "default" and case.period != "briefly":
@@ -134,14 +138,14 @@ def check_law(case):
     assert safe[END] == expected[END], case
 
 
-def cases_of(world, settings):
+def cases_of(world, settings, failures=FAILURES):
     agents = [LEADER]
     if settings == "default":  # Autopilot and gossip replace only what the leader does not show.
         # The other followers are dead, or like one of these.
         agents += [number for number in WORLDS[world].monitored if number in (2, WORLDS[world].voters, WEST)]
     sources = enabled_sources(autopilot=SETTINGS[settings].autopilot)
     periods = [name for name, seconds in PERIODS.items() if seconds]
-    return [Case(world, settings, *rest) for rest in product([*agents, ALL], [*sources, ALL], FAILURES, periods)]
+    return [Case(world, settings, *rest) for rest in product([*agents, ALL], [*sources, ALL], failures, periods)]
 
 
 @pytest.mark.parametrize("settings", SETTINGS)
@@ -155,8 +159,8 @@ def test_each_world_gets_its_answers_without_failed_polls(world, settings):
 ONCE_BROKEN = {
     "unread follower": Case("full disk", "default", 3, SELF, "timeout", "from the start of the fault"),
     "autopilot for the leader": Case("full disk", "autopilot", LEADER, SELF, "403", "from the start of the fault"),
-    "refusal during a hang": Case("leader's disk hangs", "default", LEADER, ALL, "refused", "briefly"),
-    "stall": Case("five, leader does not commit", "default", LEADER, SELF, "403", "briefly"),
+    "refusal during a hang": Case("leader's disk hangs", "default", LEADER, ALL, "refused", "until the answers expire"),
+    "stall": Case("stalled leader", "default", LEADER, SELF, "403", "as soon as the fault can show"),
     "old name": Case("old name at the leader", "default", LEADER, MEMBERS, "403", "briefly"),
     "other region": Case("client, two regions", "default", LEADER, ALL, "refused", "briefly"),
 }
@@ -176,8 +180,9 @@ def test_law_holds_in_a_sample(world):
 
 @pytest.mark.full
 @pytest.mark.slow
+@pytest.mark.parametrize("failure", FAILURES)
 @pytest.mark.parametrize("settings", SETTINGS)
 @pytest.mark.parametrize("world", WORLDS)
-def test_law_holds_in_every_case(world, settings):
-    for case in cases_of(world, settings):
+def test_law_holds_in_every_case(world, settings, failure):
+    for case in cases_of(world, settings, [failure]):
         check_law(case)
