@@ -37,7 +37,7 @@ def problems_of_clusters(situation: Situation) -> Iterator[Problem]:
     """Yield at most one problem for each cluster and region, with the message and the remedy of its quorum verdict."""
     for cluster in situation.clusters:
         verdict = cluster_verdict(cluster)
-        kind = _find_kind(cluster, verdict)
+        kind = _find_kind(cluster, verdict, situation.lasting_state(cluster))
         if kind is None:
             continue
         message = verdict.message
@@ -82,7 +82,7 @@ def _find_own_title(kind: Kind, cluster: ClusterState) -> str:
     return ""
 
 
-def _find_kind(cluster: ClusterState, verdict: Verdict) -> Kind | None:
+def _find_kind(cluster: ClusterState, verdict: Verdict, lasting: ClusterState) -> Kind | None:
     if cluster.is_as_planned:
         return None
     kind = _KINDS.get(cluster.visible_status)
@@ -91,4 +91,8 @@ def _find_kind(cluster: ClusterState, verdict: Verdict) -> Kind | None:
     # Even if some voters are unknown, enough may be known about the others to be sure.
     if kind is Kind.CLUSTER_UNKNOWN and verdict.reason is VerdictReason.WOULD_LOSE_QUORUM and not cluster.is_small:
         return Kind.NO_TOLERANCE
+    # One failed poll hides no outage while a majority is proven healthy.
+    has_majority = cluster.quorum is not None and cluster.quorum.count.margin >= 0
+    if kind is Kind.CLUSTER_UNKNOWN and has_majority and lasting.status is ClusterStatus.DEGRADED:
+        return Kind.CLUSTER_DEGRADED
     return kind

@@ -77,15 +77,9 @@ def problems_of_servers(situation: Situation) -> Iterator[Problem]:
             if cluster.name in with_key and _stat(server, "serf.encrypted", now) == 0:
                 yield _problem(Kind.GOSSIP_UNENCRYPTED, cluster.key, "Another server encrypts its gossip.", server)
         # While the cluster itself has a problem, these signs only repeat that problem.
-        is_repeated = _lasting_tone(cluster, situation) is not Tone.OK
+        is_repeated = situation.lasting_state(cluster).tone is not Tone.OK
         for problem in (*_missing_voters(cluster), *_faults_of_gossip(cluster.key, servers, now)):
             yield replace(problem, is_implied=True) if is_repeated else problem
-
-
-def _lasting_tone(cluster: ClusterState, situation: Situation) -> Tone:
-    """Return the tone of a cluster. One failed poll can make it unknown, and must not take a problem off the list."""
-    known = situation.fleet_state.clusters.get(cluster.key)
-    return known.state.tone if known and cluster.tone is Tone.UNKNOWN else cluster.tone
 
 
 def _flapping(region: RegionKey, servers: Sequence[Snapshot], now: Instant) -> Iterator[Problem]:

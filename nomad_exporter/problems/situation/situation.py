@@ -9,6 +9,7 @@ from typing import Any
 from nomad_exporter.agents.judge.all_agents import JudgedAgent, judge_agents
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.reasons import Question
+from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.certificates import Chain
@@ -133,6 +134,11 @@ class Situation:
             return timeline
         state = judged_agent.state
         return timeline.after(state, state.tone, self.now)
+
+    def lasting_state(self, cluster: ClusterState) -> ClusterState:
+        """Return the state of a cluster. If it has only just become unknown, return its previous state."""
+        known = self.fleet_state.clusters.get(cluster.key)
+        return known.state if known and cluster.tone is Tone.UNKNOWN else cluster
 
     def timeline_of_cluster(self, cluster: ClusterState) -> Timeline:
         """Return the timeline of a cluster. It is empty if only clients are monitored."""

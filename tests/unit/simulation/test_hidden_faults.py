@@ -63,13 +63,13 @@ def test_lost_quorum_does_not_end_while_every_self_fails(log, is_leader_full, li
         assert not due_alerts(parse_page(exporter.get_page("/metrics")))
 
 
-def fail_once(watched, exporter, name):
-    """Fail one poll of a server's ``self``. Return whether ``/health/problems`` passes in each second after that."""
+def fail_once(watched, exporter, name, probe="/health/problems"):
+    """Fail one poll of a server's ``self``. Return whether a probe passes in each second after that."""
     passes = []
     watched.datacenter.failing[name, SELF.path] = "500"
     for second in range(1, 46):
         watched.watch(1 / 60)
-        passes.append(exporter.get_page("/health/problems") is not None)
+        passes.append(exporter.get_page(probe) is not None)
         if second == 15:
             watched.datacenter.failing.clear()
     return passes
@@ -98,6 +98,21 @@ def test_one_failed_poll_does_not_end_the_problem_of_a_missing_voter(log):
         assert not any(fail_once(watched, exporter, other))
         assert log("problem confirmed", "kind") == ["voters_missing"]
         assert not log("problem ended", "kind")
+
+
+@pytest.mark.ci
+def test_one_failed_poll_in_a_degraded_cluster_is_not_critical():
+    probe = "/health/problems?severity=critical"
+    with WatchedCluster(machines(servers=5, clients=0)) as watched:
+        exporter = watched.start_exporter(listing(watched.setups))
+        full, first, second, _ = followers_of(watched)
+        watched.cluster.fill_disk(full)
+        watched.watch(12)
+        assert all(fail_once(watched, exporter, first, probe))
+
+        # With two such polls, the majority is in doubt.
+        watched.datacenter.failing[second, SELF.path] = "500"
+        assert not all(fail_once(watched, exporter, first, probe))
 
 
 REDUCED_POLICIES = {
