@@ -99,7 +99,8 @@ class SafeStop:
         """Return whether a server can be polled, follows a working leader, and is alive in everybody's gossip."""
         views = [self._datacenter.world.server(name).gossip.members for name in self._datacenter.world.running()]
         is_alive = all(members[agent.name].status == gossip.ALIVE for members in views if agent.name in members)
-        return is_alive and self._datacenter.is_reachable(agent) and self._follows_leader(agent)
+        can_be_polled = self._datacenter.is_reachable(agent) and not self._datacenter.has_failing_endpoint(agent)
+        return is_alive and can_be_polled and self._follows_leader(agent)
 
     def _follows_leader(self, agent: Agent) -> bool:
         leader = self._datacenter.world.known_leader(agent.name)
