@@ -60,8 +60,8 @@ def unread_leader_remedy(state: QuorumState) -> Remedy | None:
     if not state.missing_leader_poll:
         return None
     return Remedy(
-        f"Ask again in half a minute. If the reason persists, repair the poll of /v1/agent/{state.missing_leader_poll} "
-        f"on {state.leader}. The status page and nomad-exporter check show why a poll fails."
+        f"Ask again in half a minute. If the reason persists, check that the exporter monitors {state.leader}, and "
+        f"repair its poll of /v1/agent/{state.missing_leader_poll}. The status page shows why a poll fails."
     )
 
 

@@ -135,7 +135,7 @@ def judge_stop(
 
 
 def _unread_leader_verdict(state: QuorumState) -> Verdict:
-    message = f"Do not stop: only the leader {state.leader} shows some faults of the voters, and it cannot be read."
+    message = f"Do not stop: the leader {state.leader} cannot be read, so a fault of a voter could go unnoticed."
     return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, unread_leader_remedy(state))
 
 

@@ -215,7 +215,7 @@ class QuorumState:
         return any(not is_unhealthy(evidence) for evidence in self._evidence_about(member))
 
     def is_dead_or_hanging(self, server: View) -> bool:
-        """Return whether ``server`` is of no use to its group. Silence counts only if gossip or Raft agrees."""
+        """Return whether ``server`` is of no use to its group. A silent voter is dead only if gossip agrees."""
         member = server.agent_self.member
         if member and server.is_unresponsive:
             return all(evidence[EvidenceSource.GOSSIP] is False for evidence in self._evidence_about(member))

@@ -108,7 +108,7 @@ def test_remedy_names_the_failed_poll_of_the_leader(source) -> None:
     fleet["s1"] = after_poll(fleet["s1"], source, DENIED)
 
     assert set(reasons(fleet).values()) == {VerdictReason.INSUFFICIENT_EVIDENCE}
-    assert f"repair the poll of {source.path} on s1." in str(quorum(fleet, "s2").remedy)
+    assert f"monitors s1, and repair its poll of {source.path}." in str(quorum(fleet, "s2").remedy)
 
 
 @pytest.mark.parametrize("source", [SELF, MEMBERS], ids=str)
