@@ -65,8 +65,7 @@ def check_access(
 
 def _is_due(session: JobSession, namespace: str, known: NamespaceAccess) -> bool:
     # If the token loses read-job in one namespace, the faults there vanish from the lists as if they were repaired.
-    may_hide_fault = known.is_granted and namespace in session.faulty_namespaces
-    return may_hide_fault or session.began.since(known.checked) >= RECHECK_SECONDS
+    return namespace in session.faulty_namespaces or session.began.since(known.checked) >= RECHECK_SECONDS
 
 
 def _doubtful_namespaces(jobs: Sequence[ListedJob]) -> set[str]:
