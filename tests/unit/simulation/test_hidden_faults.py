@@ -159,7 +159,8 @@ def test_job_stays_down_while_the_token_has_lost_read_job(world, log, policy):
     assert "has lost read-job" in exporter.get("/health/problems")[1]
 
     world.set_policy(JOB_READER, JOB_READING)
-    assert_web_stays_down(world, exporter, 330)
+    assert_web_stays_down(world, exporter, 60)
+    assert exporter.states()["default/web"] == "crash_looping"
     assert "job_down" not in log("problem ended", "kind")
 
     world.inject(REPAIR)
@@ -176,3 +177,17 @@ def test_loss_of_read_job_keeps_only_the_faults_of_jobs_that_still_exist(world):
     world.cluster.jobs_of_first_region().purge(WEB.key)
     world.pass_time(60)
     assert exporter.probe("/health/problems") == (200, "ok")
+
+
+@pytest.mark.ci
+def test_fault_that_is_not_confirmed_when_the_token_loses_read_job_ends_with_its_repair(world):
+    exporter = world.start_exporter(jobs_token=JOB_READER)
+    world.pass_time(70)
+    world.inject("crash-one")
+    world.pass_time(30)
+    assert exporter.states()["default/web"] == "partly_running"
+
+    world.set_policy(JOB_READER, REDUCED_POLICIES["another namespace"])
+    world.inject(REPAIR)
+    world.pass_time(120)
+    assert exporter.get("/health/jobs?job=web")[0] == 200
