@@ -113,8 +113,8 @@ def _read_jobs(
 def _faulty_namespaces(find_jobs: FindJobs, server: Snapshot) -> frozenset[str]:
     region = server.server_region
     jobs = find_jobs(region) if region else None
-    tallies = jobs.judgement.tally_by_namespace if jobs else {}
-    return frozenset(namespace for namespace, tally in tallies.items() if tally.not_ok)
+    not_ok = jobs.judgement.not_ok if jobs else ()
+    return frozenset(judged.job.key.namespace for judged in not_ok if judged.job.has_details or judged.last_seen)
 
 
 def _read_eligible_nodes(session: Session) -> EligibleNodes | None:

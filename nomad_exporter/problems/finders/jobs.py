@@ -136,7 +136,8 @@ def problems_of_jobs(situation: Situation, earlier: Iterable[Problem] = ()) -> I
             yield _gap_problem(entry, known)
         if entry.outdated:
             read_at = entry.read_at(situation.now)
-            yield from as_last_seen((_worst_known_fault(read, judged) for judged in entry.outdated.not_ok), read_at)
+            for judged in entry.outdated.not_ok:
+                yield from as_last_seen(_faults(read, judged), read_at)
             yield from as_last_seen(_deployments(read, entry.outdated), read_at)
 
     jobs.sort(key=lambda placed: not placed[1].is_critical)
@@ -146,12 +147,13 @@ def problems_of_jobs(situation: Situation, earlier: Iterable[Problem] = ()) -> I
         if known_fault and known_fault.since and known_fault.since.time == judged.since - read.skew:
             yield known_fault
         else:
-            yield _worst_known_fault(read, judged)
+            yield from _faults(read, judged)
 
 
 def _is_reusable(problem: Problem) -> bool:
     """Return whether a problem follows from the verdict about its job alone, so that time cannot change it."""
-    return bool(problem.is_confirmed) and problem.cause is None and problem.last_seen is None
+    has_hidden_fault = problem.about.job is not None and problem.about.job.last_seen is not None
+    return bool(problem.is_confirmed) and problem.cause is None and problem.last_seen is None and not has_hidden_fault
 
 
 def _describe_read(entry: RegionJobs, situation: Situation) -> _Read:
@@ -164,14 +166,17 @@ def _describe_read(entry: RegionJobs, situation: Situation) -> _Read:
     return _Read(entry.region, read_at + entry.skew, entry.skew, pools, unreadable)
 
 
-def _worst_known_fault(read: _Read, judged: JudgedJob) -> Problem:
-    """Return the present problem of a job, unless the job had a worse fault when the token lost ``read-job``."""
+def _faults(read: _Read, judged: JudgedJob) -> list[Problem]:
+    """Return the present problem of a job, and the problem that it had when the token lost ``read-job``."""
     present = _fault(read, judged)
     if judged.last_seen is None:
-        return present
-    earlier = _fault(read._replace(time=judged.last_seen_at), judged.last_seen)
-    hidden = as_last_seen([replace(earlier, remedy=_RESTORE_READ_JOB)], judged.last_seen_at - read.skew)
-    return min([present, *hidden], key=lambda problem: problem.kind.rank)
+        return [present]
+    # No read confirms a hidden fault. If it was confirmed before, the record keeps it confirmed.
+    earlier = replace(_fault(read, judged.last_seen), remedy=_RESTORE_READ_JOB, is_confirmed=False)
+    hidden = list(as_last_seen([earlier], judged.last_seen_at - read.skew))
+    if present.kind is Kind.JOB_UNREAD:
+        return hidden or [replace(present, remedy=_RESTORE_READ_JOB)]
+    return [present] if present.kind is earlier.kind else [present, *hidden]
 
 
 def _fault(read: _Read, judged: JudgedJob) -> Problem:

@@ -7,8 +7,9 @@ import pytest
 
 from nomad_exporter.nomad.sources import SELF
 from nomad_sim.api.acl import JOB_COUNTING, JOB_READING, LIST_JOBS, in_namespace
-from nomad_sim.job_faults import REPAIR
+from nomad_sim.job_faults import REPAIR, behave
 from nomad_sim.model.jobs.catalogue import WEB
+from nomad_sim.model.jobs.specs import Behavior
 from tests.simulation.jobs import ClusterWithJobs
 from tests.simulation.watched import WatchedCluster, listing, machines
 from tests.support.clusters import leader
@@ -180,14 +181,21 @@ def test_loss_of_read_job_keeps_only_the_faults_of_jobs_that_still_exist(world):
 
 
 @pytest.mark.ci
-def test_fault_that_is_not_confirmed_when_the_token_loses_read_job_ends_with_its_repair(world):
+def test_hidden_fault_that_was_not_confirmed_raises_no_alert_and_hides_none(world):
     exporter = world.start_exporter(jobs_token=JOB_READER)
     world.pass_time(70)
-    world.inject("crash-one")
+    behave(WEB.key, Behavior.EXITS)(world.cluster.jobs_of_first_region())
     world.pass_time(30)
-    assert exporter.states()["default/web"] == "partly_running"
+    assert exporter.states()["default/web"] == "not_running"
 
     world.set_policy(JOB_READER, REDUCED_POLICIES["another namespace"])
     world.inject(REPAIR)
-    world.pass_time(120)
-    assert exporter.get("/health/jobs?job=web")[0] == 200
+    world.pass_time(300)
+    assert not due_alerts(exporter.metrics())
+
+    world.inject("crash-one")
+    seen = set()
+    for _ in range(10):  # A read that meets a short-lived replacement begins the wait anew.
+        world.pass_time(60)
+        seen |= due_alerts(exporter.metrics())
+    assert seen == {"NomadJobDegraded"}

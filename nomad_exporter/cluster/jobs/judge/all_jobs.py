@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from nomad_exporter.cluster.jobs.judge.awaited_checks import await_checks, await_first_checks
 from nomad_exporter.cluster.jobs.judge.one_job import in_doubt, judge_job
-from nomad_exporter.cluster.jobs.judge.patience import has_stayed_down, is_confirmed, previous_read
+from nomad_exporter.cluster.jobs.judge.patience import has_stayed_down
 from nomad_exporter.cluster.jobs.judge.patterns import is_selected, named_jobs
 from nomad_exporter.cluster.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs, tally_jobs, tally_namespaces
@@ -55,7 +55,7 @@ def judge_jobs(
             by_key[key] = await_first_checks(new, jobs.checks.monitored, now)
         elif can_reuse and old.job is job and old.checks == _checks_of(jobs, key) and now < old.verdict.valid_until:
             by_key[key] = old
-        elif _has_hidden_fault(old, job, now):
+        elif _has_hidden_fault(old, job):
             by_key[key] = _follow_hidden(old, _judge_new(patterns, jobs, key, now, is_first_read=False), now)
         else:
             new = _judge_new(patterns, jobs, key, now, is_first_read=False)
@@ -138,21 +138,19 @@ def _follow(old: JudgedJob, new: JudgedJob) -> JudgedJob:
     )
 
 
-def _has_hidden_fault(old: JudgedJob, job: Job, now: float) -> bool:
-    """Return whether the token has lost ``read-job`` since a job was last seen with a confirmed fault."""
+def _has_hidden_fault(old: JudgedJob, job: Job) -> bool:
+    """Return whether the token has lost ``read-job`` since a job was last seen with a fault."""
     if job.has_details or job.is_stopped or job.is_scaled_to_zero:
         return False
-    if old.last_seen:
-        return True
-    return old.job.has_details and not old.verdict.ok and is_confirmed(old, previous_read(now))
+    had_fault = old.job.has_details and not old.verdict.ok
+    return had_fault or old.last_seen is not None
 
 
 def _follow_hidden(old: JudgedJob, new: JudgedJob, now: float) -> JudgedJob:
     """Return ``new`` with the fault that was last seen. The job is not ok, because counts alone prove no repair."""
     followed = _follow(old, replace(new, verdict=in_doubt(new.job, new.verdict)))
     last_seen = replace(old.last_seen or old, is_critical=new.is_critical, is_muted=new.is_muted)
-    last_seen_at = old.last_seen_at if old.last_seen else previous_read(now)
-    return replace(followed, last_seen=last_seen, last_seen_at=last_seen_at)
+    return replace(followed, last_seen=last_seen, last_seen_at=old.last_seen_at if old.last_seen else now)
 
 
 def _summarize(patterns: _Patterns, jobs: Jobs, by_key: Mapping[JobKey, JudgedJob], now: float) -> JudgedJobs:

@@ -83,15 +83,11 @@ def has_stayed_down(old: JudgedJob, condition: Condition, now: float) -> bool:
         return False
     if old.has_stayed_down or (old.verdict.condition is Condition.DOWN and old.verdict.is_proven_by_checks):
         return True
-    read_at = previous_read(now)  # That read was the last to show the old condition.
+    # The previous read was the last to show the old condition, and took place up to an interval ago.
+    read_at = now - SECOND_READ
     if _is_looping_service(old) and not _is_lasting_loop(old, read_at):
         return False
     return old.verdict.condition is Condition.DOWN and read_at - old.since >= REPLACEMENT
-
-
-def previous_read(now: float) -> float:
-    """Return roughly when the read before the one at the Unix time ``now`` took place."""
-    return now - SECOND_READ
 
 
 def _is_looping_service(judged: JudgedJob) -> bool:

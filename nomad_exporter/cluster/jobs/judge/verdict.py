@@ -102,9 +102,9 @@ class JudgedJob:
     awaits_checks_until: float = math.inf
     """If an outage lasts only because results of checks are missing, the Unix timestamp at which that wait ends."""
     last_seen: JudgedJob | None = None
-    """If the token has lost ``read-job`` while the job had a confirmed fault, the job as it was then."""
+    """If the token has lost ``read-job`` while the job had a fault, the job as it was then."""
     last_seen_at: float = 0.0
-    """The Unix timestamp of the read that has shown ``last_seen``."""
+    """The Unix timestamp until which ``last_seen`` was the newest verdict."""
 
     @property
     def trouble(self) -> Trouble | None:

@@ -30,7 +30,7 @@ class JobOptions:
     read_eligible_nodes: Callable[[], EligibleNodes | None] | None = None
     """Reads the ``eligible_nodes`` anew, if a verdict cannot wait for their next list. Returns None after a failure."""
     faulty_namespaces: frozenset[str] = frozenset()
-    """The namespaces in which a job was not ok after the previous read."""
+    """The namespaces in which a job has a fault that was seen with ``read-job``."""
     allows_stale: bool = True
     """Whether the server may answer from its own copy of the state. Otherwise it asks its leader."""
     has_jobs_token: bool = False
