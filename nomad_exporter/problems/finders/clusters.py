@@ -91,7 +91,7 @@ def _find_kind(cluster: ClusterState, verdict: Verdict, lasting: ClusterState) -
     # Even if some voters are unknown, enough may be known about the others to be sure.
     if kind is Kind.CLUSTER_UNKNOWN and verdict.reason is VerdictReason.WOULD_LOSE_QUORUM and not cluster.is_small:
         return Kind.NO_TOLERANCE
-    # One failed poll hides no outage while a majority is proven healthy.
+    # An unknown cluster would fail the probe for critical problems, although a majority is proven healthy.
     has_majority = cluster.quorum is not None and cluster.quorum.count.margin >= 0
     if kind is Kind.CLUSTER_UNKNOWN and has_majority and lasting.status is ClusterStatus.DEGRADED:
         return Kind.CLUSTER_DEGRADED
