@@ -12,13 +12,13 @@ from nomad_sim.model.jobs.catalogue import WEB
 from nomad_sim.model.jobs.specs import Behavior
 from tests.simulation.jobs import ClusterWithJobs
 from tests.simulation.watched import WatchedCluster, listing, machines
-from tests.support.clusters import leader
+from tests.support.clusters import followers, leader
 from tests.support.profiles import share
 from tests.support.scraping import parse_page
 from tests.support.sim_requests import JOB_READER
 
 pytestmark = [
-    pytest.mark.slow,  # A quarter of an hour of simulated time.
+    pytest.mark.slow,  # Up to half an hour of simulated time.
     pytest.mark.no_cover,  # Coverage does not follow greenlets.
 ]
 
@@ -35,16 +35,12 @@ def due_alerts(page):
     return {labels["alert"] for labels, due in samples if due > 0 and "pending" not in labels}
 
 
-def followers_of(watched):
-    return [setup.full_name for setup in watched.setups if setup.full_name != leader(watched.cluster)]
-
-
 @pytest.mark.parametrize(("is_leader_full", "line"), [(False, "cluster state unknown"), (True, "no leader")])
 def test_lost_quorum_does_not_end_while_every_self_fails(log, is_leader_full, line):
     with WatchedCluster(machines(clients=0)) as watched:
         exporter = watched.start_exporter(listing(watched.setups))
         watched.watch(1)
-        first, second = followers_of(watched)
+        first, second = followers(watched.cluster)
         full = [second, leader(watched.cluster) if is_leader_full else first]
         for name in full:
             watched.cluster.fill_disk(name)
@@ -91,7 +87,7 @@ def test_one_failed_poll_of_a_healthy_server_is_no_problem(log, monitored):
 @pytest.mark.ci
 def test_one_failed_poll_does_not_end_the_problem_of_a_missing_voter(log):
     with WatchedCluster(machines(servers=5, clients=0)) as watched:
-        gone, other, *_ = followers_of(watched)
+        gone, other, *_ = followers(watched.cluster)
         watched.cluster.leave(gone)
         exporter = watched.start_exporter(listing(setup for setup in watched.setups if setup.full_name != gone))
         watched.watch(22)
@@ -106,7 +102,7 @@ def test_one_failed_poll_in_a_degraded_cluster_is_not_critical():
     probe = "/health/problems?severity=critical"
     with WatchedCluster(machines(servers=5, clients=0)) as watched:
         exporter = watched.start_exporter(listing(watched.setups))
-        full, first, second, _ = followers_of(watched)
+        full, first, second, _ = followers(watched.cluster)
         watched.cluster.fill_disk(full)
         watched.watch(12)
         assert all(fail_once(watched, exporter, first, probe))
