@@ -100,3 +100,19 @@ def test_patterns_match_existing_metrics() -> None:
     assert patterns
     for pattern in patterns:
         assert any(re.match(pattern.replace("\\{", r"(?:\{|$)"), name) for name in FAMILY_NAMES | own), pattern
+
+
+DRAINS_WITHOUT_CHECK = {("NomadNodeDown", "nomad node drain -enable -yes NODE")}
+"""The drain of a dead client stops nothing, and only ends its alert."""
+
+
+def test_runbooks_ask_before_they_drain_a_client():
+    unchecked = {
+        (alert, drain[0])
+        for alert, runbook in SECTIONS.items()
+        for line in runbook.splitlines()
+        for drain in re.finditer(r"nomad node drain -enable[^`]*", line)
+        if "check drain" not in line[: drain.start()]
+    }
+
+    assert unchecked == DRAINS_WITHOUT_CHECK
