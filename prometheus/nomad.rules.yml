@@ -172,9 +172,10 @@ groups:
             cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs.
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that responds on its own machine.
             First look: `nomad server members` on each server's machine.
-            If one shows a leader, check only the network and the disks. Otherwise start the servers that are down.
+            If one shows a leader, check only the network and the disks.
+            Otherwise start the servers that are down, and restart those that hang.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadQuorumLost'
 
       - alert: NomadNoLeader
@@ -209,8 +210,8 @@ groups:
             cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs.
-            Start the servers that are down.
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that responds on its own machine.
+            Start the servers that are down, and restart those that hang.
             First look: `nomad server members` on each server's machine, because the network may be split.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoLeader'
 
@@ -351,7 +352,8 @@ groups:
           description: >-
             The agent, its machine or the network to it may be down.
             First look: `systemctl status nomad` on its machine.
-            Restart a running server only if this command on the exporter's machine allows it:
+            Unless the quorum is lost, restart a running server only if this command on the exporter's machine
+            allows it:
             `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{
             urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentNotLive'

@@ -41,7 +41,10 @@ NOT_STORING = Remedy(
 )
 """The remedy if a server stores no new entries."""
 
-NOT_APPLYING = Remedy("Save the server's log, then restart the server. Stop no other server until this one is ready.")
+NOT_APPLYING = Remedy(
+    "Save the server's log. Then restart the server if /health/quorum allows that, or if the quorum is lost. Stop no "
+    "other server until this one is ready."
+)
 """The remedy if the state machine of a server hangs."""
 
 NOT_COMMITTING = Remedy(

@@ -23,9 +23,12 @@ ASK_ELSEWHERE = (
 )
 """The beginning of each remedy for a quorum that may only be hidden. A recovery would then create a second cluster."""
 
-LAST_RESORT = (
-    f"Only if too many servers are lost for good, follow Nomad's outage recovery guide ({OUTAGE_RECOVERY_GUIDE})."
-)
+RESTART_IF_HANGING = "Restart a server only if it hangs on its own machine (timeout 10 nomad agent-info)."
+"""The step for a silent server while there is no quorum, in which case no server is ever safe to stop."""
+
+RECOVER = f"copy each server's data_dir, and follow Nomad's outage recovery guide ({OUTAGE_RECOVERY_GUIDE})."
+
+LAST_RESORT = f"Only if too many servers are lost for good, {RECOVER}"
 """The end of each remedy for a lost quorum."""
 
 
@@ -168,7 +171,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         "nothing, restart only that leader.",
         "Ask on another server's machine whether the cluster has a leader (nomad server members). If it has, check "
         "this server's ports 4647 and 4648, its gossip key and its certificate. Otherwise bring back the missing "
-        "servers. Do not restart servers that are running.",
+        "servers. Unless /health/quorum advises it, restart no server that responds on its own machine.",
     ),
     VerdictReason.LEADER_UNREACHABLE: ReasonRow(
         _READY,
@@ -234,8 +237,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         _QUORUM,
         "So many voters have stopped responding or storing Raft entries that the rest is not a quorum. The cluster "
         "takes no writes until more voters return, unless the voters are cut off only from the exporter.",
-        f"{ASK_ELSEWHERE} Otherwise bring back the voters that do not respond. Do not restart the others. "
-        f"{LAST_RESORT}",
+        f"{ASK_ELSEWHERE} Otherwise bring back the voters that do not respond. {RESTART_IF_HANGING} {LAST_RESORT}",
     ),
     VerdictReason.INSUFFICIENT_EVIDENCE: ReasonRow(
         _QUORUM,

@@ -300,6 +300,7 @@ def test_new_prometheus_takes_old_elections_for_no_fault():
 TEXTS = {
     OUTAGE: {
         "NomadQuorumLost": ("default/global", "s2.global, s3.global"),
+        "NomadNoLeader": ("has no leader", "s3.global. Restart no server that responds on its own machine. Start"),
         "NomadAgentNotLive": ("Server s2 does not respond", "The agent, its machine or the network"),
     },
     "most clients dead": {"NomadClientsNotReady": ("3 of 4 clients of default/global", "Among them: c")},

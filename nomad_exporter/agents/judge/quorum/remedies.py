@@ -10,7 +10,7 @@ from nomad_exporter.agents.judge.quorum.evidence import NO_RESPONSE_YET, Loss
 from nomad_exporter.agents.judge.quorum.messages import format_names
 from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.ready import COMPARE_WITH_LEADER
-from nomad_exporter.agents.judge.reasons import ASK_ELSEWHERE, LAST_RESORT
+from nomad_exporter.agents.judge.reasons import ASK_ELSEWHERE, LAST_RESORT, RESTART_IF_HANGING
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.mistakes import LIST_THE_AGENT
 from nomad_exporter.nomad.models import RaftServer
@@ -137,8 +137,9 @@ def lost_quorum_remedy(state: QuorumState) -> Remedy:
     absent = _lost_voters(state, Loss.UNRESPONSIVE, Loss.FORGOTTEN)
     if absent and state.has_single_server:
         return Remedy(
-            f"Check Nomad on {format_names(state, absent)}, the only server (systemctl status nomad). If it works "
-            "there, check the network from the exporter. While the server is down, Nomad schedules nothing."
+            f"Check Nomad on {format_names(state, absent)}, the only server (systemctl status nomad). Restart it if it "
+            "hangs there (timeout 10 nomad agent-info). If it works there, check the network from the exporter. While "
+            "the server is down, Nomad schedules nothing."
         )
     sentences = ["Stop no server that works."]
     if state.may_be_hidden:
@@ -146,6 +147,7 @@ def lost_quorum_remedy(state: QuorumState) -> Remedy:
     if absent:
         names = format_names(state, absent)
         sentences.append(f"Bring back {names}: check Nomad (systemctl status nomad) and the network.")
+        sentences.append(RESTART_IF_HANGING)
     stuck = _lost_voters(state, Loss.LAGGING, Loss.HANGING)
     if stuck:
         sentences.append(f"Check the disk (df -h) and the log of {format_names(state, stuck)}.")

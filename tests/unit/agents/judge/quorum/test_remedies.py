@@ -41,7 +41,7 @@ from tests.support.fleets import (
 from tests.support.situations import problems_of, with_dead
 
 LAST_RESORT = (
-    "Only if too many servers are lost for good, follow Nomad's outage recovery guide "
+    "Only if too many servers are lost for good, copy each server's data_dir, and follow Nomad's outage recovery guide "
     "(https://developer.hashicorp.com/nomad/docs/manage/outage-recovery)."
 )
 
@@ -55,7 +55,8 @@ def test_lost_quorum_does_not_ask_to_bring_back_the_survivor() -> None:
     assert str(verdict.remedy) == (
         "First ask on the other servers' machines whether the cluster has a leader (nomad server members). If it has, "
         "repair only the network. Otherwise stop no server that works. Bring back s1, s2: check Nomad (systemctl "
-        f"status nomad) and the network. Do not restart s3. {LAST_RESORT}"
+        "status nomad) and the network. Restart a server only if it hangs on its own machine (timeout 10 nomad "
+        f"agent-info). Do not restart s3. {LAST_RESORT}"
     )
 
 
@@ -117,8 +118,9 @@ def test_remedy_for_the_dead_only_server_names_no_other_servers() -> None:
 
     assert verdict.reason is VerdictReason.QUORUM_LOST
     assert str(verdict.remedy) == (
-        "Check Nomad on s1, the only server (systemctl status nomad). If it works there, check the network from the "
-        "exporter. While the server is down, Nomad schedules nothing."
+        "Check Nomad on s1, the only server (systemctl status nomad). Restart it if it hangs there (timeout 10 nomad "
+        "agent-info). If it works there, check the network from the exporter. While the server is down, Nomad "
+        "schedules nothing."
     )
 
 
