@@ -59,9 +59,11 @@ COMPARE_WITH_LEADER = Remedy(
 )
 """The remedy if the commit index of a follower stands still, and the exporter does not see the leader."""
 
+STORED_KEY = "Nomad ignores a corrected key until you move server/serf.keyring in data_dir aside."
+
 JOIN_THE_SERVER = Remedy(
     "Check the server's gossip key (encrypt), its addresses to join (server_join), and the gossip port (4648, TCP and "
-    "UDP). Its log says why the join fails (journalctl -u nomad)."
+    f"UDP). Its log says why the join fails (journalctl -u nomad). {STORED_KEY}"
 )
 """The remedy if a new or rebuilt server has not joined the other servers."""
 

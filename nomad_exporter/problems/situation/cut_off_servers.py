@@ -13,7 +13,7 @@ from nomad_exporter.agents.judge.cluster import cluster_states
 from nomad_exporter.agents.judge.live import may_listen_elsewhere
 from nomad_exporter.agents.judge.quorum.remedies import blocked_leader_remedy, duplicates_remedy, unreachable_remedy
 from nomad_exporter.agents.judge.quorum.state import QuorumState
-from nomad_exporter.agents.judge.ready import JOIN_THE_SERVER
+from nomad_exporter.agents.judge.ready import JOIN_THE_SERVER, STORED_KEY
 from nomad_exporter.agents.judge.reasons import REASONS_OF_OUTSIDERS, Question, VerdictReason
 from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.judge.thresholds import Thresholds
@@ -27,7 +27,7 @@ from nomad_exporter.problems.situation.cut_off_clients import ServersOf
 
 _CHECK_GOSSIP = (
     "Check that the gossip port (4648, TCP and UDP) is open between this server and the others, and that they have "
-    "the same gossip key. Then check the RPC port (4647)."
+    f"the same gossip key. {STORED_KEY} Then check the RPC port (4647)."
 )
 _CHECK_RPC = (
     "Check that the RPC port (4647) is open in both directions between this server and the leader, and that they "
