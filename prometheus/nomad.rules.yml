@@ -612,7 +612,7 @@ groups:
             {{ $labels.member }} as failed.
           description: >-
             Start the server, or open port 4648 to it. First look: `nomad server members`.
-            If the server is gone for good, run
+            If the server is gone for good, and the remaining servers are healthy, run
             `nomad server force-leave -prune -- '{{ reReplaceAll `'` `'\''` $labels.member }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadServerFailed'
 

@@ -40,7 +40,8 @@ _ADVICE = {
         "A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server."
     ),
     Kind.SERVERS_FAILED: (
-        "Start the server, or open port 4648 to it. If it is gone for good, remove it with nomad server force-leave."
+        "Start the server, or open port 4648 to it. If it is gone for good, and the remaining servers are healthy, "
+        "remove it (nomad server force-leave -prune MEMBER)."
     ),
     Kind.GOSSIP_DIVERGES: (
         "Check that the servers reach each other on port 4648, and that they have the same gossip key."

@@ -42,3 +42,14 @@ def test_no_message_points_to_a_file_of_the_source() -> None:
 
 def test_no_shipped_file_points_to_a_file_of_the_source() -> None:
     assert [(path.name, found) for path in files(*OTHER_FILES) for found in SOURCE_FILE.findall(path.read_text())] == []
+
+
+def test_all_advice_prunes_a_server_that_it_forces_to_leave():
+    # Without -prune, the member stays as left, and the leader keeps removing a new server at its address.
+    modules = [module for module in (ROOT / "nomad_exporter").rglob("*.py") if "force-leave" in module.read_text()]
+    texts = [text for module in modules for text in strings_of(module)]
+    texts += [path.read_text() for path in (*files(*OTHER_FILES), *(ROOT / "docs").rglob("*.md"))]
+
+    commands = {command for text in texts for command in re.findall(r"server\s+force-leave(?: -prune)?", text)}
+
+    assert commands == {"server force-leave -prune"}
