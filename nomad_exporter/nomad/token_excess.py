@@ -40,9 +40,9 @@ EXCESS_TEXTS: Mapping[Excess, ExcessText] = {
     Excess.MANAGEMENT: ExcessText(
         "the token that clients receive is a management token",
         "Whoever is root on a client can take over the cluster with it.",
-        "Give the exporter its own tokens in --nomad.token-file and --nomad.jobs-token-file. Then replace the "
-        "management token wherever it is used, and delete it. To get the policies of both tokens, run nomad-exporter "
-        "init DIR.",
+        "Give the exporter its own tokens in --nomad.token-file and --nomad.jobs-token-file. To get their "
+        "policies, run nomad-exporter init DIR. Then create a new management token (nomad acl token create "
+        "-type=management). Delete the old token only when the new token works wherever you need it.",
     ),
     Excess.LIST_JOBS: ExcessText(
         "the token that clients receive may list jobs",
