@@ -79,9 +79,10 @@ def _examine(
 
     explanation = explain_cut_off(snapshot, region.name, servers[region]) if region else explain_cut_off(snapshot)
     is_missing = judged is not None and judged.condition in MISSING
-    # Without a known cause or a missing node, the servers may be down, or the client may have just started.
-    # The verdict's own remedy covers both cases.
-    if explanation.advice or is_missing:
+    has_lost_contact = judged_agent.verdicts[Question.READY].reason is VerdictReason.SERVERS_UNREACHABLE
+    is_forgotten = region is not None and judged is None and has_lost_contact
+    # Otherwise the servers may be down, or the client may have just started. The verdict's own remedy covers both.
+    if explanation.advice or is_missing or is_forgotten:
         remedy = cut_off_remedy(explanation.advice)
     return CutOffClient(judged_agent, region, judged, explanation.finding, remedy)
 

@@ -53,6 +53,10 @@ _CUT_OFF_ADVICE = (
     "Check the network from the client to the RPC port (4647) of the servers, and the addresses that the client tries."
 )
 
+_REFUSED_ADVICE = (
+    "If the error is Permission denied, restart the client, which stops the tasks that the servers do not know."
+)
+
 _DRIVER_ADVICE = (
     "Check the service behind the driver, such as the Docker daemon. Until the repair, Nomad places no task that "
     "needs the driver on the node."
@@ -86,9 +90,11 @@ def node_remedy(judged: JudgedNode, region: str) -> Remedy:
 
 def cut_off_remedy(advice_about_cause: str) -> Remedy:
     """Return what to do about a client that runs and reaches no server. The advice is empty if no cause is known."""
-    advice = advice_about_cause or _CUT_OFF_ADVICE
+    advice = f"{advice_about_cause or _CUT_OFF_ADVICE} The log on the client's machine has the error."
+    if not advice_about_cause:
+        advice = f"{advice} {_REFUSED_ADVICE}"
     # With ACLs, such a client cannot validate the token of nomad monitor.
-    return Remedy(f"{advice} The log on the client's machine has the error.", "journalctl -u nomad -e")
+    return Remedy(advice, "journalctl -u nomad -e")
 
 
 def describe_driver(driver: Driver) -> str:

@@ -56,6 +56,16 @@ def test_missing_node_says_that_its_client_runs(status):
     assert of_agent.repeats_its_cause
 
 
+@pytest.mark.parametrize(
+    ("snapshot", "nodes", "may_be_refused"),
+    [(cut_off(), [], True), (cut_off(), [down("c1")], True), (cut_off(region="west"), [down("c1")], False)],
+)
+def test_client_without_a_known_cause_may_be_refused_by_rebuilt_servers(snapshot, nodes, may_be_refused):
+    [of_node] = [problem for problem in problems_of(snapshot, *nodes, seconds=181) if problem.kind is Kind.NODE_LOST]
+
+    assert ("Permission denied, restart the client, which stops" in of_node.remedy.advice) == may_be_refused
+
+
 def test_token_that_cannot_be_validated_is_no_further_problem():
     problems = problems_of(with_acls("No path to region"), down("c1"))
 
