@@ -23,6 +23,8 @@ class Diagnosis(NamedTuple):
     trouble: Trouble | None = None
     advice: str = ""
     """Replaces the advice of the state and of the cause."""
+    old_run: str = ""
+    """The ID of a hindered run that keeps an older version of the job, so that no change of the job helps it."""
 
     def adding(self, *fragments: str) -> Diagnosis:
         """Return the diagnosis with these fragments at the end of its explanation."""
@@ -47,12 +49,13 @@ def build_verdict(
     condition = condition or JOB_STATES[state].conditions[-1]
     retry = retry_for(job, state)
     advice = with_retry(diagnosis.advice, retry) or advice_for(state, diagnosis.trouble, retry)
+    next_step = JobRemedy(state, run or job.key, advice, deployment_id, diagnosis.trouble, diagnosis.old_run)
     return JobVerdict(
         state=state,
         condition=condition,
         finding=finding,
         explanation=diagnosis.explanation,
         trouble=(diagnosis.trouble or _UNKNOWN_TROUBLE) if condition in BROKEN else None,
-        next_step=JobRemedy(state, run or job.key, advice, deployment_id, diagnosis.trouble) if advice else None,
+        next_step=next_step if advice else None,
         valid_until=valid_until,
     )

@@ -42,6 +42,11 @@ _COLLECTED = "Nomad has removed the allocation, so launch another run to get new
 
 _AFTER_DRAIN = "You can also make the allocation's previous client ready and eligible again."
 
+_OLD_RUN = (
+    "A waiting run keeps an older version. If the new version corrects this, stop that run ({stop}). That ends the "
+    "run's tasks, and a dispatch needs its payload again."
+)
+
 _OF_PLUGINS = (TaskError.CSI_PLUGIN_UNHEALTHY, TaskError.CSI_PLUGIN_MISSING, TaskError.CSI_PLUGIN_FULL)
 
 SHORT_ID = 8
@@ -58,6 +63,8 @@ class JobRemedy(NamedTuple):
     """Sentences, in which ``{resume}`` and ``{fail}`` stand for the commands about the job's deployment."""
     deployment_id: str = ""
     trouble: Trouble | None = None
+    old_run: str = ""
+    """The ID of a run that a new version of the job does not repair."""
 
     def in_region(self, region: str) -> Remedy:
         """Return the remedy with its commands, for the job in this ``region``."""
@@ -72,7 +79,11 @@ class JobRemedy(NamedTuple):
         if self.state in _ACTIONS:
             return Remedy(advice, command(_ACTIONS[self.state], self.key.id), is_action=True)
         job_arguments = nomad_arguments(self.key.id, region=region, options=options) if ANY_JOB in self.advice else ""
-        return Remedy(advice, self._first_look(region), job_arguments=job_arguments)
+        remedy = Remedy(advice, self._first_look(region), job_arguments=job_arguments)
+        if not self.old_run:
+            return remedy
+        about_run = _OLD_RUN.format(stop=command("job stop", self.old_run))
+        return Remedy(f"{remedy.own_advice} {about_run}", remedy.command)
 
     def _first_look(self, region: str) -> str:
         trouble = self.trouble.to_repair if self.trouble else None

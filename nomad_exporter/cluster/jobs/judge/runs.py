@@ -49,7 +49,15 @@ def judge_active_runs(job: Job, runs: Runs, now: float) -> JobVerdict | None:
     if diagnosis is None:
         return None
     diagnosis = diagnosis.adding(mention_new_version(job, diagnosis.trouble), mention_failure(runs))
-    return build_verdict(job, diagnosis, finding)
+    return build_verdict(job, diagnosis._replace(old_run=_find_hindered_old_run(job, now)), finding)
+
+
+def _find_hindered_old_run(job: Job, now: float) -> str:
+    """Return the ID of the oldest run that cannot work and lacks the newest version. Empty if there is none."""
+    for run in job.old_runs:
+        if find_hindrance(run) or find_failing_task(run, now):
+            return run.key.id
+    return ""
 
 
 def judge_last_result(job: Job, runs: Runs, about_schedule: str = "") -> JobVerdict:

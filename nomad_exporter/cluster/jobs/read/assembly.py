@@ -146,9 +146,11 @@ def _with_scheduled_runs(job: Job, listed: ListedJob, answers: Answers, earlier:
     lacks_schedule = job.has_details and not job.is_stopped and schedule is None
     allocations = answers.facts.allocations if job.has_details else None
     blocks_launches = schedule is not None and schedule.prohibits_overlap
+    active = [run for run in runs if not run.has_ended]
     job = replace(
         job,
-        groups=batch_groups((run for run in runs if not run.has_ended), answers),
+        groups=batch_groups(active, answers),
+        old_runs=_old_runs(job, listed, active, answers),
         runs=sum_up_runs(listed, runs, allocations, earlier, now, blocks_launches=blocks_launches),
         schedule=schedule,
         is_read=job.is_read and not lacks_schedule,
@@ -168,9 +170,17 @@ def _with_dispatched_runs(job: Job, listed: ListedJob, answers: Answers, earlier
     return replace(
         job,
         groups=batch_groups(active, answers),
+        old_runs=_old_runs(job, listed, active, answers),
         runs=replace(max(results, key=_importance), active=number),
         is_read=job.is_read and answers.run_lists.is_read(listed),
     )
+
+
+def _old_runs(job: Job, listed: ListedJob, active: Sequence[ListedJob], answers: Answers) -> tuple[Job, ...]:
+    # A run of a dispatched schedule is left out, because the next run of that schedule has the old version, too.
+    old = [run for run in active if run.create_index < listed.spec_index and run.parent_id == listed.id]
+    old.sort(key=lambda run: run.create_index)
+    return tuple(replace(job, key=run.key, groups=batch_groups([run], answers)) for run in old)
 
 
 def _importance(runs: Runs) -> tuple[bool, float]:

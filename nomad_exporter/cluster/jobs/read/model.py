@@ -257,6 +257,8 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     unfinished_update: UnfinishedUpdate | None = None
     ending: Ending | None = None
     """How a batch job has ended. None while it has not ended."""
+    old_runs: tuple[Job, ...] = ()
+    """The active runs that keep an older version, oldest first. Each is this job with the run's key and groups."""
     runs: Runs | None = None
     """The runs of a periodic or parameterized job."""
     has_schedule: bool = False
