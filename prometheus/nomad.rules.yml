@@ -172,10 +172,17 @@ groups:
             cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that responds on its own machine.
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end -}}
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q,
+            remedy=~"Raft still has the old addresses.+"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
+            {{ . | first | label "remedy" }}
+            {{- else -}}
+            Restart no server that responds on its own machine.
             First look: `nomad server members` on each server's machine.
             If one shows a leader, check only the network and the disks.
             Otherwise start the servers that are down, and restart those that hang.
+            {{- end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadQuorumLost'
 
       - alert: NomadNoLeader
@@ -210,9 +217,16 @@ groups:
             cause!="ended", job=%q, nomad_cluster=%q, nomad_region=%q}))`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that responds on its own machine.
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end -}}
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q,
+            remedy=~"Raft still has the old addresses.+"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
+            {{ . | first | label "remedy" }}
+            {{- else -}}
+            Restart no server that responds on its own machine.
             Start the servers that are down, and restart those that hang.
             First look: `nomad server members` on each server's machine, because the network may be split.
+            {{- end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoLeader'
 
       # The leader still sends its heartbeats, so the servers start no election by themselves.

@@ -9,10 +9,14 @@ from collections.abc import Iterable, Mapping
 
 import pytest
 
+from nomad_exporter.agents.judge.quorum.count import VoterCount
+from nomad_exporter.agents.judge.quorum.remedies import moved_voters_remedy
+from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from nomad_exporter.problems.finders.servers import FLAPPING_ELECTIONS
 from tests.simulation.lasting import INCIDENTS, LISTED, START, alerts_of, healthy, play
 from tests.simulation.scrapes import Span, told
+from tests.support.fleets import raft, rpc
 from tests.support.staleness import Markers
 from tools.rules import FILES, load_groups
 
@@ -330,6 +334,20 @@ def test_texts_are_complete_and_name_what_is_wrong(name):
         texts = next(texts for labels, texts in alerts if labels["alertname"] == alert)
         assert summary in texts["summary"]
         assert description in texts["description"]
+
+
+@pytest.mark.ci
+def test_outage_has_the_remedy_for_servers_that_have_moved():
+    [voter] = raft(1)
+    state = QuorumState(count=VoterCount(3, healthy=0), evidence={}, names={voter: "s1"}, moved={voter: rpc(11)})
+    remedy = str(moved_voters_remedy(state))
+    minute = INCIDENTS[OUTAGE].all_fire
+    scrapes = play(OUTAGE).steady
+    [usual] = re.findall(r'kind="quorum_lost".*remedy="([^"]+)"', scrapes[minute].body)
+
+    alerts = scrapes.renamed("remedy", usual, remedy).texts(["NomadQuorumLost", "NomadNoLeader"], minute)
+
+    assert [texts["description"] for _, texts in alerts] == [f"Not responding: s2.global, s3.global. {remedy}"] * 2
 
 
 @pytest.mark.full

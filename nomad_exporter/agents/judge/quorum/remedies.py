@@ -10,7 +10,7 @@ from nomad_exporter.agents.judge.quorum.evidence import NO_RESPONSE_YET, Loss
 from nomad_exporter.agents.judge.quorum.messages import format_names
 from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.ready import COMPARE_WITH_LEADER
-from nomad_exporter.agents.judge.reasons import ASK_ELSEWHERE, LAST_RESORT, RESTART_IF_HANGING
+from nomad_exporter.agents.judge.reasons import ASK_ELSEWHERE, LAST_RESORT, RECOVER, RESTART_IF_HANGING
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.mistakes import LIST_THE_AGENT
 from nomad_exporter.nomad.models import RaftServer
@@ -127,6 +127,19 @@ def silent_voters_remedy(state: QuorumState) -> Remedy | None:
     return Remedy(
         f"Stop no server. Check that Nomad runs on {format_names(state, silent)} (systemctl status nomad). If Nomad "
         f"runs there, let the exporter reach its HTTP API. If that has another address, {LIST_THE_AGENT}"
+    )
+
+
+def moved_voters_remedy(state: QuorumState) -> Remedy | None:
+    """Return the remedy for voters that look for each other at their old addresses, or None if none has moved."""
+    if not state.moved:
+        return None
+    moves = [f"{state.names[voter]} from {voter.address} to {address}" for voter, address in state.moved.items()]
+    # The rules select this remedy by its first words.
+    return Remedy(
+        f"Raft still has the old addresses of servers that have moved: {format_list(sorted(moves))}. Restart these "
+        "servers at their old addresses. Only if that is impossible, and no server shows a leader on its own machine "
+        f"(nomad server members), {RECOVER}"
     )
 
 

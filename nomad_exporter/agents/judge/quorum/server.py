@@ -22,6 +22,7 @@ from nomad_exporter.agents.judge.quorum.remedies import (
     blocked_leader_remedy,
     evidence_remedy,
     lost_quorum_remedy,
+    moved_voters_remedy,
     shortage_remedy,
     silent_voters_remedy,
     unread_leader_remedy,
@@ -147,7 +148,8 @@ def _judge_group(state: QuorumState) -> Verdict | None:
     if state.is_stalled:
         return quorum_verdict(VerdictReason.QUORUM_LOST, describe_stall(state), REPAIR_EACH_SERVER)
     if state.is_quorum_lost:
-        return quorum_verdict(VerdictReason.QUORUM_LOST, describe_lost_quorum(state), lost_quorum_remedy(state))
+        remedy = moved_voters_remedy(state) or lost_quorum_remedy(state)
+        return quorum_verdict(VerdictReason.QUORUM_LOST, describe_lost_quorum(state), remedy)
     if not state.is_current:
         return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)
     if state.blocked_leader:
@@ -178,7 +180,9 @@ def _judge_leader(state: QuorumState) -> Verdict | None:
         return quorum_verdict(VerdictReason.NO_LEADER, message, remedy)
     if not state.leader:
         message = describe_voters(state, "no healthy leader is known")
-        return quorum_verdict(VerdictReason.NO_LEADER, message, silent_voters_remedy(state))
+        return quorum_verdict(
+            VerdictReason.NO_LEADER, message, moved_voters_remedy(state) or silent_voters_remedy(state)
+        )
     return None
 
 

@@ -84,6 +84,8 @@ class QuorumState:
     """The status of each server by its ID, as the authoritative view reports it. Empty unless that view is healthy."""
     duplicates: frozenset[Member] = frozenset()
     """The members that Nomad confuses, because they share a Raft ID or an address. They have no stable vote."""
+    moved: Mapping[RaftServer, str] = field(default_factory=dict)
+    """If no server knows a leader, the voters that are alive in gossip at another address, each with that address."""
     basis: EvidenceSource | None = None
     """The weakest evidence source that a healthy voter depends on."""
     leader: str = ""
@@ -319,6 +321,7 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         is_quorum_proven=bool(unreachable) and has_witness_since([*unreachable, *lost], lookup),
         gossip=_gossip_statuses(authoritative),
         duplicates=lookup.duplicates,
+        moved=_find_moved(authoritative.voters, group),
         basis=basis(evidence.values(), thresholds.trust_gossip),
         leader=healthy_leader,
         hanging_leader=leader if is_leader_hanging else None,
@@ -355,6 +358,16 @@ def _gossip_statuses(view: View) -> Mapping[str, str]:
     if view.gossip is None or not view.is_healthy:
         return {}
     return {member.id: member.status for member in without_old_names(view.gossip.members)}
+
+
+def _find_moved(voters: Sequence[RaftServer], group: RaftGroup) -> Mapping[RaftServer, str]:
+    fresh_views = [view for view in credible_views(group) if view.is_fresh]
+    # A leader corrects the addresses in Raft, and a single voter elects itself at any address.
+    if len(voters) == 1 or any(view.leader for view in fresh_views):
+        return {}
+    alive = [member for view in fresh_views for member in view.members_of_region if member.status == "alive"]
+    addresses = {member.id: member.address for member in alive if member.address}
+    return {voter: addresses[voter.id] for voter in voters if addresses.get(voter.id, voter.address) != voter.address}
 
 
 def _recent_view_of(server: RaftServer | None, lookup: ServerLookup) -> View | None:

@@ -21,7 +21,7 @@ from nomad_exporter.agents.judge.ready import COMPARE_WITH_LEADER
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.agent import Registration
-from nomad_exporter.nomad.models import RaftServer, Role
+from nomad_exporter.nomad.models import Members, RaftServer, Role
 from nomad_exporter.nomad.sources import HEALTH
 from tests.support.answers import agent
 from tests.support.fleets import (
@@ -32,6 +32,7 @@ from tests.support.fleets import (
     gossip,
     judge_fleet,
     leaderless,
+    member,
     polled_server,
     quorum,
     raft,
@@ -88,6 +89,49 @@ def test_remedy_for_the_hanging_only_server_names_its_disk() -> None:
 
 def test_follower_that_commits_nothing_is_first_compared_with_its_leader() -> None:
     assert shortage_remedy(with_lost_voter(Loss.STILL, voters=3)) == COMPARE_WITH_LEADER
+
+
+def after_move(*moved, voters=3, leader=None, status="alive"):
+    """Return servers whose gossip has new addresses for those that have ``moved``."""
+    numbers = range(1, voters + 1)
+    members = Members(tuple(member(n, status, address=rpc(10 + n)) if n in moved else member(n) for n in numbers))
+    fleet = {f"s{n}": polled_server(n, self_answer(n, raft(*numbers), leader), members) for n in numbers}
+    return {name: leaderless(server) for name, server in fleet.items()}
+
+
+def test_servers_that_have_moved_go_back_before_an_outage_recovery():
+    verdict = quorum(after_move(2, 3), "s1")
+
+    assert verdict.reason is VerdictReason.NO_LEADER
+    assert str(verdict.remedy).startswith(
+        "Raft still has the old addresses of servers that have moved: s2 from 10.0.0.2:4647 to 10.0.0.12:4647, s3 from "
+        "10.0.0.3:4647 to 10.0.0.13:4647. Restart these servers at their old addresses. Only if that is impossible, "
+        "and no server shows a leader on its own machine (nomad server members), copy each server's data_dir"
+    )
+
+
+def test_servers_that_are_still_polled_at_their_old_addresses_are_not_missing():
+    fleet = after_move(1, 2, 3)
+    verdict = quorum({**fleet, "s2": dead(fleet["s2"]), "s3": dead(fleet["s3"])}, "s1")
+
+    assert verdict.reason is VerdictReason.QUORUM_LOST
+    assert "s3 from 10.0.0.3:4647 to 10.0.0.13:4647" in str(verdict.remedy)
+
+
+@pytest.mark.parametrize(
+    "fleet",
+    [
+        pytest.param(after_move(), id="same addresses"),
+        pytest.param(after_move(2, 3, status="failed"), id="dead at another address"),
+        pytest.param(after_move(3, leader=2), id="a leader is known"),
+        pytest.param(after_move(1, voters=1), id="the only server"),
+    ],
+)
+def test_move_is_not_blamed_for_another_fault(fleet):
+    verdict = quorum(fleet, "s1")
+
+    assert not verdict.ok
+    assert "old addresses" not in str(verdict.remedy)
 
 
 def test_only_server_gets_a_no_and_a_way_to_restart() -> None:
