@@ -16,7 +16,7 @@ _CODE = re.compile(
     | --[a-z][\w-]*(?:\.[a-z][\w-]*)*                # a flag
     | (?<![\w./])/(?:-/)?[a-z][\w-]*(?:/[\w-]+)*     # a path
     | \?[a-z]+\b                                     # a query parameter
-    | (?<=\()(?:nomad|systemctl|journalctl|df|openssl)\ [\w /?'-]+(?=\))  # a command in parentheses
+    | (?<=\()(?:nomad|systemctl|journalctl|df|openssl|timeout)\ [\w /?'-]+(?=\))  # a command in parentheses
     | \b[a-z]+/[a-z]+\.json\b                       # a file
     | \b(?:user:password|host:port|unix:path)\b
     | \b[a-z]+:(?:read|write)\b                      # a capability

@@ -26,7 +26,7 @@ ASK_ELSEWHERE = (
 RESTART_IF_HANGING = "Restart a server only if it hangs on its own machine (timeout 10 nomad agent-info)."
 """The step for a silent server while there is no quorum, in which case no server is ever safe to stop."""
 
-RECOVER = f"copy each server's data_dir, and follow Nomad's outage recovery guide ({OUTAGE_RECOVERY_GUIDE})."
+RECOVER = f"stop each server, copy its data_dir, and follow Nomad's outage recovery guide ({OUTAGE_RECOVERY_GUIDE})."
 
 LAST_RESORT = f"Only if too many servers are lost for good, {RECOVER}"
 """The end of each remedy for a lost quorum."""

@@ -135,11 +135,16 @@ def moved_voters_remedy(state: QuorumState) -> Remedy | None:
     if not state.moved:
         return None
     moves = [f"{state.names[voter]} from {voter.address} to {address}" for voter, address in state.moved.items()]
+    step = "Restart each moved server at its old address."
+    down = [voter for voter in _lost_voters(state, Loss.UNRESPONSIVE) if voter not in state.moved]
+    if down:
+        # A moved server can still win an election, with the votes of the servers that it finds.
+        names = format_names(state, down)
+        step = f"First bring back {names}. If there is still no leader, restart each moved server at its old address."
     # The rules select this remedy by its first words.
     return Remedy(
-        f"Raft still has the old addresses of servers that have moved: {format_list(sorted(moves))}. Restart these "
-        "servers at their old addresses. Only if that is impossible, and no server shows a leader on its own machine "
-        f"(nomad server members), {RECOVER}"
+        f"Raft still has the old addresses of servers that have moved: {format_list(sorted(moves))}. {step} Only if "
+        f"that is impossible, and no server shows a leader on its own machine (nomad server members), {RECOVER}"
     )
 
 
