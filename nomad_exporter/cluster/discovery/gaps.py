@@ -26,9 +26,10 @@ NO_SEED_REMEDY = (
 )
 
 CLONE_REMEDY = (
-    "Ask whether the node's jobs have a place elsewhere (nomad-exporter check drain --agent NODE_ID). Then drain the "
-    "node, and stop Nomad on these machines. On all but one, delete the folder client in data_dir. Then start Nomad on "
-    "all of them, and make the node eligible again. Keep data_dir out of your machine images."
+    "Ask whether the node's jobs have a place elsewhere (nomad-exporter check drain --agent NODE_ID), and make room "
+    "after a no. Drain the node, and stop Nomad on these machines. On all but one, delete the folder client in "
+    "data_dir. Then start Nomad on all of them, and make the node eligible again. Keep data_dir out of your machine "
+    "images."
 )
 
 
