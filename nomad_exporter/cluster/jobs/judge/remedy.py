@@ -43,8 +43,8 @@ _COLLECTED = "Nomad has removed the allocation, so launch another run to get new
 _AFTER_DRAIN = "You can also make the allocation's previous client ready and eligible again."
 
 _OLD_RUN = (
-    "A waiting run keeps an older version. If the new version corrects this, stop that run ({stop}). That ends the "
-    "run's tasks, and a dispatch needs its payload again."
+    "A run is stuck with an older version of the job. If the new version corrects the fault, stop each such run "
+    "({stop}). That ends the run's tasks. A dispatched run must then be dispatched again with its payload."
 )
 
 _OF_PLUGINS = (TaskError.CSI_PLUGIN_UNHEALTHY, TaskError.CSI_PLUGIN_MISSING, TaskError.CSI_PLUGIN_FULL)

@@ -31,8 +31,9 @@ def test_remedy_adds_the_stop_of_a_run_that_waits_with_an_older_version(server):
 
     assert remedy_of(server).command == before.command
     assert remedy_of(server).advice == (
-        f"{before.advice} A waiting run keeps an older version. If the new version corrects this, stop that run (nomad "
-        f"job stop -namespace=default {run}). That ends the run's tasks, and a dispatch needs its payload again."
+        f"{before.advice} A run is stuck with an older version of the job. If the new version corrects the fault, "
+        f"stop each such run (nomad job stop -namespace=default {run}). That ends the run's tasks. A dispatched run "
+        "must then be dispatched again with its payload."
     )
 
 
