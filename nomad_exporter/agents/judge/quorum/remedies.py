@@ -140,11 +140,12 @@ def moved_voters_remedy(state: QuorumState) -> Remedy | None:
     if down:
         # A moved server can still win an election, with the votes of the servers that it finds.
         names = format_names(state, down)
-        step = f"First bring back {names}. If there is still no leader, restart each moved server at its old address."
+        step = f"Start {names} if you can. If there is still no leader, restart each moved server at its old address."
     # The rules select this remedy by its first words.
     return Remedy(
         f"Raft still has the old addresses of servers that have moved: {format_list(sorted(moves))}. {step} Only if "
-        f"that is impossible, and no server shows a leader on its own machine (nomad server members), {RECOVER}"
+        "the old addresses are not available, and no server shows a leader on its own machine (nomad server members), "
+        f"{RECOVER}"
     )
 
 

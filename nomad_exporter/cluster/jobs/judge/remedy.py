@@ -44,7 +44,8 @@ _AFTER_DRAIN = "You can also make the allocation's previous client ready and eli
 
 _OLD_RUN = (
     "A run is stuck with an older version of the job. If the new version corrects the fault, stop each such run "
-    "({stop}). That ends the run's tasks. A dispatched run must then be dispatched again with its payload."
+    "({stop}). That ends the run's tasks. To make up for the run, force a launch, or dispatch it again with its "
+    "payload."
 )
 
 _OF_PLUGINS = (TaskError.CSI_PLUGIN_UNHEALTHY, TaskError.CSI_PLUGIN_MISSING, TaskError.CSI_PLUGIN_FULL)

@@ -32,8 +32,8 @@ def test_remedy_adds_the_stop_of_a_run_that_waits_with_an_older_version(server):
     assert remedy_of(server).command == before.command
     assert remedy_of(server).advice == (
         f"{before.advice} A run is stuck with an older version of the job. If the new version corrects the fault, "
-        f"stop each such run (nomad job stop -namespace=default {run}). That ends the run's tasks. A dispatched run "
-        "must then be dispatched again with its payload."
+        f"stop each such run (nomad job stop -namespace=default {run}). That ends the run's tasks. To make up for "
+        "the run, force a launch, or dispatch it again with its payload."
     )
 
 

@@ -105,8 +105,8 @@ def test_servers_that_have_moved_go_back_before_an_outage_recovery():
     assert verdict.reason is VerdictReason.NO_LEADER
     assert str(verdict.remedy).startswith(
         "Raft still has the old addresses of servers that have moved: s2 from 10.0.0.2:4647 to 10.0.0.12:4647, s3 from "
-        "10.0.0.3:4647 to 10.0.0.13:4647. Restart each moved server at its old address. Only if that is impossible, "
-        "and no server shows a leader on its own machine (nomad server members), stop each server, copy its data_dir"
+        "10.0.0.3:4647 to 10.0.0.13:4647. Restart each moved server at its old address. Only if the old addresses "
+        "are not available, and no server shows a leader on its own machine (nomad server members), stop each server"
     )
 
 
@@ -122,7 +122,7 @@ def test_dead_servers_come_before_a_server_that_has_moved():
     fleet = after_move(1)
     verdict = quorum({**fleet, "s2": dead(fleet["s2"]), "s3": dead(fleet["s3"])}, "s1")
 
-    assert "10.0.0.11:4647. First bring back s2, s3. If there is still no leader, restart" in str(verdict.remedy)
+    assert "10.0.0.11:4647. Start s2, s3 if you can. If there is still no leader, restart" in str(verdict.remedy)
 
 
 @pytest.mark.parametrize(
