@@ -27,6 +27,7 @@ RESTART_IF_HANGING = "Restart a server only if it hangs on its own machine (time
 """The step for a silent server while there is no quorum, in which case no server is ever safe to stop."""
 
 RECOVER = f"stop each server, copy its data_dir, and follow Nomad's outage recovery guide ({OUTAGE_RECOVERY_GUIDE})."
+"""The steps of an outage recovery. They complete a sentence that begins with the condition for them."""
 
 LAST_RESORT = f"Only if too many servers are lost for good, {RECOVER}"
 """The end of each remedy for a lost quorum."""

@@ -71,17 +71,18 @@ def _examine(
     snapshot = judged_agent.snapshot
     region = _find_region(snapshot, nodes, servers)
     judged = nodes[region].by_id.get(node_id_of(snapshot)) if region else None
-    remedy = judged_agent.verdicts[Question.READY].remedy
+    ready = judged_agent.verdicts[Question.READY]
+    remedy = ready.remedy
     if is_rebuilt(snapshot):
-        return CutOffClient(judged_agent, region, judged, judged_agent.verdicts[Question.READY].finding, remedy)
+        return CutOffClient(judged_agent, region, judged, ready.finding, remedy)
     if snapshot.may_be_server:
         return CutOffClient(judged_agent, region, judged, "", remedy)  # The advice about the server repairs both roles.
 
     explanation = explain_cut_off(snapshot, region.name, servers[region]) if region else explain_cut_off(snapshot)
     is_missing = judged is not None and judged.condition in MISSING
-    has_lost_contact = judged_agent.verdicts[Question.READY].reason is VerdictReason.SERVERS_UNREACHABLE
-    is_forgotten = region is not None and judged is None and has_lost_contact
-    # Otherwise the servers may be down, or the client may have just started. The verdict's own remedy covers both.
+    is_forgotten = region is not None and judged is None and ready.reason is VerdictReason.SERVERS_UNREACHABLE
+    # Without a known cause or a missing or forgotten node, the servers may be down, or the client may have just
+    # started. The verdict's own remedy covers both cases.
     if explanation.advice or is_missing or is_forgotten:
         remedy = cut_off_remedy(explanation.advice)
     return CutOffClient(judged_agent, region, judged, explanation.finding, remedy)

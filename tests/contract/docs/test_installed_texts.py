@@ -46,7 +46,7 @@ def test_no_shipped_file_points_to_a_file_of_the_source() -> None:
 
 def test_all_advice_prunes_a_server_that_it_forces_to_leave():
     # Without -prune, the member stays as left, and the leader keeps removing a new server at its address.
-    modules = [module for module in (ROOT / "nomad_exporter").rglob("*.py") if "force-leave" in module.read_text()]
+    modules = [module for module in files("*.py") if "force-leave" in module.read_text()]
     texts = [text for module in modules for text in strings_of(module)]
     texts += [path.read_text() for path in (*files(*OTHER_FILES), *(ROOT / "docs").rglob("*.md"))]
 

@@ -180,9 +180,8 @@ def _judge_leader(state: QuorumState) -> Verdict | None:
         return quorum_verdict(VerdictReason.NO_LEADER, message, remedy)
     if not state.leader:
         message = describe_voters(state, "no healthy leader is known")
-        return quorum_verdict(
-            VerdictReason.NO_LEADER, message, moved_voters_remedy(state) or silent_voters_remedy(state)
-        )
+        specific_remedy = moved_voters_remedy(state) or silent_voters_remedy(state)
+        return quorum_verdict(VerdictReason.NO_LEADER, message, specific_remedy)
     return None
 
 

@@ -307,6 +307,7 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         may_be_stalled = leader_view.replication.may_be_stalled or leader_view.replication.has_entry_of_unknown_age
 
     healthy_views = [view for view in group if view.is_healthy]
+    fresh_views = [view for view in credible_views(group) if view.is_fresh]
     out_of_order = {view.agent for view in group if not view.is_healthy and not view.is_unproven}
     names = {voter: lookup.name(voter) for voter in authoritative.voters}
     return QuorumState(
@@ -321,7 +322,7 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         is_quorum_proven=bool(unreachable) and has_witness_since([*unreachable, *lost], lookup),
         gossip=_gossip_statuses(authoritative),
         duplicates=lookup.duplicates,
-        moved=_find_moved(authoritative.voters, group),
+        moved=_find_moved(authoritative.voters, fresh_views),
         basis=basis(evidence.values(), thresholds.trust_gossip),
         leader=healthy_leader,
         hanging_leader=leader if is_leader_hanging else None,
@@ -331,7 +332,7 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         missing_leader_poll=_find_missing_poll(evidence[leader], leader_view) if leader else "",
         has_conflict=has_conflict(group),
         has_lasting_conflict=has_lasting_conflict(group),
-        expected=_expected_voters(authoritative, group),
+        expected=_expected_voters(authoritative, fresh_views),
         agents=frozenset(view.agent for view in group),
         absent=tuple(sorted(out_of_order - set(names.values()))),
         elected=find_elected_leader(group, lookup, unreachable),
@@ -341,12 +342,11 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
     )
 
 
-def _expected_voters(authoritative: View, group: RaftGroup) -> int | None:
+def _expected_voters(authoritative: View, fresh_views: Sequence[View]) -> int | None:
     """Return the highest ``bootstrap_expect`` of the living servers, or None if none of them has that setting.
 
     The ``authoritative`` view counts however old it is, as its Raft configuration does.
     """
-    fresh_views = [view for view in credible_views(group) if view.is_fresh]
     numbers = []
     for view in (authoritative, *fresh_views):
         numbers.append(view.agent_self.bootstrap_expect or 0)
@@ -360,8 +360,7 @@ def _gossip_statuses(view: View) -> Mapping[str, str]:
     return {member.id: member.status for member in without_old_names(view.gossip.members)}
 
 
-def _find_moved(voters: Sequence[RaftServer], group: RaftGroup) -> Mapping[RaftServer, str]:
-    fresh_views = [view for view in credible_views(group) if view.is_fresh]
+def _find_moved(voters: Sequence[RaftServer], fresh_views: Sequence[View]) -> Mapping[RaftServer, str]:
     # A leader corrects the addresses in Raft, and a single voter elects itself at any address.
     if len(voters) == 1 or any(view.leader for view in fresh_views):
         return {}
