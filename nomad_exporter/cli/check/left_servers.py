@@ -1,7 +1,7 @@
-"""Finds the servers that ``--agent`` names although gossip lists them as left.
+"""Finds the servers that ``--agent`` names although they have left gossip, or have failed and lost their vote.
 
-Autopilot gives that status to a server that has died or is cut off. A running exporter remembers such a server. A check
-has no memory, so its discovery takes the server for one that was removed on purpose.
+Autopilot does that to a server that has died or is cut off. A running exporter remembers such a server. A check has no
+memory, so its discovery takes the server for one that was removed on purpose.
 """
 
 from __future__ import annotations
@@ -32,7 +32,8 @@ def _left_servers(region: Region, region_name: str) -> Iterator[DiscoveredAgent]
     """Yield the servers that have left, unless an agent on the roster has taken over the name or the address."""
     taken_names = {agent.own_name for agent in region.roster.values()}
     taken_addresses = {agent.address for agent in region.roster.values()}
-    for member, address in region.inventory.servers.by_name.values():
+    servers = region.inventory.servers
+    for member, address in servers.by_name.values():
         name = member.name.removesuffix(f".{region_name}")
-        if member.status == "left" and name not in taken_names and address not in taken_addresses:
+        if servers.has_given_up(member) and name not in taken_names and address not in taken_addresses:
             yield DiscoveredAgent(server_registration(member), name, address, is_alive=False, name=name)

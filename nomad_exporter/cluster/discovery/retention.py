@@ -30,7 +30,10 @@ LOST_SECONDS = 900.0
 def kept_servers(
     before: Roster, inventory: Inventory, region: str, presence: Presence, now: float
 ) -> Iterator[DiscoveredAgent]:
-    """Yield the servers in gossip, except those that have left and are not missed, or were removed long ago."""
+    """Yield the servers in gossip, except those that have left and are not missed, or were removed long ago.
+
+    After autopilot has removed a dead server from Raft, Nomad 1 lists it as "left", and Nomad 2 as "failed".
+    """
     servers = inventory.servers
     for member, discovered_address in servers.by_name.values():
         registration = server_registration(member)
@@ -44,7 +47,7 @@ def kept_servers(
             # A server that leaves on purpose may stop responding now. But force-leave gives a dead server this status,
             # too. So the time before decides whether the server is dropped as soon as it has left.
             yield server._replace(is_alive=previous is None or previous.is_alive)
-        elif member.status != "left":
+        elif not servers.has_given_up(member):
             is_alive = member.status != "failed" and address not in presence.unresponsive
             yield server._replace(is_alive=is_alive)
         elif servers.has_voter(registration):
@@ -54,15 +57,17 @@ def kept_servers(
         elif previous and address in presence.unexpected_servers and _lacks_servers(servers):
             # The machine was rebuilt, and its new server has not joined.
             yield previous._replace(registration=registration, is_alive=False)
-        elif previous and _is_recently_lost_server(previous, before, servers, now):
+        elif previous and _is_recently_lost_server(member, previous, before, servers, now):
             drop_at = min(previous.drop_at, now + LOST_SECONDS)
             yield previous._replace(registration=registration, is_alive=False, drop_at=drop_at)
 
 
-def _is_recently_lost_server(server: DiscoveredAgent, before: Roster, servers: Servers, now: float) -> bool:
-    """Return whether a server with the status "left" has died or is missed, left not long ago, and was not replaced."""
+def _is_recently_lost_server(
+    member: Member, server: DiscoveredAgent, before: Roster, servers: Servers, now: float
+) -> bool:
+    """Return whether a removed server has died or is missed, was removed not long ago, and was not replaced."""
     # Autopilot marks a dead server as "left", too. But a server that leaves on purpose responds until it has left.
-    if server.is_alive and not _lacks_servers(servers):
+    if member.status == "left" and server.is_alive and not _lacks_servers(servers):
         return False
     return now < server.drop_at and not _is_replaced(server, before, servers, now)
 

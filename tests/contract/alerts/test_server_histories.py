@@ -52,6 +52,7 @@ full = pytest.mark.full
 
 QUORUM_LOST = "NomadQuorumLost servers critical"
 S3_IS_DEAD = "NomadAgentNotLive s3 s3.global servers"
+S3_HAS_FAILED = "NomadServerFailed s3.global servers"
 
 
 @pytest.fixture
@@ -70,6 +71,11 @@ def exporter(watched: WatchedCluster) -> WatchedExporter:
 
 def pages(scrapes: Scrapes) -> set[str]:
     return {span.labels["alertname"] for span in alerts_of(scrapes).values() if span.labels["severity"] == "critical"}
+
+
+def firing(exporter: WatchedExporter) -> set[str]:
+    newest = exporter.scrapes[-1].minute
+    return {alert for alert, span in alerts_of(exporter.scrapes).items() if span.last == newest}
 
 
 def restart_after_election(watched: WatchedCluster, exporter: WatchedExporter) -> None:
@@ -491,7 +497,7 @@ def test_restart_delays_no_pending_alert_and_a_later_outage_ends_none(name, minu
 def test_alert_that_begins_just_after_the_loss_of_its_exporter_is_held():
     scrapes = observe(LISTED, 9, killed(S3))
 
-    assert alerts_of(scrapes, 20)["NomadServerFailed s3.global servers"].last == 20
+    assert alerts_of(scrapes, 20)[S3_HAS_FAILED].last == 20
 
 
 def test_server_that_was_away_for_a_minute_raises_nothing_after_the_loss_of_its_exporter():
@@ -564,6 +570,40 @@ def test_dead_server_that_discovery_has_dropped_is_missed_until_its_voter_is_rep
     watched.watch(5)
 
     assert replaced <= alerts_of(exporter.scrapes)[S3_IS_DEAD].last < replaced + 4
+
+
+def test_server_that_nomad_2_has_replaced_leaves_only_the_alert_that_pruning_ends(watched):
+    exporter = watched.start_exporter(DISCOVERED.config)
+    watched.watch(START)
+    watched.cluster.kill(S3)
+    watched.watch(5)
+    watched.cluster.add(watched.datacenter.with_servers(server_setup("s4", f"{OWN_NETWORK}.4", 3, False)))
+    watched.watch(5)
+    restarted = watched.start_exporter(DISCOVERED.config, "e2:9441")
+    watched.watch(1)
+
+    assert all(each.get_page(path) for each in (exporter, restarted) for path in ("/health/live", "/health/ready"))
+    assert firing(exporter) == {S3_HAS_FAILED}
+
+    watched.cluster.force_leave(S1, S3, prune=True)
+    watched.watch(4)
+
+    assert firing(exporter) == set()
+
+
+@pytest.mark.parametrize("servers", [pytest.param(3, marks=full), 5])
+def test_dead_server_that_nobody_replaces_on_nomad_2_keeps_an_alert(servers):
+    with WatchedCluster(machines(servers, clients=0, bootstrap_expect=3)) as watched:
+        exporter = watched.start_exporter(DISCOVERED.config)
+        watched.watch(START)
+        watched.cluster.kill(S3)
+        watched.watch(10)
+        assert S3_IS_DEAD in firing(exporter)
+        restarted = watched.start_exporter(DISCOVERED.config, "e2:9441")
+        watched.watch(12)
+
+        assert 'nomad_agent_up{agent="s3"' not in exporter.get_page("/metrics")
+        assert S3_HAS_FAILED in firing(exporter) & firing(restarted)
 
 
 @full

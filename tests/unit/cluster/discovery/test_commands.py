@@ -271,16 +271,19 @@ def test_ignored_discovery_is_a_problem_at_once(load, watcher, flag, key, status
 
 
 @pytest.mark.ci
-def test_check_finds_a_server_that_has_left_only_by_its_name(watcher, capsys):
+@pytest.mark.parametrize("status", ["left", "failed"])
+def test_check_finds_a_removed_server_only_by_its_name(watcher, capsys, status):
     check = partial(main, "check", *FLAGS, "--timeout=20s")
     watcher.cluster.partition("s3.global", watcher.cluster.world.agents)
-    watcher.run(2).cluster.force_leave("s1.global", "s3.global")
+    watcher.run(2)
+    if status == "left":
+        watcher.cluster.force_leave("s1.global", "s3.global")
     watcher.run()
     assert (check("live", "--agent=s3"), check("ready", "--agent=s3")) == (0, 2)
 
     watcher.cluster.kill("s3.global")
     assert (check("live", "--agent=s3"), check("live", "--agent=s3.global")) == (2, 2)
-    assert "The servers report the agent as left." in capsys.readouterr().out
+    assert f"The servers report the agent as {status}." in capsys.readouterr().out
     assert check("quorum", "--agent=s3") != 0
     assert check("live") == 0
 

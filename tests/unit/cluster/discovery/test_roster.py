@@ -50,6 +50,7 @@ def after(*steps, has_leader=True, voters=()):
 C1, DOWN, TWIN = node("c", 1), node("c", 1, "down"), node("c", 2)
 S1, FAILED, LEAVING, LEFT = (server("s", 1, status) for status in ("alive", "failed", "leaving", "left"))
 ONE_OF_TWO = server("t", 2, expect=2)
+VOTER = server("t", 2)
 
 STORIES = {
     "lost node is polled for its alert": ([[C1], LOST_SECONDS - 1, [DOWN]], {"c": 1}),
@@ -72,7 +73,7 @@ STORIES = {
     "server takes its name from a client": ([[node("s", 2)], [S1, node("s", 2)]], {"s": 1, "s-id2": 2}),
     "server that is also a client is one agent": ([[S1, node("s", 1)]], {"s": 1}),
     "false server displaces no server": ([[server("a", 1), S1]], {"a": 1, "s": 1}),
-    "failed server stays": ([[FAILED], 2 * LOST_SECONDS, [FAILED]], {"s": 1}),
+    "failed server stays while the voters are unknown": ([[FAILED], 2 * LOST_SECONDS, [FAILED]], {"s": 1}),
     "server that leaves goes at once": ([[S1], [LEFT]], {}),
     "server that leaves stays if it is expected": ([[S1, ONE_OF_TWO], [LEFT, ONE_OF_TWO]], {"s": 1, "t": 2}),
     "expected server goes when it is replaced": (
@@ -92,8 +93,24 @@ def test_roster(steps, expected):
     assert after(*steps) == expected
 
 
-def test_server_that_has_left_gossip_stays_while_it_is_a_voter():
-    assert after([S1], [LEFT], 2 * LOST_SECONDS, [LEFT], voters=[S1]) == {"s": 1}
+@pytest.mark.parametrize("dead", [LEFT, FAILED])
+def test_dead_server_stays_while_it_is_a_voter(dead):
+    assert after([S1], [dead], 2 * LOST_SECONDS, [dead], voters=[S1]) == {"s": 1}
+
+
+@pytest.mark.parametrize(
+    ("later", "expected"),
+    [
+        ([LOST_SECONDS - 1, [FAILED, VOTER]], {"s": 1, "t": 2}),
+        ([LOST_SECONDS, [FAILED, VOTER]], {"t": 2}),
+        ([60.0, [FAILED, VOTER, server("u", 3)]], {"t": 2, "u": 3}),
+        ([60.0, [FAILED, VOTER, server("u", 3, expect=3)]], {"s": 1, "t": 2, "u": 3}),
+        ([LOST_SECONDS, [FAILED, VOTER], [S1, VOTER]], {"s": 1, "t": 2}),
+    ],
+    ids=["polled for its alert", "goes after that", "replaced", "still missed", "returns"],
+)
+def test_failed_server_without_a_vote(later, expected):
+    assert after([S1, VOTER], [FAILED, VOTER], *later, voters=[VOTER]) == expected
 
 
 def test_nobody_goes_without_a_leader():
