@@ -8,7 +8,7 @@ on:
   workflow_call:
     inputs:
       skip-searches:
-        description: Whether to leave out the searches with new random histories and network faults
+        description: Whether to leave out the searches with new random histories, network faults and changes of servers
         type: boolean
         default: false
 
@@ -79,7 +79,9 @@ jobs:
       fail-fast: false
       matrix:
         nomad: ["1.4.14", "2.0.5", "2.1.1"]
-        part: ${{ fromJSON(inputs.skip-searches && '["faults", "normal-work"]' || '["faults", "normal-work", "histories", "network"]') }}
+        part: ${{ fromJSON(inputs.skip-searches && '["faults", "normal-work"]' || '["faults", "normal-work", "histories", "network", "servers"]') }}
+        exclude:
+          - { nomad: "1.4.14", part: servers } # It lacks force-leave -prune.
     container:
       image: python:3.11-bookworm
       options: --privileged --cgroupns=host # Nomad's clients create cgroups and mounts, and the drill namespaces.
@@ -117,6 +119,7 @@ jobs:
             normal-work) arguments="--scenarios normal-work checks-without-acls --work-minutes 35" ;;
             histories) arguments="--scenarios histories" ;;
             network) arguments="--scenarios network" ;;
+            servers) arguments="--scenarios servers" ;;
           esac
           make drill-nomad ARGS="--save build/drill $arguments"
       - if: ${{ !cancelled() }}

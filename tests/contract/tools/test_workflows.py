@@ -60,7 +60,7 @@ def test_nothing_is_published_before_the_full_tests_have_passed() -> None:
     assert "push" in release["release"]["needs"]
 
 
-def test_release_skips_only_the_random_searches() -> None:
+def test_release_skips_only_the_searches() -> None:
     conditions = {name: job["if"] for name, job in FULL.items() if "if" in job}
     choice = re.search(r"\(inputs.skip-searches && '(.*)' \|\| '(.*)'", FULL["nomad"]["strategy"]["matrix"]["part"])
     assert choice
@@ -68,7 +68,7 @@ def test_release_skips_only_the_random_searches() -> None:
 
     assert WORKFLOWS["release.yml"]["full"]["with"] == {"skip-searches": True}
     assert conditions == {"simulate": "${{ !inputs.skip-searches }}"}
-    assert daily == [*in_release, "histories", "network"]
+    assert daily == [*in_release, "histories", "network", "servers"]
 
 
 @pytest.mark.parametrize("workflow", WORKFLOWS)

@@ -86,8 +86,10 @@ def _rebuild(play: Play) -> None:
     play.settle()
     shutil.rmtree(play.cluster.folder / "agents" / machine)
     play.start(machine, expect=3, name="rebuilt")
-    play.forbid_stop(other)
-    play.follow_remedy(machine)
+    # Only a member that has left costs the new server its vote.
+    if not play.has_failed_member():
+        play.forbid_stop(other)
+        play.follow_remedy(machine)
     play.expect(voters=3)
 
 

@@ -7,6 +7,7 @@ import signal
 import time
 from collections.abc import Callable, Collection, Sequence, Set
 from functools import partial
+from typing import Any
 
 from tools.drill_nomad.agents import client_config, server_config
 from tools.drill_nomad.alerts.timeline import Timeline
@@ -91,9 +92,13 @@ class Play:
         # Gossip can lose the message, so the remedy says to run the command on each server that still lists the name.
         for machine in self._names:
             variable = f"NOMAD_ADDR={self.cluster.url_of(machine)}"
-            members = self.cluster.ask_server(machine, "GET", "/v1/agent/members", None, SETTLE_SECONDS)["Members"]
-            if any(member["Name"] == f"{name}.global" for member in members):
+            if any(member["Name"] == f"{name}.global" for member in self._members_known_to(machine)):
                 self._run(f"{variable} {commands[0]}")
+
+    def has_failed_member(self) -> bool:
+        """Return whether gossip lists a server as failed. Nomad 2 does that for days after it has removed a server."""
+        members = (member for machine in self._names for member in self._members_known_to(machine))
+        return any(member["Status"] == "failed" for member in members)
 
     def forbid_stop(self, name: str) -> None:
         """Require that a server stops being safe to stop, and then stays so for ``WATCH_SECONDS``."""
@@ -118,6 +123,9 @@ class Play:
         after Nomad has given it up. Only the old exporter can know such a server, and it must report the server.
         """
         self.settle()
+        # The list of problems leaves out a failed member while the cluster itself has a problem.
+        if self.has_failed_member() and "no_tolerance" not in problems:
+            problems = [*problems, "servers_failed"]
         names = self._names.values()
         from_new = {f"expects {voters}", *(f"monitors {name}" for name in names), *problems}
         if len(names) > 2:  # Two servers need each other.
@@ -158,7 +166,11 @@ class Play:
         peers = self.cluster.get("/v1/operator/raft/configuration")["Servers"]
         members = self.cluster.get("/v1/agent/members")["Members"]
         voters = {peer["Node"] for peer in peers if peer["Voter"]}
-        return running == voters == {member["Name"] for member in members if member["Status"] != "left"}
+        present = {member["Name"] for member in members if member["Status"] not in ("failed", "left")}
+        return running == voters == present
+
+    def _members_known_to(self, machine: str) -> Any:
+        return self.cluster.ask_server(machine, "GET", "/v1/agent/members", None, SETTLE_SECONDS)["Members"]
 
     def _comes_true(self, condition: Callable[[], bool], seconds: float = SETTLE_SECONDS) -> bool:
         """Return whether a condition holds at some time within ``seconds``. Meanwhile, keep the timeline."""
