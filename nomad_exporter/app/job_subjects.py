@@ -101,6 +101,7 @@ def _read_jobs(
         meta_keys=config.meta_keys,
         is_required=server.agent.cluster in config.required_clusters,
         eligible_nodes=nodes.answer.eligible if nodes else None,
+        expected_nodes=nodes.judgement.expected if nodes else None,
         nodes_age=session.began.since(nodes.requested) if nodes else 0.0,
         read_eligible_nodes=partial(_read_eligible_nodes, session),
         faulty_namespaces=_faulty_namespaces(find_jobs, server),

@@ -12,6 +12,7 @@ import pytest
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.app.job_subjects import job_subjects
 from nomad_exporter.app.node_subject import node_subject
+from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.regions.listing import Listing
 from nomad_exporter.config.model import build_config
@@ -96,17 +97,20 @@ def test_jobs_token_near_its_end_is_a_problem_even_while_reads_fail(monkeypatch)
         assert "jobs_token_expiring" in kinds_of_problems(exporter)
 
 
-@pytest.mark.parametrize(("age", "missing"), [(1.0, ()), (3600.0, ("c1",))])
-def test_only_a_recent_list_of_nodes_can_show_that_a_node_is_gone(age, missing):
+@pytest.mark.parametrize(("age", "missing", "disconnected"), [(1.0, (), 0), (3600.0, ("c1",), 1)])
+def test_only_a_recent_list_of_nodes_can_show_that_a_node_is_gone(age, missing, disconnected):
     server = JobServer()
-    server.put("logs", Type="system", summary={"Running": 1, "Failed": 1})
-    server.allocations["logs"] = [allocation("failed")]
+    server.put("logs", Type="system", summary={"Running": 1, "Failed": 1, "Unknown": 1})
+    server.allocations["logs"] = [allocation("failed"), allocation("unknown", node="c2")]
     snapshot = Snapshot(AGENT).after(recorded(SELF, LEADER))
     listed_at = snapshot.last_poll_ended + -age
     nodes_subject = node_subject(CONFIG)
     jobs_subject, _ = job_subjects(CONFIG, find_nodes=lambda _: listing)
-    listing = Listing(snapshot.server_region, nodes_subject, Nodes(listed=()), listed_at, listed_at, ANY_SERVER, None)
+    nodes = Nodes(listed=())
+    judged = judge_nodes(nodes, None, 0.0)
+    listing = Listing(snapshot.server_region, nodes_subject, nodes, listed_at, listed_at, ANY_SERVER, judged)
 
     jobs = jobs_subject.read(Session(server.send, lambda: server.now, 10.0), snapshot, None)
 
-    assert [job.missing_nodes for job in jobs.by_key.values()] == [missing]
+    [job] = jobs.by_key.values()
+    assert (job.missing_nodes, job.groups[0].disconnected) == (missing, disconnected)

@@ -17,6 +17,8 @@ from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.jobs.read.session import JobSession, is_token_at_fault
 from nomad_exporter.cluster.jobs.read.source import read_jobs
 from nomad_exporter.cluster.jobs.report.selection import JobSelection
+from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.cluster.nodes.read.history_source import read_nodes
 from nomad_exporter.cluster.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -93,15 +95,18 @@ class JobReader:
         return "" if is_token_at_fault(name) else name
 
     def _with_nodes(self, agent: Snapshot, jobs: Jobs, deadline: Instant) -> Jobs:
-        """Read the nodes and then the jobs again, if the verdict about a job depends on which nodes are eligible."""
+        """Read the nodes and then the jobs again, if the verdict about a job depends on the state of nodes."""
         if not any(map(_depends_on_nodes, jobs.by_key.values())):
             return jobs
         session = Session(self.connect(agent.agent).get, self.clock, min(READ_SECONDS, deadline.since(self.clock())))
-        nodes = read_node_list(session, None)
+        # Only the history of a disconnected node shows whether the node was reinstalled, but that takes more requests.
+        has_disconnected = any(group.disconnected for job in jobs.by_key.values() for group in job.groups)
+        nodes = read_nodes(session, None) if has_disconnected else read_node_list(session, None)
         if isinstance(nodes, Failure):
             return jobs
         age = self.clock().since(session.began)
-        options = replace(self._options(agent), eligible_nodes=nodes.eligible, nodes_age=age)
+        expected = judge_nodes(nodes, None, self.clock().wall).expected
+        options = replace(self._options(agent), eligible_nodes=nodes.eligible, expected_nodes=expected, nodes_age=age)
         outcome = self._read_all(agent, options, jobs, deadline)
         return outcome if isinstance(outcome, Jobs) else jobs
 
@@ -154,7 +159,7 @@ def job_options(agent: Snapshot) -> JobOptions:
 
 
 def _depends_on_nodes(job: Job) -> bool:
-    """Return whether a system job has ended or outdated allocations, which count only if their nodes are eligible."""
+    """Return whether a system job has ended, outdated or disconnected allocations, which count only on some nodes."""
     if job.kind is not JobKind.SYSTEM:
         return False
     return bool(job.missing_nodes or job.unfinished_update) or any(group.troubles for group in job.groups)

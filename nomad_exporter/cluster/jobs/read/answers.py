@@ -28,6 +28,8 @@ class Answers:
     facts: JobFacts
     eligible_nodes: EligibleNodes | None
     """None if the nodes are not known."""
+    expected_nodes: frozenset[str] | None
+    """The IDs of the nodes that run or may return. None if the nodes are not known."""
     nodes_read: float
     """The Unix time at which the nodes were requested. Infinity if they were read after the allocations."""
     changed_nodes: ChangedNodes = field(default_factory=dict)
@@ -39,6 +41,7 @@ class Answers:
             or self.run_lists.has_changed
             or self.facts.has_changed
             or self.eligible_nodes != old.eligible_nodes
+            or self.expected_nodes != old.expected_nodes
             or self.changed_nodes != old.changed_nodes
             or self.details.deployments is not old.details.deployments
             or self.details.unstable.marks != old.details.unstable.marks
@@ -52,10 +55,19 @@ class Answers:
     def allocations_of(self, job: ListedJob) -> Allocations:
         """Return the last known allocations of a job, except those that a change of their client has made obsolete."""
         allocations = self.facts.allocations.last_known(job) or ()
+        if job.kind is JobKind.SYSTEM:
+            allocations = tuple(each for each in allocations if not self._is_abandoned(each))
         specification = self.facts.specifications.of(job)
         if specification is None or not self.changed_nodes:
             return allocations
         return tuple(each for each in allocations if not is_obsolete(each, specification, self.changed_nodes))
+
+    def _is_abandoned(self, allocation: Allocation) -> bool:
+        """Return whether an allocation is disconnected, and was either told to stop or has a node that is gone."""
+        if allocation.status != "unknown":
+            return False
+        is_node_gone = self.expected_nodes is not None and allocation.origin.node_id not in self.expected_nodes
+        return is_node_gone or allocation.desired_status != "run"
 
     def may_hide_drain(self, allocation: Allocation) -> bool:
         """Return whether the list of nodes may be older than a drain that has stopped an allocation."""

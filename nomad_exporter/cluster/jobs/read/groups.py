@@ -128,6 +128,9 @@ def _count_newly_pending(listed: Group, counts: GroupScale) -> int:
 
 def _of_system_job(job: ListedJob, group: Group, counts: GroupScale, answers: Answers) -> Group:
     allocations = _of_group(answers.allocations_of(job), group)
+    if answers.facts.allocations.of(job) is not None:
+        # The summary still counts a disconnected allocation that nobody waits for.
+        group = replace(group, disconnected=sum(allocation.status == "unknown" for allocation in allocations))
     if any(allocation.awaits_promotion for allocation in allocations):
         counts = _with_canaries(counts, allocations)
         # Nomad also counts the allocations as queued whose update only waits for the promotion.

@@ -25,6 +25,8 @@ class JobOptions:
     """If set, jobs in other namespaces are only listed, and count as not read."""
     eligible_nodes: EligibleNodes | None = None
     """None if the nodes are not known. No job is missing on a node that is not eligible."""
+    expected_nodes: frozenset[str] | None = None
+    """The IDs of the nodes that run or may return. None if the nodes are not known."""
     nodes_age: float = 0.0
     """How many seconds ago the ``eligible_nodes`` were requested. Infinity if their first list is still expected."""
     read_eligible_nodes: Callable[[], EligibleNodes | None] | None = None

@@ -145,7 +145,7 @@ def _read_rest(
         is_at_rest=is_at_rest,
     )
     nodes_read = session.began.wall - options.nodes_age
-    answers = Answers(job_list, run_lists, details, facts, options.eligible_nodes, nodes_read)
+    answers = Answers(job_list, run_lists, details, facts, options.eligible_nodes, options.expected_nodes, nodes_read)
     if options.read_eligible_nodes and answers.needs_nodes_now:
         eligible = options.read_eligible_nodes()
         if eligible is not None:

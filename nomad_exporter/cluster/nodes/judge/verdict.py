@@ -101,6 +101,13 @@ class JudgedNodes:
         return {condition: tally[condition] for condition in NodeCondition}
 
     @cached_property
+    def expected(self) -> frozenset[str]:
+        """The IDs of the nodes that run or may return. That excludes nodes that were purged or reinstalled."""
+        running_names = {node.name for node in self.listed if not node.is_silent}
+        reinstalled = {node.id for node in self.listed if node.id in self.successors and node.name in running_names}
+        return frozenset(node.id for node in self.listed) - reinstalled
+
+    @cached_property
     def with_unhealthy_drivers(self) -> tuple[JudgedNode, ...]:
         """The nodes that send heartbeats and have an unhealthy task driver."""
         return tuple(judged for judged in self.nodes if judged.unhealthy_drivers)

@@ -289,3 +289,21 @@ def test_system_job_is_missing_only_on_a_node_that_is_eligible(nomad: Nomad, eli
     nomad.faults[S1] = {"/v1/nodes": json_reply([node])}
 
     assert nomad.ask(S1, job="logs").answer.reason == reason
+
+
+@pytest.mark.parametrize(("registered_at", "reason"), [(5, "disconnected"), (15, "ok")])
+def test_history_of_a_disconnected_node_shows_whether_it_was_reinstalled(nomad, registered_at, reason):
+    nomad.jobs.put("logs", Type="system", summary={"Running": 1, "Unknown": 1})
+    nomad.jobs.allocations["logs"] = [allocation("running", node="new"), allocation("unknown")]
+    node = {"Name": "c1", "SchedulingEligibility": "eligible", "ModifyIndex": 20}
+    old = {**node, "ID": "id-c1", "Status": "disconnected", "CreateIndex": 1}
+    new = {**node, "ID": "id-new", "Status": "ready", "CreateIndex": registered_at}
+    missed = {"Message": "Node heartbeat missed", "Timestamp": "2027-01-01T00:00:00Z", "CreateIndex": 10}
+    history = {**old, "Events": [missed], "LastMissedHeartbeatIndex": 10}
+    nomad.faults[S1] = {
+        "/v1/nodes": json_reply([old, new]),
+        "/v1/node/id-c1": json_reply(history),
+        "/v1/node/id-new": Reply(404, b"node not found"),
+    }
+
+    assert nomad.ask(S1, job="logs").answer.reason == reason

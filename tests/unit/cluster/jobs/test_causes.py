@@ -6,7 +6,7 @@ from nomad_exporter.cluster.jobs.judge.one_job import judge_job
 from nomad_exporter.cluster.jobs.read import session
 from nomad_exporter.cluster.jobs.read.endpoints import allocations as allocations_endpoint
 from nomad_exporter.nomad.reply import Reply
-from tests.support.job_server import START, JobServer, allocation, json_reply, recorded_allocations
+from tests.support.job_server import CORE, START, JobServer, allocation, json_reply, recorded_allocations
 from tests.support.task_events import crash, event, restart, running_since, task
 
 SIDECAR = {"Hook": "prestart", "Sidecar": True}
@@ -269,6 +269,45 @@ def test_system_job_is_drained_until_its_client_is_eligible_again(server, eligib
     server.allocations["logs"] = [allocation("complete", desired="stop", **migrated)]
 
     assert verdict_of(server, "logs", eligible_nodes=eligible).state == state
+
+
+def put_disconnected(server, *others):
+    """Add a system job that runs on c1, and whose summary counts a disconnected allocation."""
+    server.put("logs", Type="system", summary={"Running": 1, "Unknown": 1})
+    server.allocations["logs"] = [allocation("running"), *others]
+
+
+@pytest.mark.parametrize(
+    ("on_edge", "expected_nodes", "state"),
+    [
+        ([allocation("unknown", node="edge")], {"id-c1", "id-edge"}, "disconnected"),
+        ([allocation("unknown", node="edge")], None, "disconnected"),
+        ([allocation("unknown", node="edge")], {"id-c1"}, "running"),
+        ([allocation("unknown", node="edge"), allocation("unknown", node="c2")], {"id-c1", "id-c2"}, "disconnected"),
+        ([allocation("unknown", node="edge", desired="stop")], {"id-c1", "id-edge"}, "running"),
+        ([], {"id-c1"}, "running"),
+    ],
+    ids=["expected", "nodes unknown", "purged", "one of two purged", "stopped", "only in the summary"],
+)
+def test_system_job_lacks_only_a_disconnected_allocation_that_may_return(server, on_edge, expected_nodes, state):
+    put_disconnected(server, *on_edge)
+    server.read(expected_nodes={"id-c1", "id-c2", "id-edge"})
+
+    assert verdict_of(server, "logs", expected_nodes=expected_nodes).state == state
+
+
+def test_system_job_stays_disconnected_while_its_allocations_cannot_be_read(server):
+    put_disconnected(server)
+    server.token = {"*": CORE}
+
+    assert verdict_of(server, "logs", expected_nodes={"id-c1"}).state == "disconnected"
+
+
+def test_system_job_whose_only_client_was_purged_is_down(server):
+    server.put("logs", Type="system", summary={"Unknown": 1})
+    server.allocations["logs"] = [allocation("unknown", node="edge")]
+
+    assert verdict_of(server, "logs", expected_nodes={"id-c1"}).condition == "down"
 
 
 def test_system_job_that_has_failed_on_one_node_is_not_drained_with_another(server):

@@ -270,3 +270,28 @@ def test_quick_changes_never_hide_that_the_fleet_is_smaller_than_at_the_start(se
 
         assert len(fleet.missing) >= 8 - len(living)
         assert len(set(fleet.judged.successors.values())) == len(fleet.judged.successors)
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+@pytest.mark.parametrize(
+    ("namesakes", "new_name", "is_expected"),
+    [([], "edge", False), ([], "other", True), (["twin"], None, True)],
+    ids=["reinstalled", "unrelated new node", "old namesake"],
+)
+def test_disconnected_node_is_expected_back_unless_it_is_reinstalled(namesakes, new_name, is_expected, is_restarted):
+    fleet = Fleet("edge", *namesakes)
+    for node_id in namesakes:
+        fleet.change(node_id, name="edge")
+    fleet.wait(HOUR)
+    fleet.change("edge", status="disconnected")
+    if new_name:
+        fleet.join("new", name=new_name)
+    fleet.change("edge", status="disconnected")  # Each missed heartbeat moves the index.
+    if is_restarted:
+        fleet.restart_exporter()
+
+    assert ("edge" in fleet.judged.expected) is is_expected
+
+    fleet.purge("edge")
+
+    assert "edge" not in fleet.judged.expected
