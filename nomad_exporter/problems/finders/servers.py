@@ -116,8 +116,20 @@ def _faults_of_gossip(region: RegionKey, servers: Sequence[Snapshot], now: Insta
         yield replace(_problem(Kind.GOSSIP_DIVERGES, region, message), is_implied=bool(failed))
     for server in servers:
         score = _stat(server, "serf.health_score", now)
-        if score:
+        # The score falls only when the server probes another member successfully.
+        if score and not _is_alone(server, region):
             yield _problem(Kind.GOSSIP_UNHEALTHY, region, f"Its health score is {score}, and 0 is healthy.", server)
+
+
+def _is_alone(server: Snapshot, region: RegionKey) -> bool:
+    """Return whether a server's last known gossip has no other alive member, and no failed member of its region."""
+    gossip = server[MEMBERS].answer
+    if gossip is None:
+        return False
+    alive = [member for member in gossip.members if member.status == "alive"]
+    # An overloaded server can take all other servers for failed.
+    failed = [member for member in gossip.members if (member.region, member.status) == (region.name, "failed")]
+    return len(alive) == 1 and not failed
 
 
 def _lost_regions(region: RegionKey, servers: Sequence[Snapshot], now: Instant) -> Iterator[Problem]:

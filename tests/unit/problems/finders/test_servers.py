@@ -117,3 +117,19 @@ def test_missed_probes_are_reported_unless_a_dead_server_explains_them(fleet, is
     slow = with_self(fleet["s1"], {"serf.health_score": 2})
 
     assert (Kind.GOSSIP_UNHEALTHY in kinds({**fleet, "s1": slow})) is is_reported
+
+
+@pytest.mark.parametrize(
+    ("others", "is_reported"),
+    [
+        ([], False),
+        ([member(9, "left", region="west")], False),
+        ([member(9, "failed", region="west")], False),
+        ([member(9, region="west")], True),
+        ([member(9, "failed", region="global")], True),
+    ],
+)
+def test_old_score_of_a_server_that_is_alone_in_gossip_is_no_problem(others, is_reported):
+    server = with_members(with_self(cluster(1)["s1"], {"serf.health_score": 3}), *others)
+
+    assert (Kind.GOSSIP_UNHEALTHY in kinds({"s1": server})) is is_reported
