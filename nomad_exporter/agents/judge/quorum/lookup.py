@@ -95,7 +95,7 @@ def build_lookup(group: RaftGroup, has_unidentified: bool, unseen: Iterable[Unse
             autopilot_healthy.append(healthy_ids)
             autopilot_unhealthy.append(unhealthy_ids)
             autopilot_outdated.append(witness.repeated_contacts)
-    duplicates = _union([frozenset(find_duplicates(witness.members_of_region)) for witness in witnesses])
+    duplicates = _union([_duplicates_in_gossip_of(witness, witnesses) for witness in witnesses])
     return ServerLookup(
         names=_names_by_key(group),
         views=_views_by_key(group),
@@ -124,6 +124,14 @@ def _names_by_key(group: RaftGroup) -> Mapping[ServerKey, str]:
             for key in member_keys(member):
                 names.setdefault(key, member.name)
     return names
+
+
+def _duplicates_in_gossip_of(witness: View, witnesses: Sequence[View]) -> frozenset[Member]:
+    # A renamed server can report its new name before any poll of gossip has shown that name.
+    names = {member.name for member in witness.members_of_region}
+    own_members = filter(None, (view.agent_self.member for view in witnesses))
+    unlisted = {member.name: member for member in own_members if member.name not in names}
+    return frozenset(find_duplicates([*witness.members_of_region, *unlisted.values()]))
 
 
 def _views_by_key(group: RaftGroup) -> Mapping[ServerKey, Sequence[View]]:

@@ -5,7 +5,7 @@ import pytest
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.nomad.models import Members
 from nomad_exporter.nomad.sources import MEMBERS
-from tests.support.fleets import after_poll, cluster, dead, member, quorum
+from tests.support.fleets import after_poll, cluster, dead, member, polled_server, quorum, raft, self_answer
 from tests.support.situations import problems_of, with_dead
 
 PRUNE = "nomad server force-leave -prune old.global"
@@ -32,6 +32,14 @@ def test_stop_must_not_depend_on_a_renamed_or_cloned_voter(twin):
     assert not verdict.ok
     assert "s3 unknown: gossip has its Raft ID or address under several names" in verdict.message
     assert verdict_about_s2(with_gossip(cluster(5), twin)).ok
+
+
+def test_renamed_voter_does_not_count_before_gossip_is_polled_again():
+    renamed = polled_server(3, self_answer(3, raft(1, 2, 3), member=member(3, name="new.global")), None, name="new")
+    fleet = {**cluster(3, monitor=[1, 2]), "new": renamed}
+
+    assert "gossip has its Raft ID or address under several names" in verdict_about_s2(fleet).message
+    assert not verdict_about_s2(fleet).ok
 
 
 @pytest.mark.parametrize(("status", "is_safe"), [("left", False), ("failed", True)])
