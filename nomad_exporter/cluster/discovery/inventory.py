@@ -10,6 +10,7 @@ from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from nomad_exporter.agents.gossip import expected_servers
 from nomad_exporter.base.certificates import Chain
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
@@ -41,6 +42,15 @@ class Servers:
     def members(self) -> list[Member]:
         """The servers as members of gossip."""
         return [server.member for server in self.by_name.values()]
+
+    @property
+    def alive_members(self) -> list[Member]:
+        return [member for member in self.members if member.status == "alive"]
+
+    @property
+    def is_short(self) -> bool:
+        """Whether fewer servers are alive than one of them has as its ``bootstrap_expect``."""
+        return len(self.alive_members) < expected_servers(self.members)
 
     def has_voter(self, registration: Registration) -> bool:
         """Return whether the Raft configuration has this server as a voter."""

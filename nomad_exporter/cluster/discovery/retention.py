@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from nomad_exporter.agents.gossip import expected_servers
 from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent, Roster, find_previous, roster_key
 from nomad_exporter.cluster.discovery.inventory import (
     Clients,
@@ -54,7 +53,7 @@ def kept_servers(
             # The server has left gossip, but the quorum still counts on its vote.
             was_alive = previous is not None and previous.is_alive
             yield server._replace(is_alive=was_alive)
-        elif previous and address in presence.unexpected_servers and _lacks_servers(servers):
+        elif previous and address in presence.unexpected_servers and servers.is_short:
             # The machine was rebuilt, and its new server has not joined.
             yield previous._replace(registration=registration, is_alive=False)
         elif previous and _is_recently_lost_server(member, previous, before, servers, now):
@@ -67,30 +66,21 @@ def _is_recently_lost_server(
 ) -> bool:
     """Return whether a removed server has died or is missed, was removed not long ago, and was not replaced."""
     # Autopilot marks a dead server as "left", too. But a server that leaves on purpose responds until it has left.
-    if member.status == "left" and server.is_alive and not _lacks_servers(servers):
+    if member.status == "left" and server.is_alive and not servers.is_short:
         return False
     return now < server.drop_at and not _is_replaced(server, before, servers, now)
 
 
 def _is_replaced(server: DiscoveredAgent, before: Roster, servers: Servers, now: float) -> bool:
     """Return whether a newer server has recently joined, and the living servers reach ``bootstrap_expect``."""
-    if _lacks_servers(servers):
+    if servers.is_short:
         return False
-    for member in _alive_members(servers):
+    for member in servers.alive_members:
         previous = find_previous(before, server_registration(member))
         joined_at = previous.found_at if previous else now
         if joined_at > server.found_at and joined_at > now - LOST_SECONDS:
             return True
     return False
-
-
-def _lacks_servers(servers: Servers) -> bool:
-    """Return whether fewer servers are alive than one of them has as its ``bootstrap_expect``."""
-    return len(_alive_members(servers)) < expected_servers(servers.members)
-
-
-def _alive_members(servers: Servers) -> list[Member]:
-    return [member for member in servers.members if member.status == "alive"]
 
 
 def kept_clients(

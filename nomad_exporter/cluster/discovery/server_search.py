@@ -7,7 +7,7 @@ combines the gossip of the agent that discovery asked, the gossip of the monitor
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from nomad_exporter.agents.attribution import is_answer_of
 from nomad_exporter.agents.judge.server_health import is_unresponsive
@@ -61,7 +61,21 @@ class ServerSearch:
                 servers[server.member.name] = server
         for name in find_old_names(servers.values(), self.previous.by_name, self._is_answering):
             del servers[name]
-        return Servers(servers, frozenset(server_key(voter) for voter in voters))
+        found = Servers(servers, frozenset(server_key(voter) for voter in voters))
+        return self._with_cut_off_servers(found) if found.is_short else found
+
+    def _with_cut_off_servers(self, found: Servers) -> Servers:
+        """Return the servers, after asking each failed server without a vote whether it is only cut off."""
+        # Most of these servers are dead, so their timeouts must leave time for the rest of the round.
+        search = replace(self, context=self.context.with_half_the_time())
+        polled_addresses = {snapshot.agent.address for snapshot in self.context.polled}
+        by_name = dict(found.by_name)
+        for name, (member, address) in found.by_name.items():
+            if member.status == "failed" and found.has_given_up(member) and address not in polled_addresses:
+                answer = search._ask_server(Server(member, address))
+                if answer and answer.member:
+                    by_name[name] = Server(answer.member, address)
+        return replace(found, by_name=by_name)
 
     def _is_answering(self, server: Server) -> bool:
         """Return whether a server answers with its own name and ID, in its polls or else when it is asked now."""

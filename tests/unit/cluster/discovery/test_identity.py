@@ -472,3 +472,16 @@ def test_server_behind_a_firewall_is_the_only_problem_of_a_new_exporter():
 
     assert [problem.name for problem in roots] == ["s3"]
     assert roots[0].message.endswith("The cluster has a quorum, and gossip reports the server as alive.")
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(("is_running", "expected"), [(True, "s1 s2 s3"), (False, "s1 s2")], ids=["cut off", "dead"])
+def test_new_exporter_monitors_a_failed_server_without_a_vote_if_it_answers(is_running, expected):
+    watcher = Watcher(cluster=calm_cluster(3))
+    watcher.cluster.partition("s3.global", watcher.cluster.world.agents)
+    if not is_running:
+        watcher.cluster.kill("s3.global")
+    pass_time(watcher.cluster, 120.0)
+
+    assert watcher.run().names == expected
+    assert watcher.run(2).names == expected
