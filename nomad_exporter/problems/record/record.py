@@ -122,6 +122,7 @@ def first_record(now: Instant) -> Record:
 def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
     """Return the record after the problems that the finders have ``found`` now."""
     confirmed_keys = {problem.key for problem in before.problems if problem.is_confirmed}
+    found = [_still_listed(problem) if problem.key in confirmed_keys else problem for problem in found]
     histories = follow(before.histories, found, confirmed_keys, now)
     decided = worst_first(confirm(with_histories(found, histories, now), now.wall, confirmed_keys))
     problems = [problem for problem in decided if not problem.is_implied]
@@ -179,6 +180,13 @@ def _is_first_look_open(before: Record, problems: Iterable[Problem], now: Instan
 
 
 # Ongoing problems.
+
+
+def _still_listed(confirmed: Problem) -> Problem:
+    """Return a confirmed problem that no newer problem hides, unless that newer problem is its cause."""
+    if confirmed.is_implied and confirmed.cause is None:
+        return replace(confirmed, is_implied=False)
+    return confirmed
 
 
 def _leading_problems(problems: Iterable[Problem]) -> Mapping[SymptomGroupKey, Problem]:

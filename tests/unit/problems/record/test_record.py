@@ -269,3 +269,12 @@ def test_servers_that_die_within_a_minute_are_confirmed_together(delay, confirme
     recording = Recording().run(delay, first).run(int(REBOOT) - delay, first, second)
 
     assert {each.name for each in recording.record.problems if each.is_confirmed} == confirmed
+
+
+@pytest.mark.parametrize(("seconds", "is_listed"), [(60, False), (660, True)])
+def test_second_dead_server_hides_no_confirmed_problem(seconds, is_listed):
+    failed = problem(Kind.SERVERS_FAILED)
+
+    recording = Recording().run(seconds, failed).run(30, replace(failed, is_implied=True), SILENT)
+
+    assert (Kind.SERVERS_FAILED in [each.kind for each in recording.record.problems]) is is_listed
