@@ -5,13 +5,14 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Mapping
-from dataclasses import KW_ONLY, dataclass, field
+from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import cached_property
 
 from nomad_exporter.cluster.nodes.judge.conditions import GONE, NodeCondition
 from nomad_exporter.cluster.nodes.judge.drivers import LostDriver
 from nomad_exporter.cluster.nodes.read.model import Nodes
-from nomad_exporter.cluster.nodes.read.node import Drain, Driver, Node
+from nomad_exporter.cluster.nodes.read.node import DOWN, Drain, Driver, Node
+from nomad_exporter.cluster.nodes.read.succession import successors_with_same_name
 
 KEPT_SECONDS = 3600.0
 """For how long after its loss a node stays lost even if Nomad removes it. A purge looks the same, so this is short."""
@@ -103,9 +104,12 @@ class JudgedNodes:
     @cached_property
     def expected(self) -> frozenset[str]:
         """The IDs of the nodes that run or may return. That excludes nodes that were purged or reinstalled."""
-        running_names = {node.name for node in self.listed if not node.is_silent}
-        reinstalled = {node.id for node in self.listed if node.id in self.successors and node.name in running_names}
-        return frozenset(node.id for node in self.listed) - reinstalled
+        # Any new node can replace a node, but only a successor with the same name shows that the old node is gone.
+        nodes = {node.id: node for node in self.listed}
+        for judged in self.with_condition(NodeCondition.REPLACED):
+            if judged.node.id in nodes:
+                nodes[judged.node.id] = replace(nodes[judged.node.id], status=DOWN, modify_index=judged.loss_index)
+        return frozenset(nodes.keys() - successors_with_same_name(nodes.values()).keys())
 
     @cached_property
     def with_unhealthy_drivers(self) -> tuple[JudgedNode, ...]:

@@ -303,6 +303,23 @@ def test_system_job_stays_disconnected_while_its_allocations_cannot_be_read(serv
     assert verdict_of(server, "logs", expected_nodes={"id-c1"}).state == "disconnected"
 
 
+def test_outdated_allocations_do_not_hide_a_newly_disconnected_one(server):
+    server.put("logs", Type="system", summary={"Running": 2, "Complete": 1})
+    server.allocations["logs"] = [allocation("running"), allocation("running", node="edge")]
+    server.read()
+    put_disconnected(server, allocation("unknown", node="edge"))
+    server.faults["/logs/allocations"] = Reply(500, b"rpc error")
+
+    assert server.read_job("logs").groups[0].disconnected == 1
+
+
+def test_service_keeps_the_cause_of_an_allocation_on_a_purged_node(server):
+    server.put("web", summary={"Unknown": 1})
+    server.allocations["web"] = [allocation("unknown", node="edge")]
+
+    assert verdict_of(server, expected_nodes={"id-c1"}).trouble.origin.node_name == "edge"
+
+
 def test_system_job_whose_only_client_was_purged_is_down(server):
     server.put("logs", Type="system", summary={"Unknown": 1})
     server.allocations["logs"] = [allocation("unknown", node="edge")]

@@ -275,8 +275,8 @@ def test_quick_changes_never_hide_that_the_fleet_is_smaller_than_at_the_start(se
 @pytest.mark.parametrize("is_restarted", [False, True])
 @pytest.mark.parametrize(
     ("namesakes", "new_name", "is_expected"),
-    [([], "edge", False), ([], "other", True), (["twin"], None, True)],
-    ids=["reinstalled", "unrelated new node", "old namesake"],
+    [([], "edge", False), ([], "other", True), (["twin"], None, True), (["twin"], "other", True)],
+    ids=["reinstalled", "unrelated new node", "old namesake", "old namesake and unrelated new node"],
 )
 def test_disconnected_node_is_expected_back_unless_it_is_reinstalled(namesakes, new_name, is_expected, is_restarted):
     fleet = Fleet("edge", *namesakes)
