@@ -15,7 +15,7 @@ from nomad_exporter.cluster.discovery.inventory import server_registration
 
 
 def with_left_servers(discovery: Discovery, names: Set[str]) -> Discovery:
-    """Return the discovery with each server that has left and has one of the ``names``, with or without its region."""
+    """Return the discovery with each removed server that has one of the ``names``, with or without its region."""
     regions = {}
     for region_name, region in discovery.regions.items():
         named = {
@@ -29,11 +29,11 @@ def with_left_servers(discovery: Discovery, names: Set[str]) -> Discovery:
 
 
 def _left_servers(region: Region, region_name: str) -> Iterator[DiscoveredAgent]:
-    """Yield the servers that have left, unless an agent on the roster has taken over the name or the address."""
+    """Yield the removed servers, unless an agent on the roster has taken over the name or the address."""
     taken_names = {agent.own_name for agent in region.roster.values()}
     taken_addresses = {agent.address for agent in region.roster.values()}
     servers = region.inventory.servers
     for member, address in servers.by_name.values():
         name = member.name.removesuffix(f".{region_name}")
-        if servers.has_given_up(member) and name not in taken_names and address not in taken_addresses:
+        if servers.is_removed(member) and name not in taken_names and address not in taken_addresses:
             yield DiscoveredAgent(server_registration(member), name, address, is_alive=False, name=name)

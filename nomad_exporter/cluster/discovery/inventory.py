@@ -56,7 +56,7 @@ class Servers:
         """Return whether the Raft configuration has this server as a voter."""
         return not self.voters.isdisjoint(registration.server_keys)
 
-    def has_given_up(self, member: Member) -> bool:
+    def is_removed(self, member: Member) -> bool:
         """Return whether a member has left, or has failed and is known to have no vote."""
         if member.status == "failed":
             return bool(self.voters) and not self.has_voter(server_registration(member))

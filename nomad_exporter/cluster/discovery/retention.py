@@ -46,7 +46,7 @@ def kept_servers(
             # A server that leaves on purpose may stop responding now. But force-leave gives a dead server this status,
             # too. So the time before decides whether the server is dropped as soon as it has left.
             yield server._replace(is_alive=previous is None or previous.is_alive)
-        elif not servers.has_given_up(member):
+        elif not servers.is_removed(member):
             is_alive = member.status != "failed" and address not in presence.unresponsive
             yield server._replace(is_alive=is_alive)
         elif servers.has_voter(registration):

@@ -71,7 +71,7 @@ class ServerSearch:
         polled_addresses = {snapshot.agent.address for snapshot in self.context.polled}
         by_name = dict(found.by_name)
         for name, (member, address) in found.by_name.items():
-            if member.status == "failed" and found.has_given_up(member) and address not in polled_addresses:
+            if member.status == "failed" and found.is_removed(member) and address not in polled_addresses:
                 answer = search._ask_server(Server(member, address))
                 if answer and answer.member:
                     by_name[name] = Server(answer.member, address)
