@@ -128,9 +128,9 @@ def _names_by_key(group: RaftGroup) -> Mapping[ServerKey, str]:
 
 def _duplicates_in_gossip_of(witness: View, witnesses: Sequence[View]) -> frozenset[Member]:
     # A renamed server can report its new name before any poll of gossip has shown that name.
-    names = {member.name for member in witness.members_of_region}
+    listed = {(member.name, member.id) for member in witness.members_of_region}
     own_members = filter(None, (view.agent_self.member for view in witnesses))
-    unlisted = {member.name: member for member in own_members if member.name not in names}
+    unlisted = {(member.name, member.id): member for member in own_members if (member.name, member.id) not in listed}
     return frozenset(find_duplicates([*witness.members_of_region, *unlisted.values()]))
 
 

@@ -34,9 +34,12 @@ def test_stop_must_not_depend_on_a_renamed_or_cloned_voter(twin):
     assert verdict_about_s2(with_gossip(cluster(5), twin)).ok
 
 
-def test_renamed_voter_does_not_count_before_gossip_is_polled_again():
+@pytest.mark.parametrize("namesakes", [[], [member(9, "failed", name="new.global")]])
+def test_renamed_voter_does_not_count_before_gossip_is_polled_again(namesakes):
     renamed = polled_server(3, self_answer(3, raft(1, 2, 3), member=member(3, name="new.global")), None, name="new")
-    fleet = {**cluster(3, monitor=[1, 2]), "new": renamed}
+    others = cluster(3, monitor=[1, 2])
+    members = Members((*others["s1"][MEMBERS].answer.members, *namesakes))
+    fleet = {name: after_poll(server, MEMBERS, members) for name, server in {**others, "new": renamed}.items()}
 
     assert "gossip has its Raft ID or address under several names" in verdict_about_s2(fleet).message
     assert not verdict_about_s2(fleet).ok
