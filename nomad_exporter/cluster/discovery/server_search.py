@@ -22,6 +22,9 @@ from nomad_exporter.nomad.agent import Address, Agent, advertised_address
 from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role, is_same_server, server_key
 from nomad_exporter.nomad.sources import MEMBERS, SELF
 
+FAILED_SERVER_TIMEOUT = 1.0
+"""How many seconds a failed server without a vote has to show that it runs."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServerSearch:
@@ -62,19 +65,24 @@ class ServerSearch:
         for name in find_old_names(servers.values(), self.previous.by_name, self._is_answering):
             del servers[name]
         found = Servers(servers, frozenset(server_key(voter) for voter in voters))
-        return self._with_cut_off_servers(found) if found.is_short else found
+        # Most failed servers are dead, and their timeouts must leave time for the rest of the round.
+        hurried = replace(self.context.with_half_the_time(), timeout=FAILED_SERVER_TIMEOUT)
+        return replace(self, context=hurried).with_cut_off_servers(found)
 
-    def _with_cut_off_servers(self, found: Servers) -> Servers:
-        """Return the servers, after asking each failed server without a vote whether it is only cut off."""
-        # Most of these servers are dead, so their timeouts must leave time for the rest of the round.
-        search = replace(self, context=self.context.with_half_the_time())
+    def with_cut_off_servers(self, found: Servers) -> Servers:
+        """Return the servers, after asking the failed servers without a vote whether they are only cut off.
+
+        Each is asked when discovery first sees it, and again in each round while its region is short of servers.
+        """
         polled_addresses = {snapshot.agent.address for snapshot in self.context.polled}
         by_name = dict(found.by_name)
-        for name, (member, address) in found.by_name.items():
-            if member.status == "failed" and found.is_removed(member) and address not in polled_addresses:
-                answer = search._ask_server(Server(member, address))
+        for name, server in found.by_name.items():
+            is_dropped = found.is_removed(server.member) and server.address not in polled_addresses
+            is_due = name not in self.previous.by_name or found.is_short
+            if server.member.status == "failed" and is_dropped and is_due:
+                answer = self._ask_server(server)
                 if answer and answer.member:
-                    by_name[name] = Server(answer.member, address)
+                    by_name[name] = Server(answer.member, server.address)
         return replace(found, by_name=by_name)
 
     def _is_answering(self, server: Server) -> bool:

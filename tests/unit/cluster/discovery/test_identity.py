@@ -474,14 +474,30 @@ def test_server_behind_a_firewall_is_the_only_problem_of_a_new_exporter():
     assert roots[0].message.endswith("The cluster has a quorum, and gossip reports the server as alive.")
 
 
-@pytest.mark.ci
-@pytest.mark.parametrize(("is_running", "expected"), [(True, "s1 s2 s3"), (False, "s1 s2")], ids=["cut off", "dead"])
-def test_new_exporter_monitors_a_failed_server_without_a_vote_if_it_answers(is_running, expected):
-    watcher = Watcher(cluster=calm_cluster(3))
+def with_removed_s3(servers, *, is_running):
+    """Return a new watcher of servers that expect three, and of which autopilot has removed s3."""
+    setups = [replace(each, bootstrap_expect=3) for each in server_setups(servers)]
+    watcher = Watcher(cluster=elected_cluster(*setups))
     watcher.cluster.partition("s3.global", watcher.cluster.world.agents)
     if not is_running:
         watcher.cluster.kill("s3.global")
     pass_time(watcher.cluster, 120.0)
+    return watcher
 
-    assert watcher.run().names == expected
-    assert watcher.run(2).names == expected
+
+@pytest.mark.ci
+@pytest.mark.parametrize("servers", [3, 5])
+def test_new_exporter_monitors_a_failed_server_without_a_vote_if_it_answers(servers):
+    watcher = with_removed_s3(servers, is_running=True)
+
+    assert "s3" in watcher.run().agents
+    assert "s3" in watcher.run(2).agents
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(("servers", "requests"), [(3, 3), (5, 1)])
+def test_dead_server_without_a_vote_is_asked_again_only_while_it_is_missed(servers, requests):
+    watcher = with_removed_s3(servers, is_running=False).run(3)
+
+    assert "s3" not in watcher.agents
+    assert [host for host, _ in watcher.requests].count("127.0.1.3") == requests
