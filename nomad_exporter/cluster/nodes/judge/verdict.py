@@ -5,14 +5,13 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Mapping
-from dataclasses import KW_ONLY, dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field
 from functools import cached_property
 
 from nomad_exporter.cluster.nodes.judge.conditions import GONE, NodeCondition
 from nomad_exporter.cluster.nodes.judge.drivers import LostDriver
 from nomad_exporter.cluster.nodes.read.model import Nodes
-from nomad_exporter.cluster.nodes.read.node import DOWN, Drain, Driver, Node
-from nomad_exporter.cluster.nodes.read.succession import successors_with_same_name
+from nomad_exporter.cluster.nodes.read.node import Drain, Driver, Node
 
 KEPT_SECONDS = 3600.0
 """For how long after its loss a node stays lost even if Nomad removes it. A purge looks the same, so this is short."""
@@ -104,12 +103,18 @@ class JudgedNodes:
     @cached_property
     def expected(self) -> frozenset[str]:
         """The IDs of the nodes that run or may return. That excludes nodes that were purged or reinstalled."""
-        # Any new node can replace a node, but only a successor with the same name shows that the old node is gone.
-        nodes = {node.id: node for node in self.listed}
+        names = {node.id: node.name for node in self.listed}
+        oldest_first = sorted(self.listed, key=lambda node: node.create_index)
+        newest_by_name = {node.name: node for node in oldest_first}
+        expected = set(names)
+        # Any new node can replace a node, but only a new node with the same name shows that the old node is gone.
         for judged in self.with_condition(NodeCondition.REPLACED):
-            if judged.node.id in nodes:
-                nodes[judged.node.id] = replace(nodes[judged.node.id], status=DOWN, modify_index=judged.loss_index)
-        return frozenset(nodes.keys() - successors_with_same_name(nodes.values()).keys())
+            if judged.is_removed:
+                continue
+            newest = newest_by_name[names[judged.node.id]]
+            if newest.create_index > judged.loss_index or newest.id == self.successors[judged.node.id]:
+                expected.remove(judged.node.id)
+        return frozenset(expected)
 
     @cached_property
     def with_unhealthy_drivers(self) -> tuple[JudgedNode, ...]:

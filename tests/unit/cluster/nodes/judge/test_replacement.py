@@ -281,7 +281,7 @@ def test_quick_changes_never_hide_that_the_fleet_is_smaller_than_at_the_start(se
 def test_disconnected_node_is_expected_back_unless_it_is_reinstalled(namesakes, new_name, is_expected, is_restarted):
     fleet = Fleet("edge", *namesakes)
     for node_id in namesakes:
-        fleet.change(node_id, name="edge")
+        fleet.change(node_id, name="edge", address="edge")
     fleet.wait(HOUR)
     fleet.change("edge", status="disconnected")
     if new_name:
@@ -295,3 +295,12 @@ def test_disconnected_node_is_expected_back_unless_it_is_reinstalled(namesakes, 
     fleet.purge("edge")
 
     assert "edge" not in fleet.judged.expected
+
+
+def test_node_that_was_reinstalled_before_its_loss_was_noticed_is_not_expected_back():
+    fleet = Fleet("edge")
+    fleet.wait(HOUR)
+    fleet.join("new", name="edge")
+    fleet.change("edge", status="disconnected")
+
+    assert fleet.judged.expected == {"new"}
