@@ -77,6 +77,8 @@ class Play:
     def remove(self, name: str) -> None:
         """Remove a stopped server from gossip, as the manual says."""
         self._run(f"nomad server force-leave -prune {name}.global")
+        # The other servers go on probing it for up to a minute, and each failed probe raises a health score.
+        time.sleep(WATCH_SECONDS)
 
     def follow_remedy(self, name: str) -> None:
         """Wait until a problem has the command that removes an old name from gossip, and run that command."""
