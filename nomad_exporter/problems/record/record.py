@@ -183,7 +183,7 @@ def _is_first_look_open(before: Record, problems: Iterable[Problem], now: Instan
 
 
 def _still_listed(confirmed: Problem) -> Problem:
-    """Return a confirmed problem that no newer problem hides, unless that newer problem is its cause."""
+    """Return a confirmed problem without ``is_implied``, unless it has a cause that is listed in its place."""
     if confirmed.is_implied and confirmed.cause is None:
         return replace(confirmed, is_implied=False)
     return confirmed
