@@ -70,16 +70,12 @@ class ServerSearch:
         return replace(self, context=hurried).with_cut_off_servers(found)
 
     def with_cut_off_servers(self, found: Servers) -> Servers:
-        """Return the servers, after asking the failed servers without a vote whether they are only cut off.
-
-        Each is asked when discovery first sees it, and again in each round while its region is short of servers.
-        """
+        """Return the servers, after asking the failed servers without a vote whether they are only cut off."""
         polled_addresses = {snapshot.agent.address for snapshot in self.context.polled}
         by_name = dict(found.by_name)
         for name, server in found.by_name.items():
             is_dropped = found.is_removed(server.member) and server.address not in polled_addresses
-            is_due = name not in self.previous.by_name or found.is_short
-            if server.member.status == "failed" and is_dropped and is_due:
+            if server.member.status == "failed" and is_dropped:
                 answer = self._ask_server(server)
                 if answer and answer.member:
                     by_name[name] = Server(answer.member, server.address)

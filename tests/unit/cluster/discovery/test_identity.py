@@ -495,9 +495,11 @@ def test_new_exporter_monitors_a_failed_server_without_a_vote_if_it_answers(serv
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize(("servers", "requests"), [(3, 3), (5, 1)])
-def test_dead_server_without_a_vote_is_asked_again_only_while_it_is_missed(servers, requests):
-    watcher = with_removed_s3(servers, is_running=False).run(3)
-
+@pytest.mark.parametrize("servers", [3, 5])
+def test_dead_server_without_a_vote_is_monitored_again_when_it_answers(servers):
+    watcher = with_removed_s3(servers, is_running=False).run(2)
     assert "s3" not in watcher.agents
-    assert [host for host, _ in watcher.requests].count("127.0.1.3") == requests
+
+    watcher.cluster.start("s3.global")
+
+    assert "s3" in watcher.run().agents
