@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections import Counter
-from collections.abc import Mapping
+from collections import Counter, defaultdict
+from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from functools import cached_property
 
@@ -12,6 +12,7 @@ from nomad_exporter.cluster.nodes.judge.conditions import GONE, NodeCondition
 from nomad_exporter.cluster.nodes.judge.drivers import LostDriver
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import Drain, Driver, Node
+from nomad_exporter.cluster.nodes.read.succession import pair_with_later_nodes
 
 KEPT_SECONDS = 3600.0
 """For how long after its loss a node stays lost even if Nomad removes it. A purge looks the same, so this is short."""
@@ -103,17 +104,12 @@ class JudgedNodes:
     @cached_property
     def expected(self) -> frozenset[str]:
         """The IDs of the nodes that run or may return. That excludes nodes that were purged or reinstalled."""
-        names = {node.id: node.name for node in self.listed}
-        oldest_first = sorted(self.listed, key=lambda node: node.create_index)
-        newest_by_name = {node.name: node for node in oldest_first}
-        expected = set(names)
-        # Any new node can replace a node, but only a new node with the same name shows that the old node is gone.
-        for judged in self.with_condition(NodeCondition.REPLACED):
-            if judged.is_removed:
-                continue
-            newest = newest_by_name[names[judged.node.id]]
-            if newest.create_index > judged.loss_index or newest.id == self.successors[judged.node.id]:
-                expected.remove(judged.node.id)
+        by_name = defaultdict(list)
+        for node in self.listed:
+            by_name[node.name].append(node)
+        expected = {node.id for node in self.listed}
+        for name in {node.name for node in self.listed if node.status == "disconnected"}:
+            expected.difference_update(self._find_reinstalled(by_name[name]))
         return frozenset(expected)
 
     @cached_property
@@ -139,6 +135,22 @@ class JudgedNodes:
         """Return the nodes that have one of these conditions."""
         candidates = self.nodes if NodeCondition.READY in conditions else self._not_ready
         return [judged for judged in candidates if judged.condition in conditions]
+
+    def _find_reinstalled(self, namesakes: Sequence[Node]) -> Mapping[str, str]:
+        """Return the ID of the new node of each reinstalled machine, by the ID of its old node."""
+        addresses = {node.id: node.address for node in namesakes}
+        pairs = {}
+        loss_indexes = {}
+        for node in namesakes:
+            successor_id = self.successors.get(node.id, "")
+            judged = self.by_id.get(node.id)
+            # After a quick reinstall, the new node registers before Nomad notices the loss.
+            if addresses.get(successor_id) == node.address:
+                pairs[node.id] = successor_id
+            elif judged and judged.condition in GONE:
+                loss_indexes[node.id] = judged.loss_index
+        paired_ids = set(pairs.values())
+        return pairs | pair_with_later_nodes(loss_indexes, (node for node in namesakes if node.id not in paired_ids))
 
     @cached_property
     def _not_ready(self) -> tuple[JudgedNode, ...]:

@@ -297,10 +297,30 @@ def test_disconnected_node_is_expected_back_unless_it_is_reinstalled(namesakes, 
     assert "edge" not in fleet.judged.expected
 
 
-def test_node_that_was_reinstalled_before_its_loss_was_noticed_is_not_expected_back():
+@pytest.mark.parametrize(("address", "expected"), [("edge", {"new"}), ("other", {"edge", "new"})])
+def test_namesake_from_before_the_loss_is_a_reinstall_only_at_the_same_address(address, expected):
     fleet = Fleet("edge")
     fleet.wait(HOUR)
-    fleet.join("new", name="edge")
+    fleet.join("new", name="edge", address=address)
     fleet.change("edge", status="disconnected")
 
+    assert fleet.judged.expected == expected
+
+
+def test_reinstall_counts_although_the_node_was_drained_and_has_another_class():
+    fleet = Fleet("edge")
+    fleet.drain("edge")
+    fleet.change("edge", status="disconnected")
+    fleet.join("new", name="edge", node_class="other")
+
     assert fleet.judged.expected == {"new"}
+
+
+def test_one_new_namesake_is_the_reinstall_of_only_one_node():
+    fleet = Fleet("a", "b")
+    fleet.change("a", name="edge", status="disconnected")
+    fleet.change("b", name="edge", status="disconnected")
+    fleet.join("new", name="edge")
+    fleet.join("unrelated")
+
+    assert fleet.judged.expected == {"a", "new", "unrelated"}
