@@ -142,12 +142,14 @@ class JudgedNodes:
         pairs = {}
         loss_indexes = {}
         for node in namesakes:
-            successor_id = self.successors.get(node.id, "")
             judged = self.by_id.get(node.id)
+            if judged is None or judged.condition not in GONE:
+                continue
+            successor_id = self.successors.get(node.id, "")
             # After a quick reinstall, the new node registers before Nomad notices the loss.
             if addresses.get(successor_id) == node.address:
                 pairs[node.id] = successor_id
-            elif judged and judged.condition in GONE:
+            else:
                 loss_indexes[node.id] = judged.loss_index
         paired_ids = set(pairs.values())
         return pairs | pair_with_later_nodes(loss_indexes, (node for node in namesakes if node.id not in paired_ids))

@@ -316,6 +316,16 @@ def test_reinstall_counts_although_the_node_was_drained_and_has_another_class():
     assert fleet.judged.expected == {"new"}
 
 
+def test_second_reinstall_counts_after_the_first_node_has_gone_down():
+    fleet = Fleet("edge")
+    fleet.kill("edge")
+    fleet.join("second", name="edge", address="edge")
+    fleet.change("second", status="disconnected")
+    fleet.join("third", name="edge", address="edge")
+
+    assert "second" not in fleet.judged.expected
+
+
 def test_one_new_namesake_is_the_reinstall_of_only_one_node():
     fleet = Fleet("a", "b")
     fleet.change("a", name="edge", status="disconnected")
