@@ -95,7 +95,7 @@ def build_lookup(group: RaftGroup, has_unidentified: bool, unseen: Iterable[Unse
             autopilot_healthy.append(healthy_ids)
             autopilot_unhealthy.append(unhealthy_ids)
             autopilot_outdated.append(witness.repeated_contacts)
-    duplicates = _union([_duplicates_in_gossip_of(witness, witnesses) for witness in witnesses])
+    duplicates = _duplicates_known_to(witnesses)
     return ServerLookup(
         names=_names_by_key(group),
         views=_views_by_key(group),
@@ -126,12 +126,19 @@ def _names_by_key(group: RaftGroup) -> Mapping[ServerKey, str]:
     return names
 
 
-def _duplicates_in_gossip_of(witness: View, witnesses: Sequence[View]) -> frozenset[Member]:
+def _duplicates_known_to(witnesses: Sequence[View]) -> frozenset[Member]:
     # A renamed server can report its new name before any poll of gossip has shown that name.
-    listed = {(member.name, member.id) for member in witness.members_of_region}
-    own_members = filter(None, (view.agent_self.member for view in witnesses))
-    unlisted = {(member.name, member.id): member for member in own_members if (member.name, member.id) not in listed}
-    return frozenset(find_duplicates([*witness.members_of_region, *unlisted.values()]))
+    reported = filter(None, (witness.agent_self.member for witness in witnesses))
+    own_members = list({(member.name, member.id): member for member in reported}.values())
+    own_by_key = {key: member for member in own_members for key in member_keys(member)}
+    duplicates = find_duplicates(own_members)
+    for witness in witnesses:
+        members = witness.members_of_region
+        listed = {(member.name, member.id) for member in members}
+        related = (own_by_key[key] for key in keys_of(members) if key in own_by_key)
+        unlisted = {member for member in related if (member.name, member.id) not in listed}
+        duplicates |= find_duplicates([*members, *unlisted])
+    return frozenset(duplicates)
 
 
 def _views_by_key(group: RaftGroup) -> Mapping[ServerKey, Sequence[View]]:
