@@ -486,20 +486,23 @@ def with_removed_s3(servers, *, is_running):
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("servers", [3, 5])
-def test_new_exporter_monitors_a_failed_server_without_a_vote_if_it_answers(servers):
+@pytest.mark.parametrize(("servers", "expected"), [(3, "s1 s2 s3"), (5, "s1 s2 s3 s4 s5")])
+def test_new_exporter_monitors_a_failed_server_without_a_vote_if_it_answers(servers, expected):
     watcher = with_removed_s3(servers, is_running=True)
 
-    assert "s3" in watcher.run().agents
-    assert "s3" in watcher.run(2).agents
+    assert watcher.run().names == expected
+    assert watcher.run(2).names == expected
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("servers", [3, 5])
-def test_dead_server_without_a_vote_is_monitored_again_when_it_answers(servers):
-    watcher = with_removed_s3(servers, is_running=False).run(2)
-    assert "s3" not in watcher.agents
+@pytest.mark.parametrize(
+    ("servers", "before", "after"), [(3, "s1 s2", "s1 s2 s3"), (5, "s1 s2 s4 s5", "s1 s2 s3 s4 s5")]
+)
+def test_dead_server_without_a_vote_is_monitored_again_when_it_answers(servers, before, after):
+    watcher = with_removed_s3(servers, is_running=False)
+    assert watcher.run().names == before
+    assert watcher.run(2).names == before
 
     watcher.cluster.start("s3.global")
 
-    assert "s3" in watcher.run().agents
+    assert watcher.run().names == after

@@ -273,19 +273,22 @@ def test_quick_changes_never_hide_that_the_fleet_is_smaller_than_at_the_start(se
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])
+@pytest.mark.parametrize("address", ["edge", "elsewhere"])
 @pytest.mark.parametrize(
     ("namesakes", "new_name", "is_expected"),
     [([], "edge", False), ([], "other", True), (["twin"], None, True), (["twin"], "other", True)],
     ids=["reinstalled", "unrelated new node", "old namesake", "old namesake and unrelated new node"],
 )
-def test_disconnected_node_is_expected_back_unless_it_is_reinstalled(namesakes, new_name, is_expected, is_restarted):
+def test_disconnected_node_is_expected_back_unless_it_is_reinstalled(
+    namesakes, new_name, is_expected, address, is_restarted
+):
     fleet = Fleet("edge", *namesakes)
     for node_id in namesakes:
-        fleet.change(node_id, name="edge", address="edge")
+        fleet.change(node_id, name="edge", address=address)
     fleet.wait(HOUR)
     fleet.change("edge", status="disconnected")
     if new_name:
-        fleet.join("new", name=new_name)
+        fleet.join("new", name=new_name, address=address)
     fleet.change("edge", status="disconnected")  # Each missed heartbeat moves the index.
     if is_restarted:
         fleet.restart_exporter()
