@@ -33,6 +33,13 @@ FIRST_LOOK_SECONDS = 600.0
 """The longest time after its start for which the exporter expects to find faults that are older than itself."""
 
 
+class Outage(NamedTuple):
+    """The part of a cluster's problem in which the cluster has had no working leader."""
+
+    began: Instant
+    ended: Instant | None = None
+
+
 class OngoingProblem(NamedTuple):
     """One fault of one subject, whose symptoms may change. When it is over, it becomes an ``EndedProblem``."""
 
@@ -48,6 +55,8 @@ class OngoingProblem(NamedTuple):
 
     paused_at: Instant | None = None
     """When a recurring fault, or its effect, went away for the last time. None while the fault is present."""
+
+    outage: Outage | None = None
 
 
 class EndedProblem(NamedTuple):
@@ -139,7 +148,7 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
         if problem.is_confirmed and not ongoing.is_announced and not problem.repeats_its_cause:
             confirmed.append(problem)
             ongoing = ongoing._replace(is_announced=True)
-        ongoing_problems[key] = ongoing
+        ongoing_problems[key] = _with_outage(ongoing, problem, now)
 
     absent = {key: ongoing for key, ongoing in closed.items() if key not in ongoing_problems}
     for key, ongoing in _left_open(absent, problems, now).items():
@@ -235,7 +244,20 @@ def _continued(ongoing: OngoingProblem, problem: Problem, now: Instant) -> Ongoi
     if problem.returns:
         began = min(began, _start_of(problem, now), key=lambda at: at.monotonic)
     paused_at = _instant_of(problem.last_seen, now) if problem.returns and problem.last_seen else None
-    return OngoingProblem(clearest, began, ongoing.is_old, ongoing.is_announced, paused_at)
+    return ongoing._replace(problem=clearest, began=began, paused_at=paused_at)
+
+
+def _with_outage(ongoing: OngoingProblem, problem: Problem, now: Instant) -> OngoingProblem:
+    """Follow the outage, which is shorter than its problem if servers die or return one after the other."""
+    outage = ongoing.outage
+    if problem.kind in OUTAGES and outage is None:
+        return ongoing._replace(outage=Outage(_start_of(problem, now)))
+    if problem.kind in OUTAGES and outage and outage.ended:
+        # The time between two outages does not count.
+        return ongoing._replace(outage=Outage(outage.began + now.since(outage.ended)))
+    if problem.kind not in OUTAGES and outage and not outage.ended:
+        return ongoing._replace(outage=Outage(outage.began, now))
+    return ongoing
 
 
 def _informativeness(problem: Problem) -> tuple[int, ...]:
@@ -278,7 +300,10 @@ def _end(ongoing: OngoingProblem, now: Instant) -> EndedProblem:
     since = ongoing.problem.since
     is_start_exact = not ongoing.is_old or (since is not None and since.is_exact)
     problem = replace(ongoing.problem, remedy=None)
-    return EndedProblem(problem, ongoing.began, ongoing.paused_at or now, is_start_exact)
+    ended = ongoing.paused_at or now
+    if ongoing.outage and problem.kind in OUTAGES and not problem.returns:
+        return EndedProblem(problem, ongoing.outage.began, ongoing.outage.ended or ended, is_start_exact)
+    return EndedProblem(problem, ongoing.began, ended, is_start_exact)
 
 
 def _next_ended(

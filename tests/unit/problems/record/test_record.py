@@ -61,6 +61,36 @@ def test_what_cannot_be_seen_ends_no_problem(fault, blindness):
     assert (fault.kind, 1200) in recording.run(STEP).ended
 
 
+WEAK = problem(Kind.NO_TOLERANCE, "")
+ELECTION = problem(Kind.NO_LEADER, "")
+NO_QUORUM = problem(Kind.QUORUM_LOST, "")
+
+
+@pytest.mark.parametrize(
+    ("phases", "seconds"),
+    [
+        pytest.param([(180, WEAK), (210, NO_QUORUM)], 210, id="servers die in turn"),
+        pytest.param([(210, NO_QUORUM), (180, WEAK)], 210, id="servers return in turn"),
+        pytest.param([(5, ELECTION), (180, WEAK), (210, NO_QUORUM)], 215, id="the leader dies first"),
+        pytest.param([(10, ELECTION), (210, NO_QUORUM), (10, ELECTION)], 230, id="without a break"),
+        pytest.param([(60, WEAK), (60, NO_QUORUM), (300, WEAK), (60, NO_QUORUM), (60, WEAK)], 120, id="twice"),
+    ],
+)
+def test_lost_quorum_lasts_only_while_the_cluster_has_no_leader(phases, seconds):
+    recording = Recording()
+    for phase in phases:
+        recording.run(*phase)
+
+    assert recording.run(STEP).ended == [(Kind.QUORUM_LOST, seconds)]
+    assert recording.lines[-1]["seconds"] == str(seconds)
+
+
+def test_election_does_not_shorten_a_long_lack_of_tolerance():
+    recording = Recording().run(900, WEAK).run(STEP, ELECTION).run(60, WEAK).run(STEP)
+
+    assert recording.ended == [(Kind.NO_TOLERANCE, 965)]
+
+
 def test_ended_problem_keeps_its_cause_although_the_cause_ends_first():
     lost = problem(Kind.NODE_LOST, "c1", is_confirmed=True)
     down = of_job(Kind.JOB_DOWN, is_confirmed=True)
