@@ -41,7 +41,7 @@ class Tile:
     """The tone of the area's worst problem. None if the area has neither a problem nor a member in service."""
 
     value: str
-    """How many members in service are well, as in ``2 of 3``, or why there is no such number."""
+    """How many members in service are well, as in ``2 of 3``, how many are unknown, or why there is no number."""
 
     unit: str
     """What follows the numbers, such as ``ready``."""
@@ -96,14 +96,20 @@ def _build_tile(
     others = [count for count in in_service if count.status.tone is not Tone.OK]
     total = sum(count.number for count in in_service)
     well = total - sum(count.number for count in others)
+    unknown = sum(count.number for count in others if count.status.tone is Tone.UNKNOWN)
+    broken = total - well - unknown
     tone = tone_of_worst(problems) or _tone_of_members(others, has_well=well > 0)
 
-    if any(count.status.tone is not Tone.UNKNOWN for count in in_service):
-        value = f"{well:,} of {total:,}"
-        unit = "OK" if area is Area.JOBS else "ready"
-    else:
+    if unknown == total:
         value = _explain_lack_of_numbers(tone, counts, has_list=has_list)
         unit = ""
+    elif unknown > max(well, broken):
+        # "0 of 12 OK" would read as if all were broken.
+        value = f"{unknown:,} unknown"
+        unit = f"of {total:,}"
+    else:
+        value = f"{well:,} of {total:,}"
+        unit = "OK" if area is Area.JOBS else "ready"
     not_counted = [count for count in counts if not count.status.is_in_service]
     note = _find_note(problems, situation)
     return Tile(area=area, tone=tone, value=value, unit=unit, others=others, not_counted=not_counted, note=note)

@@ -119,6 +119,12 @@ def test_other_jobs_are_counted_as_what_they_are() -> None:
     assert "9 jobs in the namespaces lab, shop" in html_text(region)
 
 
+def test_tile_does_not_present_unknown_jobs_as_broken() -> None:
+    region = read(given_up(), unread("shop/a"), unread("shop/b"))
+
+    assert "Jobs ✖ 2 unknown of 3 1 down 2 unknown" in html_text(region)
+
+
 def test_empty_list_does_not_claim_that_there_are_no_jobs() -> None:
     assert lines_of(read()) == ["Jobs of default/global: no job in any namespace that the exporter may list"]
 
