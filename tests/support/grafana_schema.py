@@ -71,6 +71,7 @@ class Custom(Strict):
     cell_options: Text = {}
     fill_opacity: float = 0
     line_width: float = 0
+    show_points: Literal["auto", "never"] = "auto"
     axis_soft_max: float = 0
     stacking: Text = {}
     thresholds_style: Text = {}
@@ -375,11 +376,11 @@ class TimeSeries(Panel, tag_field="type", tag="timeseries"):
 class StateTimelineOptions(Strict):
     legend: Legend
     tooltip: Tooltip
-    show_value: Literal["never"]
+    show_value: Literal["never", "auto"]
     row_height: float
     merge_values: bool
     align_value: Literal["left"]
-    per_page: int
+    per_page: int = 0
 
 
 class StateTimeline(Panel, tag_field="type", tag="state-timeline"):
@@ -443,7 +444,7 @@ class QueryVariable(Strict, tag_field="type", tag="query"):
     include_all: bool
     allow_custom_value: bool
     skip_url_sync: bool
-    refresh: Literal[2]
+    refresh: Literal[1, 2]
     sort: Literal[1]
     regex: str = ""
     all_value: str = ""

@@ -39,7 +39,7 @@ pytestmark = [pytest.mark.full, pytest.mark.alone, pytest.mark.timeout(300)]
 INCIDENTS = ("quorum-lost", "full-restart", "version-skew")
 
 EMPTY = {
-    "Nomad / Exporter / Values left out / B": "no answer exceeds a limit of the exporter",
+    "Nomad / Exporter / Problems of the exporter / B": "no answer exceeds a limit of the exporter",
     **{
         f"Nomad / Cluster / Nodes out of service / {column}": "no client is down for long"
         for column in ("Condition", "Since")
@@ -71,7 +71,10 @@ QUERIES = tuple(
 COUNTS = tuple(query for query in QUERIES if query.title.count(" / ") == 2 and re.search(r"(sum|count)\(", query.expr))
 """The tiles that count something."""
 
-ABOUT_NOMAD = [query for query in QUERIES if query.board != "Nomad / Exporter" and query.names != "The monitoring"]
+WITH_MONITORING = ("The monitoring", "Other problems")
+"""The lines that also show the faults of an exporter."""
+
+ABOUT_NOMAD = [query for query in QUERIES if query.board != "Nomad / Exporter" and query.names not in WITH_MONITORING]
 
 BOARDS = {board["title"]: board for board in map(load, FILES) if board["title"] not in WORKLOAD_BOARDS}
 

@@ -21,7 +21,7 @@ from grafana_foundation_sdk.models.dashboard import (
     VariableSort,
 )
 
-from tools.dashboards.links import RUNBOOKS, uid
+from tools.dashboards.links import RUNBOOKS, keeping_runbooks, uid
 from tools.dashboards.panels.frame import DATA_SOURCE
 from tools.dashboards.queries import AGENT, CLUSTER_NAME, OF_REGION, TARGET, finish, select
 from tools.dashboards.shared.agents import with_role_in_range, with_role_now
@@ -91,7 +91,8 @@ def render(board: Board) -> str:
             target["expr"] = finish(target["expr"], role=board.role, has_jobs=board.has_jobs)
     _remove_surplus(content)
     # With indentation, Jobs would be too large for a ConfigMap.
-    return json.dumps(content, indent=0, ensure_ascii=False) + "\n"
+    text = json.dumps(content, indent=0, ensure_ascii=False) + "\n"
+    return keeping_runbooks(text) if board.has_runbooks else text
 
 
 def _panels(content: Json) -> Iterator[Json]:
@@ -108,7 +109,10 @@ def _remove_surplus(content: Json) -> None:
     for control in (*content["links"], *content["annotations"]["list"]):
         del control["placement"]  # It hides them in a menu.
     for panel in _panels(content):
-        panel.get("options", {}).pop("footer", None)
+        options = panel.get("options", {})
+        options.pop("footer", None)
+        if "perPage" in options and not options["legend"]["showLegend"]:
+            del options["perPage"]  # Grafana draws the pager even for one page, and a strip has no room for it.
 
 
 def _build(board: Board) -> Dashboard:
@@ -176,11 +180,15 @@ def _variables(board: Board) -> Iterator[Builder[Any]]:
         yield _with_all(_variable("nomad_namespace", "Namespace", namespaces), ".*")
         yield _with_all(_variable("nomad_job", "Nomad job", jobs), ".*")
     if board.has_runbooks:
-        exporters = f"nomad_exporter_build_info{{{', '.join(TARGET)}}}"
+        running = f"nomad_exporter_build_info{{{', '.join(TARGET)}}}"
+        # The variable is not refreshed, so it needs a value even if the dashboard opens while all exporters are down.
+        exporters = f"{running} or on () last_over_time({running}[1d])"
         addresses = f'label_replace({exporters}, "{RUNBOOKS}", "http://$1/runbooks", "instance", "(.+)")'
         query = f"query_result(group by ({RUNBOOKS}) ({addresses}))"
         # The results are series as text, in which the address is in quotation marks.
-        yield _variable(RUNBOOKS, "Runbooks", "").query(query).regex('/"([^"]+)"/').multi(multi=False)
+        runbooks = _variable(RUNBOOKS, "Runbooks", "").query(query).regex('/"([^"]+)"/').multi(multi=False)
+        # Each refresh of the variable would replace an address that a user has typed.
+        yield runbooks.refresh(VariableRefresh.ON_DASHBOARD_LOAD)
 
 
 def _variable(name: str, title: str, series: str, label: str = "") -> builders.QueryVariable:

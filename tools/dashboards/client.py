@@ -137,6 +137,7 @@ GRAPHS = [
         "Known servers",
         "The most and the fewest servers that a selected client knows. The table below has the number of each client.",
         {"most": f"max({KNOWN_SERVERS})", "fewest": f"min({KNOWN_SERVERS})"},
+        colors={"most": Color.PLAIN, "fewest": Color.USED},
         is_coarse=True,
         left_out=MINIMAL_CLIENTS,
         needs=needs.CLIENT_DETAILS,

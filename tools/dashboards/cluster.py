@@ -40,7 +40,7 @@ TILES = [
     clusters.control_plane_tile(tile_link("Show the servers", "server")),
     clusters.leader_tile(),
     tile(
-        "Failure tolerance",
+        "Tolerance",
         "Healthy voters that can be lost, by the most cautious exporter. Stop no server unless it is above 0.",
         {CLUSTER_LEGEND: clusters.TOLERANCE},
         steps=clusters.TOLERANCE_STEPS,
@@ -53,7 +53,7 @@ TILES = [
         needs=needs.ALL_SERVERS,
     ),
     tile(
-        "Clients not ready",
+        "Unready clients",
         "Clients that are down, not registered, or without contact to the servers.",
         {CLUSTER_LEGEND: clusters.CLIENTS_NOT_READY},
         steps=NONE_IS_GOOD,
@@ -94,6 +94,18 @@ NODES = table(
 
 VOTER_COLORS = {"healthy": Color.GOOD, "unknown": Color.UNKNOWN, "unhealthy": Color.BAD}
 
+HEALTHY = 'nomad_cluster_voters{health="healthy"}'
+
+WITH_UNSEEN_VOTERS = "sum without (state) (nomad_cluster_servers) < sum without (health) (nomad_cluster_voters)"
+
+VOTERS = {
+    # An exporter that monitors only a follower always counts 0, because it can prove nothing.
+    "healthy": f"{HEALTHY} > 0 or {HEALTHY} unless on ({EXPORTER}) {WITH_UNSEEN_VOTERS}",
+    "unknown": 'nomad_cluster_voters{health="unknown"}',
+    "unhealthy": 'nomad_cluster_voters{health="unhealthy"}',
+    "quorum": "nomad_cluster_quorum_size",
+}
+
 HISTORY = Row(
     "Over time",
     [
@@ -118,14 +130,9 @@ HISTORY = Row(
             "Voters",
             "The healthy voters must reach the line of the quorum. A voter is unknown if it is not monitored, or if it "
             "answers but is not proven healthy. The dashboard Server has the other graphs of Raft.",
-            {
-                **{
-                    health: f'sum(max by ({CLUSTER}) (nomad_cluster_voters{{health="{health}"}}))'
-                    for health in VOTER_COLORS
-                },
-                "quorum": f"sum(max by ({CLUSTER}) (nomad_cluster_quorum_size))",
-            },
+            {name: f"sum(max by ({CLUSTER}) ({expr}))" for name, expr in VOTERS.items()},
             colors=VOTER_COLORS,
+            is_stacked=True,
             needs=needs.ALL_SERVERS,
             width=24,
         ),
@@ -171,6 +178,7 @@ CLIENTS = Row(
             "Monitored clients by state.",
             {name: clients_by_state(f'state="{state}"') for state, name in CLIENT_STATES.items()},
             colors={"ready": Color.GOOD, "not ready": Color.WARNING, "not responding": Color.BAD},
+            is_stacked=True,
             needs=needs.CLIENT,
             width=24,
         )

@@ -35,11 +35,16 @@ def each(expr: str) -> dict[str, str]:
     return {"{{instance}}": f"max by (job, instance) ({expr})"}
 
 
+def increase(counter: str) -> str:
+    """Return the increase of a counter in each step."""
+    return f"increase({counter}[$__rate_interval])"
+
+
 NOW = Row(
     "",
     [
         tile(
-            "Exporters not scraped",
+            "Not scraped",
             "Exporters that Prometheus cannot scrape, of those that it scraped in the selected time.",
             f"sum(up == bool 0 {OF_EXPORTERS})",
             steps=ANY_IS_BAD,
@@ -50,14 +55,14 @@ NOW = Row(
             f"count(group by ({AGENT}) (nomad_exporter_agent_info))",
         ),
         problem_tile(
-            "Agents with errors",
+            "With errors",
             f"Agents of which the newest poll of any source failed, for any exporter. {ALSO_MINIMAL}",
             f"count(group by ({AGENT}) (nomad_exporter_poll_failing))",
             evidence="nomad_agent_live",
             gaps=WITHOUT_FAILURES,
         ),
         tile(
-            "Certificates expire in",
+            "Certs expire in",
             "Time until the first certificate of an agent expires, and the exporter's own certificate for the agents. "
             "CAs are not counted here. The alert NomadCertificateExpiring judges these certificates and their CAs.",
             {
@@ -70,7 +75,7 @@ NOW = Row(
             has_names=True,  # If one of the metrics is missing, the other value must not seem to stand for both.
         ),
         tile(
-            "Configuration loaded",
+            "Config loaded",
             "Whether the last reload succeeded. If not, the log has the error. Correct the file before the next start.",
             "1 - min(nomad_exporter_config_last_reload_successful)",
             states=YES_NO,
@@ -116,6 +121,7 @@ POLLS = Row(
                 "total": f"count({FAILING}) or 0 * group(nomad_exporter_build_info)",
                 "{{reason}}": f"count by (reason) ({FAILING})",
             },
+            colors={"total": Color.PLAIN},
             is_coarse=True,
         ),
         graph(
@@ -145,11 +151,15 @@ POLLS = Row(
             needs=needs.ALL_AGENTS,
         ),
         graph(
-            "Values left out",
-            "Values of the newest answers that could not be decoded, or that are beyond a limit of the exporter.",
+            "Problems of the exporter",
+            "Values of the newest answers that could not be decoded, or that are beyond a limit of the exporter. "
+            "Also skipped polls, steps of the clock, and log lines that could not be written.",
             {
-                "invalid": f"sum(max by ({AGENT}, source) (nomad_exporter_poll_invalid_fields))",
-                "omitted": f"sum(max by ({AGENT}, source, kind) (nomad_exporter_poll_omitted_values))",
+                "invalid values": f"sum(max by ({AGENT}, source) (nomad_exporter_poll_invalid_fields))",
+                "omitted values": f"sum(max by ({AGENT}, source, kind) (nomad_exporter_poll_omitted_values))",
+                "{{instance}}: skipped polls": increase("nomad_exporter_polls_skipped_total"),
+                "{{instance}}: clock steps": increase("nomad_exporter_clock_steps_total"),
+                "{{instance}}: dropped log lines": increase("nomad_exporter_log_lines_dropped_total"),
             },
             is_coarse=True,
             left_out=MINIMAL_CLIENTS,
@@ -178,28 +188,19 @@ COST = Row(
             "A scrape never waits for Nomad. If it is slow, the exporter or Prometheus lacks CPU time.",
             each(f"scrape_duration_seconds {OF_EXPORTERS}"),
             unit=units.Seconds,
+            width=8,
         ),
         graph(
             "Samples of a scrape",
             "Series that an exporter adds to Prometheus.",
             each(f"scrape_samples_scraped {OF_EXPORTERS}"),
+            width=8,
         ),
         graph(
             "Open files",
             "Files and connections of the process.",
             each(f"process_open_fds {OF_EXPORTERS}"),
-        ),
-        graph(
-            "Problems of the exporter",
-            "Skipped polls, steps of the clock, and log lines that could not be written.",
-            {
-                f"{{{{instance}}}}: {problem}": f"increase(nomad_exporter_{metric}_total[$__rate_interval])"
-                for problem, metric in (
-                    ("skipped polls", "polls_skipped"),
-                    ("clock steps", "clock_steps"),
-                    ("dropped log lines", "log_lines_dropped"),
-                )
-            },
+            width=8,
         ),
     ],
     is_closed=True,

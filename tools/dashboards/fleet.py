@@ -12,7 +12,7 @@ from tools.dashboards.queries import CLUSTER, JOB, JOINED, Parts, limited, unles
 from tools.dashboards.shared import clusters, jobs, needs, problems
 from tools.dashboards.shared.agents import VERSION, VERSION_COLUMN
 from tools.dashboards.shared.clusters import BY_URGENCY, STATE
-from tools.dashboards.shared.problem_timeline import all_problems_timeline
+from tools.dashboards.shared.problem_timeline import all_problems_timeline, summary_strip
 
 NOT_OK = f"{clusters.CLUSTERS_WITH_SERVERS} unless on ({CLUSTER}) {clusters.in_state('ok')}"
 
@@ -55,7 +55,8 @@ TO_JOBS = cluster_link("Show the jobs", "jobs")
 CLUSTERS = table(
     "Clusters, the worst first",
     "Click a name or a count to see the cause. Since is when the control plane was last OK. "
-    "Clients lost includes disconnected clients, but not drained or replaced ones. Alerts needs the rule files.",
+    "Lost counts the lost and disconnected clients, but not drained or replaced ones. "
+    "Impaired counts the degraded and faulty jobs. Alerts needs the rule files.",
     [
         Label("Cluster", "nomad_cluster", link=TO_CLUSTER),
         clusters.REGION_COLUMN,
@@ -63,15 +64,15 @@ CLUSTERS = table(
         since('nomad_cluster_state{state="ok"}', CLUSTER, NOT_OK, clusters.KINDS),
         Value("Tolerance", clusters.TOLERANCE, steps=clusters.TOLERANCE_STEPS, link=TO_SERVERS),
         Value("Clients not ready", clusters.CLIENTS_NOT_READY, steps=NONE_IS_GOOD, link=TO_CLIENTS),
-        Value("Clients lost", CLIENTS_LOST, steps=NONE_IS_GOOD, link=TO_CLUSTER),
+        Value("Lost", CLIENTS_LOST, steps=NONE_IS_GOOD, link=TO_CLUSTER),
         Value("Jobs down", jobs_by_cluster(jobs.DOWN_JOBS), steps=ANY_IS_BAD, link=TO_JOBS),
-        Value("Jobs impaired", jobs_by_cluster(jobs.IMPAIRED_JOBS), steps=NONE_IS_GOOD, link=TO_JOBS),
+        Value("Impaired", jobs_by_cluster(jobs.IMPAIRED_JOBS), steps=NONE_IS_GOOD, link=TO_JOBS),
         Value("Alerts", ALERTS, steps=NONE_IS_GOOD),
     ],
-    sort=["Control plane", "Jobs down", "Clients lost", "Alerts"],
+    sort=["Control plane", "Jobs down", "Lost", "Alerts"],
     needs=needs.Need("--nomad.discover to fill every column"),
     height=6,
-)
+).min_width(100)  # The names of clusters are short, and a laptop has no room to spare.
 
 VERSIONS = table(
     "Versions of Nomad",
@@ -94,6 +95,7 @@ FLEET = Board(
             "",
             [
                 *TILES,
+                summary_strip(),
                 problems.all_problems_table(alerts.ABOUT_PROBLEMS),
                 all_problems_timeline(),
                 CLUSTERS,

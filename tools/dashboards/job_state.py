@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from grafana_foundation_sdk.cog.builder import Builder
+from grafana_foundation_sdk.builders.stat import Panel as Stat
 from grafana_foundation_sdk.models import units
-from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
 from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
@@ -33,7 +32,7 @@ from tools.dashboards.states import NOT_MONITORED, Color, State, States, numbere
 # Counts of jobs
 
 
-def count_tile(condition: Condition, description: str) -> Builder[Panel]:
+def count_tile(condition: Condition, description: str) -> Stat:
     """Return the number of jobs that have a problem."""
     state = CONDITIONS[condition]
     return problem_tile(
@@ -76,7 +75,9 @@ TILES = [
         "or whose running allocations all fail a service check.",
     ),
     count_tile(Condition.STARTING, "Jobs with a task group that runs nowhere, but has a starting allocation."),
-    count_tile(Condition.DEGRADED, "Jobs that run, but lack allocations or have some that fail a service check."),
+    count_tile(Condition.DEGRADED, "Jobs that run, but lack allocations or have some that fail a service check.").span(
+        4
+    ),
     count_tile(Condition.FAULTY, "Jobs with a failed or stuck deployment, periodic run or batch run."),
     tile(
         "OK",
@@ -93,7 +94,7 @@ TILES = [
         {f'"{state.text}"': f"{rank} * group({regions})" for rank, (state, regions) in enumerate(COVERAGE.items())},
         COVERAGE_STATES,
         needs=needs.JOBS.described_only(),
-        width=9,
+        width=8,
     ),
 ]
 
@@ -279,21 +280,25 @@ GRAPHS = [
             "running": total("nomad_job_allocations_running and nomad_job_allocations_wanted"),
             "wanted": total("nomad_job_allocations_wanted"),
         },
+        colors={"running": Color.USED, "wanted": Color.PLAIN},
         is_coarse=True,
         needs=needs.JOBS.also("a selected service"),
+        height=5,
     ),
     graph(
         "Jobs with a problem",
         "Jobs by condition. If the problems end where a grey area begins, they may only be out of sight.",
         {UNKNOWN_LINE: COUNT_UNLISTED} | {condition: count_over_time(condition) for condition in PROBLEMS},
         colors={UNKNOWN_LINE: Color.UNKNOWN} | {condition: CONDITIONS[condition].color for condition in PROBLEMS},
+        is_stacked=True,
         is_coarse=True,
         needs=needs.JOBS,
+        height=5,
     ),
 ]
 
 STATE_ROWS = [
-    Row("", [*TILES, problems.job_problems_table(), *USAGE_GRAPHS, job_problems_timeline(), *GRAPHS]),
+    Row("", [*TILES, *GRAPHS, problems.job_problems_table(), *USAGE_GRAPHS, job_problems_timeline()]),
     Row("Deployments and periodic jobs", [DEPLOYMENTS, PERIODIC]),
     Row("All jobs", [ALL_JOBS], is_closed=True),
 ]

@@ -8,11 +8,16 @@ from tools.dashboards.panels.graphs import graph
 from tools.dashboards.queries import ALIASES, CLUSTER, SCRAPED_CLUSTER, one_of
 from tools.dashboards.shared import needs
 from tools.dashboards.shared.jobs import RECORDED, SCRAPED
+from tools.dashboards.states import Color
 
 _OF_OTHER_NAMES = SCRAPED.replace("exported_job=~", "exported_job!~")
 
-_POINTS = 40
-"""The points of a line. With all jobs selected, each point merges the series of thousands of tasks."""
+_POINTS = 430
+"""The fewest points with which a day has steps of two minutes, so that a peak of three minutes has a point.
+
+With all jobs selected, each point merges the series of thousands of tasks.
+A subquery for the peak of each step would read too many samples on a long range.
+"""
 
 
 def _total(*metrics: str, merge: str = "max", only: str = "") -> str:
@@ -33,7 +38,10 @@ def _total(*metrics: str, merge: str = "max", only: str = "") -> str:
 # Docker with cgroups v2 reports no RSS. Where both are reported, the RSS is lower, because it has no file cache.
 _USED_MEMORY = _total("memory_rss", "memory_usage", merge="min", only="> 0")
 
-_SUM = "The sum over all running tasks. The table Tasks shows whether a single task is near its limit."
+_SUM = (
+    "The sum over all running tasks. The table Tasks shows whether a single task is near its limit. "
+    "On a range of more than a day, a peak of a few minutes can be missing."
+)
 
 USAGE_GRAPHS = [
     graph(
@@ -43,6 +51,7 @@ USAGE_GRAPHS = [
             "used": f"1e6 * {_total('cpu_total_ticks')}",
             "allocated": f"1e6 * {_total('cpu_allocated')}",
         },
+        colors={"used": Color.USED, "allocated": Color.PLAIN},
         unit=units.Hertz,
         needs=needs.TASK_TELEMETRY,
     ).max_data_points(_POINTS),
@@ -50,6 +59,7 @@ USAGE_GRAPHS = [
         "Memory of the selected jobs",
         f"{_SUM} The limit is `memory_max`, or `memory` if Nomad reports no maximum.",
         {"used": _USED_MEMORY, "limit": _total("memory_allocated", "memory_max_allocated")},
+        colors={"used": Color.USED, "limit": Color.BAD},
         unit=units.BytesIEC,
         needs=needs.TASK_TELEMETRY,
     ).max_data_points(_POINTS),

@@ -112,6 +112,7 @@ TELEMETRY = Row(
             evidence=total_allocations("queued"),
             gaps=GAPS,
             needs=needs.LEADER_TELEMETRY,
+            width=5,
         ),
         problem_tile(
             "Jobs not starting",
@@ -119,6 +120,7 @@ TELEMETRY = Row(
             f"count({PENDING}) {OR_NONE}",
             gaps={**GAPS, **WITHOUT_PENDING},
             needs=needs.LEADER_RULES,
+            width=5,
         ),
         problem_tile(
             "Failed recently",
@@ -129,14 +131,14 @@ TELEMETRY = Row(
             gaps={**GAPS, **WITHOUT_FAILING, **WITHOUT_ALLOCATIONS},
             needs=needs.LEADER_RULES,
         ),
-        tasks.restarting_tasks(RECORDED),
+        tasks.restarting_tasks(RECORDED, width=5),
         tile(
             "Without telemetry",
             "Regions that have no leader, or whose leader Prometheus does not scrape. The panels below leave them out.",
             f"sum(0 * group by ({CLUSTER}) ({LEADERS}) or {clusters.ALL_CLUSTERS})",
             steps=NONE_IS_GOOD,
             needs=needs.LEADER_TELEMETRY.described_only(),
-            width=8,
+            width=5,
         ),
         table(
             "Jobs with queued, failed or restarting allocations",
@@ -181,6 +183,7 @@ ALLOCATIONS = Row(
             is_coarse=True,
             width=24,
             colors=STATUS_COLORS,
+            is_stacked=True,
             needs=needs.LEADER_TELEMETRY,
         ),
         ranking_graph(
@@ -190,6 +193,7 @@ ALLOCATIONS = Row(
                 "total": f"sum({failures('[1h]')}) {OR_NONE}",
                 NAME: highest(failures("[1h]"), failures(WHOLE_RANGE), JOB),
             },
+            colors={"total": Color.PLAIN},
             needs=needs.LEADER_RULES,
         ),
     ],
@@ -212,6 +216,7 @@ SCHEDULER = Row(
             "Evaluations",
             "Of all jobs; Nomad calls them ready, blocked and waiting. The first kind should be gone within seconds.",
             {name: f"sum(max by ({CLUSTER}) ({metric}))" for name, metric in EVALUATIONS.items()},
+            colors=dict(zip(EVALUATIONS, (Color.BAD, Color.WARNING, Color.PLAIN), strict=True)),
             needs=needs.LEADER_TELEMETRY,
             width=24,
         )

@@ -38,6 +38,11 @@ def runbook_link(column: str) -> Link:
     return Link("Open the runbook", f"${{{RUNBOOKS}:raw}}#{cell(column)}")
 
 
+def keeping_runbooks(dashboard: str) -> str:
+    """Return the JSON of a dashboard that has the variable ``RUNBOOKS``, with links that keep its value."""
+    return dashboard.replace(_KEPT, f"{_KEPT}&${{{RUNBOOKS}:queryparam}}")
+
+
 def tile_link(title: str, dashboard: str) -> Link:
     """Return a link for a tile, which keeps the selected clusters."""
     return Link(title, f"/d/{uid(dashboard)}?{_KEPT}&${{nomad_cluster:queryparam}}&${{nomad_region:queryparam}}")

@@ -99,12 +99,13 @@ _JOBS_TILE = text_tile(
 )
 
 _ALLOCATED_TILE = text_tile(
-    "Allocated on clients",
-    "The share that jobs have asked for, whether or not they use it. Only the clients that are ready and eligible, "
-    "and that have telemetry, count. Click for each node pool and client.",
+    "Allocated",
+    "The share of the clients' CPU and memory that jobs have asked for, whether or not they use it. "
+    "Only the clients that are ready and eligible, and that have telemetry, count. "
+    "Click for each node pool and client.",
     {
         "CPU": number_word("cpu", pools.allocated_percent("cpu"), "CPU $1%,"),
-        "memory": number_word("memory", pools.allocated_percent("memory"), "RAM $1%"),
+        "memory": number_word("memory", pools.allocated_percent("memory"), "RAM\N{NO-BREAK SPACE}$1%"),
     },
     {Color.NONE: {"it is known": pools.allocated_percent("memory")}},
     link=tile_link("Show the nodes", "node"),

@@ -97,7 +97,7 @@ TILES = [
     highest_tile("Raft term", "Each new leader has a new term.", "nomad_agent_raft_term"),
     highest_tile("Raft peers", "The other voters, whether or not they are alive.", "nomad_agent_raft_num_peers"),
     text_tile(
-        "Serf members alive",
+        "Serf: alive",
         "Servers of all regions. The others have failed or left. Of several selected servers, the highest number of "
         "members and the highest number of missing members count. "
         "The tile is orange if a region has fewer voters than its bootstrap_expect.",
@@ -112,7 +112,7 @@ TILES = [
         needs=needs.SERVER,
     ),
     problem_tile(
-        "Failed Serf members",
+        "Serf: failed",
         "Servers of all regions that gossip has lost, by the selected server that has lost the most. "
         "0 does not prove that all are alive, because autopilot soon marks a dead server as left.",
         f"max({by_server('nomad_agent_serf_failed')})",

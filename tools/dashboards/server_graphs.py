@@ -12,7 +12,7 @@ from tools.dashboards.panels.graphs import graph
 from tools.dashboards.queries import AGENT, OF_NOMAD, limited
 from tools.dashboards.shared import needs
 from tools.dashboards.shared.agents import DEFAULTS, of_servers, with_role_now
-from tools.dashboards.states import STEP
+from tools.dashboards.states import MEMBER_STATES, SERVER_STATES, STEP, Color
 
 small_graph = partial(graph, needs=needs.SERVER, width=8, height=6)
 
@@ -77,6 +77,7 @@ FIRST_GRAPHS = [
         "Serf: members",
         "Servers of all regions by their status in gossip, as each selected server sees them.",
         {"{{status}} for {{agent}}": MEMBERS},
+        colors={f"{status} for .+": state.color for status, state in MEMBER_STATES.items()},
     ),
     small_graph(
         "Serf: health score",
@@ -90,6 +91,12 @@ FIRST_GRAPHS = [
         each_server("nomad_agent_serf_intent_queue + nomad_agent_serf_event_queue + nomad_agent_serf_query_queue"),
     ),
 ]
+
+CHANGE_COLORS = {
+    "new leader in .+": Color.LEADER,
+    **{f".+ to {name}": state.color for name, state in {**SERVER_STATES, **MEMBER_STATES}.items()},
+}
+"""A change has the color of the state to which it leads."""
 
 ELECTION_GRAPHS = [
     small_graph(
@@ -106,6 +113,7 @@ ELECTION_GRAPHS = [
             "{{agent}}: {{from}} to {{to}}": transitions("nomad_agent_raft_state_transitions_total"),
             "{{agent}}: member {{from}} to {{to}}": transitions("nomad_agent_member_transitions_total"),
         },
+        colors=CHANGE_COLORS,
         width=16,
     ),
 ]

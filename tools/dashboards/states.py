@@ -21,6 +21,7 @@ class Color(StrEnum):
 
     GOOD = "green"
     LEADER = "blue"
+    USED = "light-blue"
     NOTICE = "yellow"
     WARNING = "orange"
     BAD = "red"

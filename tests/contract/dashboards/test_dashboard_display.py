@@ -12,8 +12,25 @@ from tools.dashboards.states import Color
 BOARDS = {board["uid"]: board for board in map(load, FILES)}
 PANELS = [panel for board in BOARDS.values() for panel in panels(board)]
 
-LAPTOP_PIXELS = 1300
-"""The room in a panel of full width on a screen of 1366 pixels."""
+LAPTOP_PIXELS = 1100
+LAPTOP_ROWS = 14
+"""The first screen of a laptop beside Grafana's menu: its width, and its rows of Grafana's grid."""
+
+PIXELS_WITHOUT_MENU = 1300
+
+WIDE_TABLES = {
+    "Clients, the worst first",
+    "Jobs with queued, failed or restarting allocations",
+    "Newest answers",
+    "Nodes, the worst first",
+    "Periodic jobs",
+    "Servers",
+    "State of all jobs",
+    "Tasks, the nearest to their limit first",
+}
+"""The tables that scroll sideways beside the menu, so that their names have room."""
+
+USAGE_GRAPHS = ("CPU of the selected jobs", "Memory of the selected jobs")
 
 FOR_MISSING_DATA = re.compile(
     r'# ("(Unknown|Not monitored|No data)" |A table without rows|Color: (the series of a cluster|an agent has never))'
@@ -66,17 +83,21 @@ def test_tile_without_data_is_grey(panel):
 
 @each("stat")
 def test_title_fits_its_tile(panel):
-    assert 7 * len(panel["title"]) + 50 <= LAPTOP_PIXELS * panel["gridPos"]["w"] / 24
+    # The margins, the icon of the description and the hidden button of the menu take 70 pixels.
+    assert 7.4 * len(panel["title"]) + 70 <= LAPTOP_PIXELS * panel["gridPos"]["w"] / 24
 
 
 @each("stat")
 def test_every_word_fits_its_tile(panel):
     states = [shown for mapping in defaults(panel)["mappings"][:-1] for shown in mapping["options"].values()]
-    longest = max(len(text) for text in (defaults(panel)["noValue"], *(state["text"] for state in states)))
-    # The widest of these words, "Unknown", has 0.65 of the font's size for each letter. Longer ones have up to 0.53.
-    letter_width = (0.65 if longest < 9 else 0.55) * panel["options"]["text"]["valueSize"]
+    texts = [defaults(panel)["noValue"], *(state["text"] for state in states)]
 
-    assert letter_width * longest + 20 <= LAPTOP_PIXELS * panel["gridPos"]["w"] / 24
+    # Beside the menu, a text may take a second line.
+    for lines, pixels in ((texts, PIXELS_WITHOUT_MENU), (" ".join(texts).split(), LAPTOP_PIXELS)):
+        longest = max(map(len, lines))
+        # The widest word, "Unknown", has 0.65 of the font's size for each letter. Longer ones have up to 0.53.
+        letter_width = (0.65 if longest < 9 else 0.55) * panel["options"]["text"]["valueSize"]
+        assert letter_width * longest + 20 <= pixels * panel["gridPos"]["w"] / 24
 
 
 @each("table")
@@ -105,7 +126,29 @@ def test_columns_fit_a_laptop(panel):
     shown = [options for options in columns if "custom.hidden" not in options]
     widths = [options.get("custom.width", defaults(panel)["custom"]["minWidth"]) for options in shown]
 
-    assert sum(widths) <= LAPTOP_PIXELS * panel["gridPos"]["w"] / 24
+    room = PIXELS_WITHOUT_MENU if panel["title"] in WIDE_TABLES else LAPTOP_PIXELS - 18
+
+    assert sum(widths) <= room * panel["gridPos"]["w"] / 24
+
+
+@each("table")
+def test_text_of_an_empty_table_fits_one_line(panel):
+    mappings = overrides(panel).get("Summary", {}).get("mappings", [])
+    texts = [state["text"] for mapping in mappings[:-1] for state in mapping["options"].values()]
+
+    assert [text for text in texts if 7 * len(text) > LAPTOP_PIXELS - 200] == []
+
+
+@pytest.mark.parametrize("uid", ["nomad-fleet", "nomad-jobs"])
+def test_first_screen_has_the_past_and_the_first_problem(uid):
+    by_type = {panel["type"]: panel for panel in reversed(BOARDS[uid]["panels"])}
+    past = by_type.get("timeseries", by_type["state-timeline"])["gridPos"]
+    table = by_type["table"]
+
+    assert past["y"] + past["h"] <= table["gridPos"]["y"]
+    assert table["title"].startswith("Problems")
+    # The titles of the table take two rows, and its first problem four.
+    assert table["gridPos"]["y"] + 6 <= LAPTOP_ROWS
 
 
 @each("table")
@@ -133,8 +176,11 @@ def test_problem_has_its_remedy_and_a_link_to_a_runbook(title):
     runbooks = {kind: shown["text"] for kind, shown in columns["kind"]["mappings"][0]["options"].items()}
     headings = re.findall(r"^## (\w+)$", (FILES[0].parents[1] / "docs/runbooks.md").read_text(), re.MULTILINE)
 
-    assert columns["remedy"]["custom.wrapText"]
-    assert columns["summary"]["links"][0]["url"] == "${runbooks:raw}#${__data.fields.Runbook:percentencode}"
+    for sentences in (columns["summary"], columns["remedy"]):
+        assert sentences["custom.wrapText"]
+        assert sentences["custom.cellOptions"]["wrapText"]
+        assert "links" not in sentences  # Before Grafana 12.2, a link never wraps.
+    assert columns["severity"]["links"][0]["url"] == "${runbooks:raw}#${__data.fields.Runbook:percentencode}"
     assert runbooks.keys() >= {"raft_apply_lag", *(kind.label for kind in Kind)}
     assert set(runbooks.values()) <= set(headings)
 
@@ -168,7 +214,34 @@ def test_graph_of_many_series_ranks_them_once_and_has_few_points(panel):
         assert "@ end()" in ranking
         assert panel["options"]["legend"]["sortDesc"]
     if is_ranked or re.search(r"nomad_(job_|client_|nomad_job_summary)", text):
-        assert panel["maxDataPoints"] <= 100
+        assert panel["maxDataPoints"] <= (430 if panel["title"] in USAGE_GRAPHS else 100)
+
+
+@pytest.mark.parametrize("title", USAGE_GRAPHS)
+def test_graph_of_a_day_has_a_point_in_each_peak_of_three_minutes(title):
+    [panel] = [panel for panel in PANELS if panel["title"] == title]
+    longest_day = 25 * 3600
+
+    # Grafana rounds a step below 210 seconds to two minutes, and a longer one to five.
+    assert longest_day / panel["maxDataPoints"] < 210
+
+
+@pytest.mark.parametrize(
+    ("title", "line", "color"),
+    [
+        ("Serf: members", "alive for s1", Color.GOOD),
+        ("Serf: members", "left for s1", Color.UNKNOWN),
+        ("Serf: members", "failed for alive", Color.BAD),
+        ("Changes of leaders, Raft states and Serf members", "s1: member alive to failed", Color.BAD),
+        ("Memory of the selected jobs", "limit", Color.BAD),
+        ("Failed allocations", "total", Color.PLAIN),
+    ],
+)
+def test_line_with_a_meaning_has_a_fixed_color(title, line, color):
+    [panel] = [panel for panel in PANELS if panel["title"] == title]
+    matching = [options for pattern, options in overrides(panel).items() if re.fullmatch(pattern, line)]
+
+    assert matching == [{"color": {"mode": "fixed", "fixedColor": color}}]
 
 
 @pytest.mark.parametrize("uid", BOARDS)

@@ -75,8 +75,8 @@ def test_no_alert_is_good_news_only_if_the_rules_are_loaded(expect):
     [
         (f'nomad_job_state{{{WEB}, condition="down"}}', "Jobs down"),
         (f'nomad_job_state{{{WEB}, condition="starting"}}', "Jobs down"),
-        (f'nomad_job_state{{{WEB}, condition="degraded"}}', "Jobs impaired"),
-        (f'nomad_node_condition{{{EAST}, condition="lost"}}', "Clients lost"),
+        (f'nomad_job_state{{{WEB}, condition="degraded"}}', "Impaired"),
+        (f'nomad_node_condition{{{EAST}, condition="lost"}}', "Lost"),
         (f'ALERTS{{{EAST}, alertname="NomadAclOff", alertstate="firing", severity="critical"}}', "Alerts"),
         (f'ALERTS{{{EAST}, alertname="NomadAclOff", alertstate="firing", severity="my-own"}}', "Alerts"),
     ],
@@ -194,7 +194,7 @@ def test_exporter_on_a_healthy_node_does_not_hide_a_dead_client(expect):
         for (instance, state), count in counts.items()
     }
 
-    expect(series | agent("c1", 0) | agent("c2", 1, instance="b"), {"Cluster / Clients not ready": {f"{{{EAST}}}": 1}})
+    expect(series | agent("c1", 0) | agent("c2", 1, instance="b"), {"Cluster / Unready clients": {f"{{{EAST}}}": 1}})
 
 
 @pytest.mark.parametrize(("age", "shown"), [(5, 0), (20, 0), (32, 12)])
@@ -228,7 +228,7 @@ def test_number_about_some_clients_does_not_stand_for_those_with_minimal_metrics
 def test_client_with_minimal_metrics_is_counted_and_noted(expect):
     results = {
         "Client / Ready": tile_text("1 of 1", Color.GOOD),
-        "Exporter / Agents with errors": {"{}": 0},
+        "Exporter / With errors": {"{}": 0},
         "Exporter / Failing polls / Summary": summary("No poll is failing"),
         **{title: {"{}": 1} for title, query in QUERIES.items() if query.names == NOTE},
     }

@@ -164,8 +164,22 @@ def test_target_can_be_selected(board: Json, name: str, label: str) -> None:
 def test_variables_are_queries_that_follow_the_time(board: Json) -> None:
     asked = [variable for variable in variables(board).values() if variable["type"] == "query"]
 
-    assert {variable["refresh"] for variable in asked} == {2}
+    assert {variable["refresh"] for variable in asked if variable["name"] != "runbooks"} == {2}
     assert all(re.fullmatch(r"label_values\(.+, \w+\)|query_result\(.+\)", each["query"]) for each in asked)
+
+
+def test_typed_address_of_the_runbooks_outlasts_a_refresh() -> None:
+    runbooks = [variables(board)["runbooks"] for board in map(load, FILES) if "runbooks" in variables(board)]
+
+    assert [(variable["refresh"], variable["allowCustomValue"]) for variable in runbooks] == [(1, True), (1, True)]
+
+
+@each_board
+def test_links_keep_the_address_of_the_runbooks(board: Json) -> None:
+    addresses = re.findall(r'"url": "(/d/[^"]+)"', json.dumps(board))
+    keeping = [address for address in addresses if "${runbooks:queryparam}" in address]
+
+    assert keeping == (addresses if "runbooks" in variables(board) else [])
 
 
 @each_board
@@ -262,7 +276,7 @@ def test_fleet_counts_only_the_nodes_that_are_missed(condition, number, tmp_path
         f'nomad_cluster_nodes{{{region}, status="down", eligible="true"}}': 1,
     }
 
-    expect("Nomad / Fleet / Clusters, the worst first / Clients lost", series, {f"{{{region}}}": number}, tmp_path)
+    expect("Nomad / Fleet / Clusters, the worst first / Lost", series, {f"{{{region}}}": number}, tmp_path)
 
 
 def test_queries_use_only_what_nomad_exports():

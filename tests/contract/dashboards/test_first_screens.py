@@ -49,9 +49,9 @@ def test_pair_shows_the_size_of_a_healthy_cluster(expect):
         "Fleet / Servers ready": tile_text("3 of 3", Color.GOOD),
         "Fleet / Clients ready": tile_text("2 of 2", Color.GOOD),
         "Fleet / Jobs OK": tile_text("1 of 1", Color.GOOD),
-        "Fleet / Allocated on clients": tile_text("CPU 13%, RAM 75%", Color.NONE),
+        "Fleet / Allocated": tile_text("CPU 13%, RAM\N{NO-BREAK SPACE}75%", Color.NONE),
         "Server / State": list(STATES).index("ready"),
-        "Server / Serf members alive": tile_text("3 of 3", Color.NONE),
+        "Server / Serf: alive": tile_text("3 of 3", Color.NONE),
     }
     retired = node("c3", "drained") | agent("c3", 0) | room("c3", 0, 900)
 
@@ -78,12 +78,12 @@ def test_one_follower_has_its_own_values_and_no_claim_about_the_rest(expect):
         "Server / Leader": tile_text("s3", Color.NONE),
         "Server / Raft term": 7,
         "Server / Raft peers": 2,
-        "Server / Failed Serf members": 0,
+        "Server / Serf: failed": 0,
         "Fleet / Control plane": list(BY_URGENCY).index("not_monitored"),
         "Fleet / Servers ready": tile_text("1 of 1 (2 unseen)", Color.NONE),
         "Fleet / Clients ready": tile_text("1 of 1 nodes", Color.NONE),
-        **{f"Fleet / {title}": NOT_MONITORED for title in ("Jobs OK", "Allocated on clients", "Alerts")},
-        **{f"Cluster / {title}": SWITCHED_OFF for title in ("Healthy voters", "Clients not ready", "Jobs down")},
+        **{f"Fleet / {title}": NOT_MONITORED for title in ("Jobs OK", "Allocated", "Alerts")},
+        **{f"Cluster / {title}": SWITCHED_OFF for title in ("Healthy voters", "Unready clients", "Jobs down")},
         "Jobs / State of all jobs / Summary": summary("Not monitored"),
     }
 
@@ -95,7 +95,7 @@ def test_one_follower_notices_a_dead_server_that_autopilot_has_removed(expect):
     results = {
         "Fleet / Control plane": list(BY_URGENCY).index("unknown"),
         "Fleet / Servers ready": tile_text("1 of 1 (2 unseen)", Color.WARNING),
-        "Server / Serf members alive": tile_text("2 of 3", Color.WARNING),
+        "Server / Serf: alive": tile_text("2 of 3", Color.WARNING),
     }
 
     expect(FOLLOWER | removed, results)
@@ -103,6 +103,21 @@ def test_one_follower_notices_a_dead_server_that_autopilot_has_removed(expect):
 
 def test_exporter_of_one_follower_does_not_lower_the_count_of_a_central_exporter(expect):
     expect(FOLLOWER | everything("b"), {"Cluster / Healthy voters": {f"{{{EAST}}}": 3}})
+
+
+@pytest.mark.parametrize(
+    ("series", "healthy"),
+    [
+        pytest.param(FOLLOWER, {}, id="one follower"),
+        pytest.param(
+            FOLLOWER | {f'nomad_cluster_failure_tolerance{{{EAST}, instance="a"}}': -1}, {}, id="in an outage"
+        ),
+        pytest.param(cluster("unknown", 1, healthy=1, unknown=2), 1, id="only the leader"),
+        pytest.param(cluster("quorum_lost", 3, healthy=0, unhealthy=3), 0, id="all are dead"),
+    ],
+)
+def test_graph_has_no_healthy_voters_only_if_that_was_measured(expect, series, healthy):
+    expect(series, {"Cluster / Voters / A": healthy})
 
 
 def test_server_that_died_with_its_own_exporter_is_missed(expect):
@@ -117,7 +132,7 @@ def test_server_that_died_with_its_own_exporter_is_missed(expect):
 def test_clusters_of_different_sizes_lack_no_member(expect):
     series = server("s1") | server("other", serf_members=5)
 
-    expect(series, {"Server / Serf members alive": tile_text("5 of 5", Color.NONE)})
+    expect(series, {"Server / Serf: alive": tile_text("5 of 5", Color.NONE)})
 
 
 def test_one_client_has_its_own_values_and_no_claim_about_servers(expect):
@@ -140,13 +155,13 @@ def test_one_client_has_its_own_values_and_no_claim_about_servers(expect):
     [
         ({f"nomad_cluster_jobs{{{EAST}}}": "1 stale"}, {"Fleet / Jobs OK": UNKNOWN}),
         ({f"nomad:region_agents:count{{{EAST}}}": "1 stale"}, {"Fleet / Alerts": NO_DATA}),
-        ({f'up{{{EAST}, agent="c1"}}': 0}, {"Fleet / Allocated on clients": NO_DATA}),
+        ({f'up{{{EAST}, agent="c1"}}': 0}, {"Fleet / Allocated": NO_DATA}),
         (agent("c1", 0, role=""), {"Client / Ready": UNKNOWN}),
         (cluster("unknown", 3), {"Fleet / Control plane": list(BY_URGENCY).index("unknown")}),
         ({'nomad_exporter_poll_failing{source="jobs"}': 1}, {"Fleet / Jobs OK": UNKNOWN}),
         (
             dict.fromkeys(cluster("ok", 3, "b"), "1 stale"),
-            {"Fleet / Control plane": list(BY_URGENCY).index("unknown"), "Cluster / Failure tolerance": {}},
+            {"Fleet / Control plane": list(BY_URGENCY).index("unknown"), "Cluster / Tolerance": {}},
         ),
     ],
     ids=["vanished", "no rules", "failing scrape", "silent", "unproven", "refused token", "dead exporter"],

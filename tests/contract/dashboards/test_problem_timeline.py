@@ -30,13 +30,16 @@ NEW = 1200
 
 WEST = {**EAST, "nomad_region": "west"}
 
+TIMELINE = "Problems over time"
+STRIP = "Servers, clients and jobs over time"
+
 
 @cache
-def lines(board: str) -> str:
+def lines(board: str, title: str = TIMELINE) -> str:
     """Return a query for all lines of a timeline, each with the name that Grafana shows in the label ``line``."""
     named = []
     for query in queries():
-        if query.title.startswith(f"Nomad / {board} / Problems over time /"):
+        if query.title.startswith(f"Nomad / {board} / {title} /"):
             labels = re.findall(r"\{\{(\w+)\}\}", query.names)
             sources = "".join(f', "{label}"' for label in labels)
             joined = f'label_join({query.expr}, "line", ";"{sources})'
@@ -50,10 +53,10 @@ def lines(board: str) -> str:
 FLEET = lines("Fleet")
 
 
-def expect(series: Series, shown: Mapping[str, int], folder: Path, board: str = "Fleet") -> None:
+def expect(series: Series, shown: Mapping[str, int], folder: Path, board: str = "Fleet", title: str = TIMELINE) -> None:
     """Assert that the last step has exactly these lines, with these states."""
     results = {f'{{line="{name}"}}': state for name, state in shown.items()}
-    assert_results(series, {f"sum by (line) ({lines(board)})": results}, folder, LAST_STEP, TIMES, END)
+    assert_results(series, {f"sum by (line) ({lines(board, title)})": results}, folder, LAST_STEP, TIMES, END)
 
 
 def during(series: Series, first: int = 0, last: int = END) -> dict[str, str]:
@@ -86,6 +89,24 @@ def test_short_problem_of_a_removed_job_is_named(board: str, tmp_path: Path) -> 
     series = during(of_job("web", "job_down", "job", start=NEW, confirmed="false"), 33, 33)
 
     expect(series, {"shop/web in prod/east": DOWN}, tmp_path, board)
+
+
+@pytest.mark.parametrize(
+    ("fault", "shown"),
+    [
+        ({}, {}),
+        (problem("driver_unhealthy", "drivers", agent="c1"), {"Other problems": PROBLEM}),
+        (problem("client_silent", "clients", agent="c1"), {"Other problems": PROBLEM}),
+        (problem("driver_unhealthy", "drivers", agent="c1", cause="ended"), {}),
+        ({selector("nomad_job_state", **EAST, condition="down"): 1}, {"All jobs": PROBLEM}),
+    ],
+)
+def test_strip_is_only_green_if_the_time_was_quiet(fault: Series, shown: dict[str, int], tmp_path: Path) -> None:
+    expect(during(measured()) | during(fault, 33, 33), summaries(OK) | shown, tmp_path, title=STRIP)
+
+
+def test_strip_is_grey_if_nothing_was_measured(tmp_path: Path) -> None:
+    expect({}, {"All clients": UNKNOWN, "All jobs": UNKNOWN}, tmp_path, title=STRIP)
 
 
 def test_problem_is_not_drawn_after_its_end(tmp_path: Path) -> None:

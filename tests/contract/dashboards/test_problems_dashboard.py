@@ -2,6 +2,7 @@
 
 import pytest
 
+from nomad_exporter.agents.judge.reasons import LAST_RESORT
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.traits import FaultyPart
 from tests.contract.dashboards.problem_series import EAST, of_job, of_kind, problem, selector
@@ -186,6 +187,25 @@ def test_server_that_lags_gets_the_runbook_of_its_cause(expect):
     lagging = problem("agent_not_ready", "servers", agent="s1", cause="raft_apply_lag")
 
     expect(FLEET, lagging, [{"kind": "raft_apply_lag"}])
+
+
+@pytest.mark.parametrize("table", [FLEET, JOBS])
+def test_remedy_loses_only_its_url(expect, table):
+    lost = problem("quorum_lost", "servers", remedy=f"Do not restart s2. {LAST_RESORT} First look: nomad")
+    advice = LAST_RESORT.partition(" (https")[0]
+
+    expect(table, lost, [{"remedy": f"Do not restart s2. {advice}. First look: nomad"}])
+
+
+@pytest.mark.parametrize(
+    ("jobs", "shown"), [("a/a, a/b, a/c, a/d.", "a/a, a/b, a/c, a/d."), ("a, b, c, d, e and 9 more.", "a, b, c, d, …")]
+)
+def test_summary_keeps_its_cause_and_the_first_of_its_jobs(expect, jobs, shown):
+    cause = "Client c1 is lost: it is down, and was not drained. Jobs that are down because of this:"
+
+    expect(
+        FLEET, problem("node_lost", "clients", agent="c1", summary=f"{cause} {jobs}"), [{"summary": f"{cause} {shown}"}]
+    )
 
 
 def test_since_is_the_start_of_the_problem(tmp_path):

@@ -62,6 +62,7 @@ def graph(
     unit: str = EXACT,
     limit: float | None = None,
     colors: Mapping[str, Color] | None = None,
+    is_stacked: bool = False,
     is_from_zero: bool = True,
     is_coarse: bool = False,
     left_out: str = "",
@@ -72,7 +73,8 @@ def graph(
 ) -> TimeSeries:
     """Return a graph of values over time, with a dashed line at ``limit``.
 
-    Series with ``colors`` by their name are parts of a whole, and are stacked. Any other series is a line in front.
+    The keys of ``colors`` are patterns for whole names of series. Grafana colors any other series by its position.
+    If the graph ``is_stacked``, the series with a color are parts of a whole, and any other series is a line in front.
     A graph that ``is_coarse`` has ``COARSE_POINTS``.
     While the query ``left_out`` returns clients, the legend has the ``note``.
     """
@@ -83,8 +85,8 @@ def graph(
         .targets([query.range() for query in frame.targets(queries)])
         .unit(unit)
         .axis_soft_max(limit or _SHORTEST_AXIS[unit])
-        .fill_opacity(60 if colors else 0)
-        .stacking(parts.StackingConfig().mode(common.StackingMode.NORMAL if colors else common.StackingMode.NONE))
+        .fill_opacity(60 if is_stacked else 0)
+        .stacking(parts.StackingConfig().mode(common.StackingMode.NORMAL if is_stacked else common.StackingMode.NONE))
         .legend(_legend())
         .tooltip(parts.VizTooltipOptions().mode(common.TooltipDisplayMode.MULTI).sort(common.SortOrder.DESCENDING))
     )
@@ -97,12 +99,12 @@ def graph(
     if limit is not None:
         panel.thresholds(frame.thresholds({BELOW: Color.GOOD, limit: Color.BAD}))
         panel.thresholds_style(parts.GraphThresholdsStyleConfig().mode(common.GraphThresholdsStyleMode.DASHED))
-    if colors:
-        # Only the first part has a line. A part that is 0 would draw its line, which may be red, on top of the stack.
-        panel.line_width(0)
+    for pattern, color in (colors or {}).items():
+        panel.override_by_regexp(pattern, [DynamicConfigValue("color", {"mode": "fixed", "fixedColor": color})])
+    if colors and is_stacked:
+        # Only the first part has a line, and none has points. A part that is 0 would draw them on top of the stack.
+        panel.line_width(0).show_points(common.VisibilityMode.NEVER)
         panel.override_by_name(next(iter(colors)), [DynamicConfigValue("custom.lineWidth", 2)])
-        for name, color in colors.items():
-            panel.override_by_name(name, [DynamicConfigValue("color", {"mode": "fixed", "fixedColor": color})])
         for name in frame.by_name(queries):
             if name not in colors:
                 panel.override_by_name(name, frame.properties(_IN_FRONT))
@@ -119,6 +121,7 @@ def ranking_graph(
     *,
     unit: str = EXACT,
     limit: float | None = None,
+    colors: Mapping[str, Color] | None = None,
     left_out: str = "",
     needs: Need = EXPORTER,
     width: int = FULL_WIDTH,
@@ -138,6 +141,7 @@ def ranking_graph(
         queries,
         unit=unit,
         limit=limit,
+        colors=colors,
         is_coarse=True,
         left_out=left_out,
         needs=needs,
@@ -169,18 +173,22 @@ def timeline(
     states: States,
     *,
     is_coarse: bool = False,
+    is_strip: bool = False,
     needs: Need = EXPORTER,
     height: int = 8,
 ) -> StateTimeline:
-    """Return a line for each series with its states over time, a page at a time."""
+    """Return a line for each series with its states over time, a page at a time.
+
+    A timeline that ``is_strip`` has few lines. To be low, it has no pages, and names the states in its bars.
+    """
     panel = (
         StateTimeline()
         .targets([query.range() for query in frame.targets(queries)])
         .mappings(frame.value_mappings(frame.by_number(states)))
         .color_scheme(dashboard.FieldColor().mode(FieldColorModeId.FIXED).fixed_color(Color.UNKNOWN))
-        .show_value(common.VisibilityMode.NEVER)
+        .show_value(common.VisibilityMode.AUTO if is_strip else common.VisibilityMode.NEVER)
         .per_page(PAGE_SIZE)
-        .legend(_legend())
+        .legend(_legend().show_legend(show_legend=not is_strip))
     )
     if is_coarse:
         panel.max_data_points(COARSE_POINTS)

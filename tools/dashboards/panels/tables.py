@@ -48,11 +48,14 @@ _SINCE_POINTS = 200
 """How many moments the column "Since" checks. In a range of three hours, they are about a minute apart."""
 
 # Widths are in pixels.
-_LAPTOP_WIDTH = 1300
+_LAPTOP_WIDTH = 1080
+"""The room for columns in a window of 1,440 pixels, of which Grafana's menu takes 300."""
+
 _MIN_NAME_WIDTH = 190
 _LONG_NAME_WIDTH = 330
 _CHARACTER_WIDTH = 7
-_CELL_MARGIN = 36
+_CELL_MARGIN = 18
+_TITLE_MARGIN = 36
 
 _LONGEST_VALUES: Mapping[str, str] = {units.DateTimeFromNow: "a few seconds ago"}
 """The longest text in a cell, for the units whose texts are longer than ``_LONGEST_NUMBER``."""
@@ -303,9 +306,11 @@ def _width(column: Column) -> int:
         return 0
     if isinstance(column, Label):
         return column.width or _LONG_NAME_WIDTH
-    texts = [column.title, _LONGEST_VALUES.get(column.unit, _LONGEST_NUMBER)]
+    texts = [_LONGEST_VALUES.get(column.unit, _LONGEST_NUMBER)]
     texts += [state.text for state in (column.states or {}).values()]
-    return _CELL_MARGIN + _CHARACTER_WIDTH * max(map(len, texts))
+    for_cells = _CELL_MARGIN + _CHARACTER_WIDTH * max(map(len, texts))
+    for_title = _TITLE_MARGIN + _CHARACTER_WIDTH * len(column.title)
+    return max(for_cells, for_title)
 
 
 def _widened(columns: Sequence[Column]) -> list[Column]:

@@ -216,16 +216,45 @@ def _jobs(count: int) -> _Lines:
 
 _OF_EXPORTERS = present('nomad_job=""', 'nomad_fault="monitoring"')
 
+_OTHER_PROBLEMS = present('nomad_job=""', f'kind!~"{clusters.KINDS}|{_DOWN_NODES}"')
+
 # Panels
+
+_SUMMARIES: _Lines = {"All control planes": _control_planes(), "All clients": _CLIENTS, "All jobs": _JOBS}
+
+_ABOUT_SUMMARIES = (
+    'The lines "All" show the state of servers, lost clients and broken jobs, even muted ones, and are grey while a '
+    "region was not measured. The line of the clients is never green unless clients are monitored."
+)
+
+
+def summary_strip() -> Builder[Panel]:
+    """Return a low timeline that shows whether the selected time was quiet."""
+    lines = {
+        **_SUMMARIES,
+        # If no server is monitored, these lines are grey, so that the strip is never empty.
+        "All clients": f"{_CLIENTS} or vector({_UNKNOWN})",
+        "All jobs": f"{_JOBS} or vector({_UNKNOWN})",
+        "Other problems": f"{_PROBLEM} * group({_in_step(_OTHER_PROBLEMS)})",
+    }
+    return timeline(
+        "Servers, clients and jobs over time",
+        f'{_ABOUT_SUMMARIES} The line "Other problems" appears if an agent, a driver, the scheduler or the monitoring '
+        'had a problem. "Problems over time" below has the names.',
+        lines,
+        STATES,
+        is_coarse=True,
+        is_strip=True,
+        needs=needs.PROBLEMS_OF_JOBS,
+        height=4,
+    )
 
 
 def _timeline(description: str, lines: _Lines, height: int) -> Builder[Panel]:
     return timeline(
         "Problems over time",
         f"{description} If many were broken, those with the longest problems have a line each, and the others share "
-        'a line "More". To see other names and more exact times, drag across a shorter time. The lines "All" show the '
-        "state of servers, lost clients and broken jobs, even muted ones, and are grey while a region was not "
-        "measured. The line of the clients is never green unless clients are monitored.",
+        f'a line "More". To see other names and more exact times, drag across a shorter time. {_ABOUT_SUMMARIES}',
         lines,
         STATES,
         is_coarse=True,
@@ -237,9 +266,8 @@ def _timeline(description: str, lines: _Lines, height: int) -> Builder[Panel]:
 def all_problems_timeline() -> Builder[Panel]:
     """Return a timeline of all problems."""
     lines = {
-        "All control planes": _control_planes(),
-        "All clients": _CLIENTS,
-        "All jobs": _JOBS,
+        # Without any line, as on a good day, Grafana would say "Data does not have a time field".
+        **_SUMMARIES,
         **_REGIONS,
         **_broken_machines(),
         **_details_of_machines(),

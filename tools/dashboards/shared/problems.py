@@ -62,6 +62,19 @@ def _region_rows(problems: str, dashboard: str = "cluster") -> str:
     return _rows(with_copy(linked, "subject", "nomad_region"), f"{CLUSTER}, kind")
 
 
+def _without_url(problems: str) -> str:
+    """Return the problems without the URL in their remedy. A word that is wider than its column clips every line."""
+    return f'label_replace({problems}, "remedy", "$1$2", "remedy", "(.+) [(]https://[^ )]+[)](.*)")'
+
+
+def _with_few_jobs(problems: str) -> str:
+    """Return the problems with at most four of the jobs that a summary lists. Each job has a row of its own.
+
+    Before Grafana 12.2, a summary that is much longer than its remedy would be clipped, and lose its cause.
+    """
+    return f'label_replace({problems}, "summary", "$1 …", "summary", "(.+? this:(?: [^ ]+,){{4}}).+")'
+
+
 def _agent_rows(problems: str, dashboard: str) -> str:
     linked = with_label(problems, "dashboard", dashboard)
     if dashboard == "server":
@@ -130,7 +143,7 @@ def _dead_exporters() -> str:
 _OUTAGES: Parts = {
     "Dead exporters.": _dead_exporters(),
     "Regions without a working leader, unless another exporter sees one.": _region_rows(
-        f"{of_kinds(*OUTAGES, Kind.CLUSTER_UNKNOWN)} unless on ({CLUSTER}) {clusters.WITH_LEADER}"
+        f"{_without_url(of_kinds(*OUTAGES, Kind.CLUSTER_UNKNOWN))} unless on ({CLUSTER}) {clusters.WITH_LEADER}"
     ),
 }
 
@@ -158,8 +171,10 @@ _ALL_ROWS: Parts = {
         f"{of_kinds(*WEAK)} unless on ({CLUSTER}) {clusters.in_state('ok')}"
     ),
     # The exporter may know a node only from the servers' list, and then the dashboard Client does not have it.
-    "Nodes, their drivers, and the certificates and settings of agents.": _agent_rows(_OF_NODES, "cluster"),
-    "Other problems of whole regions.": _region_rows(_OTHERS_OF_REGIONS),
+    "Nodes, their drivers, and the certificates and settings of agents.": _agent_rows(
+        _with_few_jobs(_OF_NODES), "cluster"
+    ),
+    "Other problems of whole regions.": _region_rows(_with_few_jobs(_OTHERS_OF_REGIONS)),
     **_JOBS,
     "Clients that respond to no exporter. A node that is down has its row already.": _agent_rows(
         f"{_SILENT_CLIENTS} unless on ({AGENT}) nomad_agent_ready == 1 {_UNLESS_DOWN}", "client"
@@ -181,10 +196,10 @@ _ALL_ROWS: Parts = {
 _JOB_ROWS: Parts = {
     **_OUTAGES,
     "Nodes and drivers, if jobs suffer from such a fault.": _agent_rows(
-        f"{_OF_NODES} and on ({CLUSTER}, nomad_fault) {_OF_JOBS}", "cluster"
+        f"{_with_few_jobs(_OF_NODES)} and on ({CLUSTER}, nomad_fault) {_OF_JOBS}", "cluster"
     ),
     "The scheduler, and jobs or checks that are read only in part.": _region_rows(
-        of_kinds(Kind.SCHEDULING_STALLED, Kind.JOBS_INCOMPLETE, Kind.CHECKS_UNKNOWN)
+        _with_few_jobs(of_kinds(Kind.SCHEDULING_STALLED, Kind.JOBS_INCOMPLETE, Kind.CHECKS_UNKNOWN))
     ),
     **_JOBS,
     **_UNREAD_JOBS,
@@ -209,12 +224,16 @@ _RUNBOOKS = {
     _EXPORTER_DOWN: "NomadExporterDown",
 }
 
-# Each summary names its cluster and its region.
+_SEVERITY_COLORS: dict[str, Color] = {Severity.CRITICAL: Color.BAD, Severity.WARNING: Color.WARNING}
+
+# Before Grafana 12.2, a cell with a link never wraps, so the sentences have no link.
+# Only the remedy decides the height of a row there, so its column is narrower than that of the summary.
+# Each summary names its subject, its cluster and its region.
 _TEXT_COLUMNS = (
-    Label("Severity", "severity", width=90, colors={Severity.CRITICAL: Color.BAD, Severity.WARNING: Color.WARNING}),
-    Sentences("Subject", "subject", width=140, link=_LINK),
-    Sentences("Problem, with a link to its runbook", "summary", width=400, link=runbook_link("Runbook")),
-    Sentences("Remedy", "remedy"),
+    Label("Severity", "severity", width=90, colors=_SEVERITY_COLORS, link=runbook_link("Runbook")),
+    Sentences("Subject", "subject", width=150, link=_LINK),
+    Sentences("Problem", "summary"),
+    Sentences("Remedy (click the severity for the runbook)", "remedy", width=320),
     Hidden("Runbook", "kind", _RUNBOOKS),
     Hidden("Cluster", "nomad_cluster"),
     Hidden("Region", "nomad_region"),
@@ -245,8 +264,8 @@ _GAPS: Parts = {"an exporter is older than 0.4": _OLD_EXPORTERS, **jobs.NOT_ALL_
 _NONE_FOUND = "No problem was found"
 
 _IN_PART = (
-    'None found, but jobs are not monitored. To see your agents, click on "Servers ready" or "Clients ready" above. '
-    "This panel's description says what jobs need."
+    "None found, but jobs are not monitored (see the description). "
+    'For your agents, click "Servers ready" or "Clients ready".'
 )
 
 
@@ -280,7 +299,7 @@ def all_problems_table(alerts: str) -> Builder[Panel]:
         "What the exporters find wrong with clusters, agents, nodes, jobs and their own work.",
         _ALL_ROWS,
         AllClear(_NONE_FOUND, evidence, gaps, unmonitored=_IN_PART),
-        height=16,
+        height=11,
     )
 
 
