@@ -32,6 +32,9 @@ MAX_ENDED = 1000
 FIRST_LOOK_SECONDS = 600.0
 """The longest time after its start for which the exporter expects to find faults that are older than itself."""
 
+_WITH_LEADER = (Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED)
+"""The problems of a cluster that end its outage. An unknown state proves no leader."""
+
 
 class Outage(NamedTuple):
     """The part of a cluster's problem in which the cluster has had no working leader."""
@@ -255,7 +258,7 @@ def _with_outage(ongoing: OngoingProblem, problem: Problem, now: Instant) -> Ong
     if problem.kind in OUTAGES and outage and outage.ended:
         # The time between two outages does not count.
         return ongoing._replace(outage=Outage(outage.began + now.since(outage.ended)))
-    if problem.kind not in OUTAGES and outage and not outage.ended:
+    if problem.kind in _WITH_LEADER and outage and not outage.ended:
         return ongoing._replace(outage=Outage(outage.began, now))
     return ongoing
 

@@ -73,6 +73,7 @@ NO_QUORUM = problem(Kind.QUORUM_LOST, "")
         pytest.param([(210, NO_QUORUM), (180, WEAK)], 210, id="servers return in turn"),
         pytest.param([(5, ELECTION), (180, WEAK), (210, NO_QUORUM)], 215, id="the leader dies first"),
         pytest.param([(10, ELECTION), (210, NO_QUORUM), (10, ELECTION)], 230, id="without a break"),
+        pytest.param([(120, NO_QUORUM), (480, problem(Kind.CLUSTER_UNKNOWN, ""))], 600, id="out of sight"),
         pytest.param([(60, WEAK), (60, NO_QUORUM), (300, WEAK), (60, NO_QUORUM), (60, WEAK)], 120, id="twice"),
     ],
 )
