@@ -208,5 +208,14 @@ def test_summary_keeps_its_cause_and_the_first_of_its_jobs(expect, jobs, shown):
     )
 
 
+@pytest.mark.parametrize("table", [FLEET, JOBS])
+def test_old_series_with_fewer_jobs_fails_no_query(expect, table):
+    summary = "Jobs that are down because of this: a, b, c, d, e"
+    old = problem("node_lost", "clients", agent="c1", summary=f"{summary}.")
+    new = problem("node_lost", "clients", agent="c1", summary=f"{summary}, f.")
+
+    expect(table, old | new | of_job("a", "job_down", "clients"), [{"subject": "c1"}, {"subject": "shop/a"}])
+
+
 def test_since_is_the_start_of_the_problem(tmp_path):
     assert_results(problem("quorum_lost", "servers", start=60), {f"sum({FLEET_ROWS})": {"{}": 60_000}}, tmp_path)

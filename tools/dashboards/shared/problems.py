@@ -62,19 +62,6 @@ def _region_rows(problems: str, dashboard: str = "cluster") -> str:
     return _rows(with_copy(linked, "subject", "nomad_region"), f"{CLUSTER}, kind")
 
 
-def _without_url(problems: str) -> str:
-    """Return the problems without the URL in their remedy. A word that is wider than its column clips every line."""
-    return f'label_replace({problems}, "remedy", "$1$2", "remedy", "(.+) [(]https://[^ )]+[)](.*)")'
-
-
-def _with_few_jobs(problems: str) -> str:
-    """Return the problems with at most four of the jobs that a summary lists. Each job has a row of its own.
-
-    Before Grafana 12.2, a summary that is much longer than its remedy would be clipped, and lose its cause.
-    """
-    return f'label_replace({problems}, "summary", "$1 …", "summary", "(.+? this:(?: [^ ]+,){{4}}).+")'
-
-
 def _agent_rows(problems: str, dashboard: str) -> str:
     linked = with_label(problems, "dashboard", dashboard)
     if dashboard == "server":
@@ -86,6 +73,23 @@ def _agent_rows(problems: str, dashboard: str) -> str:
 def _job_rows(problems: str) -> str:
     # A job has one problem, even if the exporters differ in its kind.
     return _rows(with_job_path(with_label(problems, "dashboard", "jobs"), "subject"), JOB)
+
+
+# Texts are shortened in the rows, and not in the problems. After a restart of Prometheus, an old series of a problem
+# may differ from the new one only in what is left out, and two series with equal labels would fail the query.
+
+
+def _without_url(rows: str) -> str:
+    """Return the rows without the URL in their remedy. A word that is wider than its column clips every line."""
+    return f'label_replace({rows}, "remedy", "$1$2", "remedy", "(.+) [(]https://[^ )]+[)](.*)")'
+
+
+def _with_few_jobs(rows: str) -> str:
+    """Return the rows with only the first four jobs of a long list in their summary. Each job has a row of its own.
+
+    Before Grafana 12.2, only the remedy decides the height of a row, so a much longer summary would lose its cause.
+    """
+    return f'label_replace({rows}, "summary", "$1 …", "summary", "(.+? this:(?: [^ ]+,){{4}}).+")'
 
 
 # One exporter may be cut off, so the best evidence about agents and clusters counts, as in the alerting rules.
@@ -142,8 +146,8 @@ def _dead_exporters() -> str:
 
 _OUTAGES: Parts = {
     "Dead exporters.": _dead_exporters(),
-    "Regions without a working leader, unless another exporter sees one.": _region_rows(
-        f"{_without_url(of_kinds(*OUTAGES, Kind.CLUSTER_UNKNOWN))} unless on ({CLUSTER}) {clusters.WITH_LEADER}"
+    "Regions without a working leader, unless another exporter sees one.": _without_url(
+        _region_rows(f"{of_kinds(*OUTAGES, Kind.CLUSTER_UNKNOWN)} unless on ({CLUSTER}) {clusters.WITH_LEADER}")
     ),
 }
 
@@ -171,10 +175,10 @@ _ALL_ROWS: Parts = {
         f"{of_kinds(*WEAK)} unless on ({CLUSTER}) {clusters.in_state('ok')}"
     ),
     # The exporter may know a node only from the servers' list, and then the dashboard Client does not have it.
-    "Nodes, their drivers, and the certificates and settings of agents.": _agent_rows(
-        _with_few_jobs(_OF_NODES), "cluster"
+    "Nodes, their drivers, and the certificates and settings of agents.": _with_few_jobs(
+        _agent_rows(_OF_NODES, "cluster")
     ),
-    "Other problems of whole regions.": _region_rows(_with_few_jobs(_OTHERS_OF_REGIONS)),
+    "Other problems of whole regions.": _with_few_jobs(_region_rows(_OTHERS_OF_REGIONS)),
     **_JOBS,
     "Clients that respond to no exporter. A node that is down has its row already.": _agent_rows(
         f"{_SILENT_CLIENTS} unless on ({AGENT}) nomad_agent_ready == 1 {_UNLESS_DOWN}", "client"
@@ -195,11 +199,11 @@ _ALL_ROWS: Parts = {
 
 _JOB_ROWS: Parts = {
     **_OUTAGES,
-    "Nodes and drivers, if jobs suffer from such a fault.": _agent_rows(
-        f"{_with_few_jobs(_OF_NODES)} and on ({CLUSTER}, nomad_fault) {_OF_JOBS}", "cluster"
+    "Nodes and drivers, if jobs suffer from such a fault.": _with_few_jobs(
+        _agent_rows(f"{_OF_NODES} and on ({CLUSTER}, nomad_fault) {_OF_JOBS}", "cluster")
     ),
-    "The scheduler, and jobs or checks that are read only in part.": _region_rows(
-        _with_few_jobs(of_kinds(Kind.SCHEDULING_STALLED, Kind.JOBS_INCOMPLETE, Kind.CHECKS_UNKNOWN))
+    "The scheduler, and jobs or checks that are read only in part.": _with_few_jobs(
+        _region_rows(of_kinds(Kind.SCHEDULING_STALLED, Kind.JOBS_INCOMPLETE, Kind.CHECKS_UNKNOWN))
     ),
     **_JOBS,
     **_UNREAD_JOBS,
@@ -227,13 +231,12 @@ _RUNBOOKS = {
 _SEVERITY_COLORS: dict[str, Color] = {Severity.CRITICAL: Color.BAD, Severity.WARNING: Color.WARNING}
 
 # Before Grafana 12.2, a cell with a link never wraps, so the sentences have no link.
-# Only the remedy decides the height of a row there, so its column is narrower than that of the summary.
 # Each summary names its subject, its cluster and its region.
 _TEXT_COLUMNS = (
     Label("Severity", "severity", width=90, colors=_SEVERITY_COLORS, link=runbook_link("Runbook")),
     Sentences("Subject", "subject", width=150, link=_LINK),
     Sentences("Problem", "summary"),
-    Sentences("Remedy (click the severity for the runbook)", "remedy", width=320),
+    Sentences("Remedy (click the severity for the runbook)", "remedy"),
     Hidden("Runbook", "kind", _RUNBOOKS),
     Hidden("Cluster", "nomad_cluster"),
     Hidden("Region", "nomad_region"),
