@@ -231,7 +231,7 @@ _RUNBOOKS = {
 _SEVERITY_COLORS: dict[str, Color] = {Severity.CRITICAL: Color.BAD, Severity.WARNING: Color.WARNING}
 
 # Before Grafana 12.2, a cell with a link never wraps, so the sentences have no link.
-# Each summary names its subject, its cluster and its region.
+# Each summary names its cluster and its region.
 _TEXT_COLUMNS = (
     Label("Severity", "severity", width=90, colors=_SEVERITY_COLORS, link=runbook_link("Runbook")),
     Sentences("Subject", "subject", width=150, link=_LINK),
