@@ -161,6 +161,13 @@ POLLS = Row(
                 "{{instance}}: clock steps": increase("nomad_exporter_clock_steps_total"),
                 "{{instance}}: dropped log lines": increase("nomad_exporter_log_lines_dropped_total"),
             },
+            colors={
+                "invalid values": Color.WARNING,
+                "omitted values": Color.NOTICE,
+                ".+: skipped polls": Color.BAD,
+                ".+: clock steps": Color.PLAIN,
+                ".+: dropped log lines": Color.CONFLICT,
+            },
             is_coarse=True,
             left_out=MINIMAL_CLIENTS,
             needs=needs.ALL_AGENTS,

@@ -75,10 +75,10 @@ TILES = [
         "or whose running allocations all fail a service check.",
     ),
     count_tile(Condition.STARTING, "Jobs with a task group that runs nowhere, but has a starting allocation."),
-    # This title needs a wider tile.
-    count_tile(Condition.DEGRADED, "Jobs that run, but lack allocations or have some that fail a service check.").span(
-        4
-    ),
+    count_tile(
+        Condition.DEGRADED,
+        "Jobs that run, but lack allocations or have some that fail a service check.",
+    ).span(4),  # This title needs a wider tile.
     count_tile(Condition.FAULTY, "Jobs with a failed or stuck deployment, periodic run or batch run."),
     tile(
         "OK",
