@@ -9,6 +9,7 @@ from tests.support.dashboards import GAP, assert_results, readings_by_title, til
 from tools.dashboards.minimal import NOTE
 from tools.dashboards.node import MACHINE_STATES
 from tools.dashboards.shared.clusters import BY_URGENCY
+from tools.dashboards.shared.problem_timeline import STATES
 from tools.dashboards.states import CLUSTER_STATES, SERVER_STATES, Color
 
 QUERIES = readings_by_title()
@@ -31,6 +32,9 @@ def test_without_any_series_every_panel_says_no_data(expect):
     results |= {
         title: tile_text("No data", Color.UNKNOWN) for title, query in QUERIES.items() if "# Text:" in query.expr
     }
+    # For an empty timeline, Grafana would not show our text, so the strip has grey lines.
+    grey = list(STATES).index("unknown")
+    results |= {f"Fleet / Servers, clients and jobs over time / {letter}": grey for letter in "BC"}
 
     expect({}, results)
 

@@ -105,10 +105,6 @@ def test_strip_is_only_green_if_the_time_was_quiet(fault: Series, shown: dict[st
     expect(during(measured()) | during(fault, 33, 33), summaries(OK) | shown, tmp_path, title=STRIP)
 
 
-def test_strip_is_grey_if_nothing_was_measured(tmp_path: Path) -> None:
-    expect({}, {"All clients": UNKNOWN, "All jobs": UNKNOWN}, tmp_path, title=STRIP)
-
-
 def test_problem_is_not_drawn_after_its_end(tmp_path: Path) -> None:
     expect(during(of_job("web", "job_down", "job", start=NEW), 22, 26), {}, tmp_path)
 
