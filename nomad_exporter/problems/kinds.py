@@ -418,6 +418,9 @@ _RANKS = {kind: rank for rank, kind in enumerate(Kind)}
 OUTAGES = (Kind.QUORUM_LOST, Kind.LEADER_HANGS, Kind.NO_LEADER)
 """The kinds in which a region has no leader that works."""
 
+SHORT_OF_SERVERS = (Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED)
+"""The kinds in which a region has a leader, but too few healthy servers."""
+
 MISSING_NODES = (Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
 """The kinds in which a node that should work sends no heartbeats."""
 

@@ -34,7 +34,9 @@ UNLESS_IN_ORDER = f'unless on ({AGENT}) nomad_node_condition{{condition=~"{"|".j
 NODE_CONDITION = current_state("nomad_node_condition", NODE_CONDITIONS, AGENT, "condition", only=NOT_IN_ORDER)
 
 
-HEALTHY_VOTERS = f'nomad_cluster_voters{{health="healthy"}} unless on ({EXPORTER}) ({needs.omitting_servers(EXPORTER)})'
+HEALTHY = 'nomad_cluster_voters{health="healthy"}'
+
+HEALTHY_VOTERS = f"{HEALTHY} unless on ({EXPORTER}) ({needs.omitting_servers(EXPORTER)})"
 
 TILES = [
     clusters.control_plane_tile(tile_link("Show the servers", "server")),
@@ -94,9 +96,8 @@ NODES = table(
 
 VOTER_COLORS = {"healthy": Color.GOOD, "unknown": Color.UNKNOWN, "unhealthy": Color.BAD}
 
-HEALTHY = 'nomad_cluster_voters{health="healthy"}'
-
 WITH_UNSEEN_VOTERS = "sum without (state) (nomad_cluster_servers) < sum without (health) (nomad_cluster_voters)"
+"""Unlike ``needs.omitting_servers``, this also holds in an outage. One point of 0 would draw a whole line of zeros."""
 
 VOTERS = {
     # An exporter that monitors only a follower always counts 0, because it can prove nothing.

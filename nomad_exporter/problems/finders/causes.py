@@ -15,7 +15,7 @@ from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, Cause
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import LOCKED_OUT, FailureReason
 from nomad_exporter.problems.finders.scheduler import is_held_up, last_backlog
-from nomad_exporter.problems.kinds import MISSING_NODES, OUTAGES, Kind
+from nomad_exporter.problems.kinds import MISSING_NODES, OUTAGES, SHORT_OF_SERVERS, Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
 from nomad_exporter.problems.situation.situation import Situation
@@ -300,7 +300,7 @@ class _Rule(NamedTuple):
 
 _RULES = (
     _Rule(
-        (*OUTAGES, Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED, Kind.CLUSTER_UNKNOWN),
+        (*OUTAGES, *SHORT_OF_SERVERS, Kind.CLUSTER_UNKNOWN),
         [Kind.AGENT_SILENT, Kind.AGENT_NOT_READY],
         _broken_server,
     ),

@@ -15,7 +15,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.problems.alerts.lifecycle import Alerts
 from nomad_exporter.problems.finders.all_problems import worst_first
-from nomad_exporter.problems.kinds import BLIND, OUTAGES, REBOOT, Kind
+from nomad_exporter.problems.kinds import BLIND, OUTAGES, REBOOT, SHORT_OF_SERVERS, Kind
 from nomad_exporter.problems.problem import PendingAllClear, Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.record.all_clear import export_ended, next_all_clears
 from nomad_exporter.problems.record.confirmation import confirm
@@ -31,9 +31,6 @@ MAX_ENDED = 1000
 
 FIRST_LOOK_SECONDS = 600.0
 """The longest time after its start for which the exporter expects to find faults that are older than itself."""
-
-_WITH_LEADER = (Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED)
-"""The problems of a cluster that end its outage. An unknown state proves no leader."""
 
 
 class Outage(NamedTuple):
@@ -251,14 +248,18 @@ def _continued(ongoing: OngoingProblem, problem: Problem, now: Instant) -> Ongoi
 
 
 def _with_outage(ongoing: OngoingProblem, problem: Problem, now: Instant) -> OngoingProblem:
-    """Follow the outage, which is shorter than its problem if servers die or return one after the other."""
+    """Return the ongoing problem with the start and the end of its outage.
+
+    If servers die or return one after the other, the cluster has a problem for longer than it has no leader.
+    """
     outage = ongoing.outage
     if problem.kind in OUTAGES and outage is None:
         return ongoing._replace(outage=Outage(_start_of(problem, now)))
     if problem.kind in OUTAGES and outage and outage.ended:
         # The time between two outages does not count.
         return ongoing._replace(outage=Outage(outage.began + now.since(outage.ended)))
-    if problem.kind in _WITH_LEADER and outage and not outage.ended:
+    # An unknown state does not end an outage, because the cluster may still have no leader.
+    if problem.kind in SHORT_OF_SERVERS and outage and not outage.ended:
         return ongoing._replace(outage=Outage(outage.began, now))
     return ongoing
 

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models.dashboard import Panel
 
-from nomad_exporter.problems.kinds import DEPENDENCIES, OUTAGES, Kind
+from nomad_exporter.problems.kinds import DEPENDENCIES, OUTAGES, SHORT_OF_SERVERS, Kind
 from nomad_exporter.problems.metrics import PROBLEMS
 from nomad_exporter.problems.traits import NEVER, FaultyPart
 from tools.dashboards.panels.graphs import all_but_highest, highest, timeline
@@ -29,7 +29,7 @@ from tools.dashboards.queries import (
 )
 from tools.dashboards.shared import clusters, jobs, needs
 from tools.dashboards.shared.agents import OF_AGENTS
-from tools.dashboards.shared.problems import WEAK, of_kinds, pattern, present
+from tools.dashboards.shared.problems import of_kinds, pattern, present
 from tools.dashboards.states import ALL_BARS, BAR, NOT_MEASURED, STEP, Color, State, States
 
 STATES: States = {
@@ -128,10 +128,12 @@ _OUTAGES: _Lines = {
 # grey then. They are selected by kind, because during an outage their label nomad_fault is "servers".
 _OF_MONITORING = [kind for kind in Kind if kind.value.fault is FaultyPart.MONITORING and kind.value.wait != NEVER]
 
+_SHOWN_ELSEWHERE = pattern(*OUTAGES, *SHORT_OF_SERVERS, *_OF_MONITORING)
+
 _REGIONS: _Lines = {
     **_OUTAGES,
-    f"{_REGION}: short of servers": _regions(_PROBLEM, of_kinds(*WEAK), _ALWAYS_OK),
-    **_regions_by_kind(present('agent=""', 'nomad_job=""', f'kind!~"{pattern(*OUTAGES, *WEAK, *_OF_MONITORING)}"')),
+    f"{_REGION}: short of servers": _regions(_PROBLEM, of_kinds(*SHORT_OF_SERVERS), _ALWAYS_OK),
+    **_regions_by_kind(present('agent=""', 'nomad_job=""', f'kind!~"{_SHOWN_ELSEWHERE}"')),
 }
 
 # Machines and jobs, of which hundreds can break at once.

@@ -10,7 +10,7 @@ from grafana_foundation_sdk.models import units
 from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
-from nomad_exporter.problems.kinds import OUTAGES, Kind
+from nomad_exporter.problems.kinds import OUTAGES, SHORT_OF_SERVERS, Kind
 from nomad_exporter.problems.metrics import PROBLEMS
 from nomad_exporter.problems.record.exported import ENDED, RECURRING
 from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
@@ -95,8 +95,7 @@ def _with_few_jobs(rows: str) -> str:
 # One exporter may be cut off, so the best evidence about agents and clusters counts, as in the alerting rules.
 # About a job, the worse view counts.
 
-WEAK = (Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED)
-_REFUTABLE = (*OUTAGES, *WEAK, Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD, Kind.JOBS_UNREAD)
+_REFUTABLE = (*OUTAGES, *SHORT_OF_SERVERS, Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD, Kind.JOBS_UNREAD)
 """The kinds about regions that the view of another exporter can refute."""
 
 _OF_ANY_AGENT = present(f'kind=~"{OF_AGENTS}"', JOINED)
@@ -172,7 +171,7 @@ _ALL_ROWS: Parts = {
     **_OUTAGES,
     "Dead servers.": _agent_rows(f"{of_kinds(Kind.AGENT_SILENT)} {_UNLESS_READY}", "server"),
     "Regions that are short of servers, unless another exporter sees them all.": _region_rows(
-        f"{of_kinds(*WEAK)} unless on ({CLUSTER}) {clusters.in_state('ok')}"
+        f"{of_kinds(*SHORT_OF_SERVERS)} unless on ({CLUSTER}) {clusters.in_state('ok')}"
     ),
     # The exporter may know a node only from the servers' list, and then the dashboard Client does not have it.
     "Nodes, their drivers, and the certificates and settings of agents.": _with_few_jobs(
