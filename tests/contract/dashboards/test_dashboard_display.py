@@ -196,6 +196,14 @@ def test_panel_that_can_say_not_monitored_names_the_flag_or_the_command():
     ] == []
 
 
+@each("state-timeline")
+def test_timeline_has_pages_unless_it_is_the_strip(panel):
+    is_strip = panel["title"] == "Servers, clients and jobs over time"
+
+    assert panel["options"].get("perPage") == (None if is_strip else 20)
+    assert panel["options"]["showValue"] == ("auto" if is_strip else "never")
+
+
 @each("timeseries")
 def test_axis_suits_zeros_counts_and_the_limit(panel):
     limits = [step["value"] or 0 for step in defaults(panel).get("thresholds", {}).get("steps", ())]
