@@ -179,7 +179,7 @@ def timeline(
 ) -> StateTimeline:
     """Return a line for each series with its states over time, a page at a time.
 
-    A timeline that ``is_strip`` has few lines. To be low, it has no pages, and names the states in its bars.
+    A timeline that ``is_strip`` has few lines. To save height, it has no pages, and its bars replace the legend.
     """
     panel = (
         StateTimeline()
