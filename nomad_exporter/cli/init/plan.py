@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+
+import click
 
 from nomad_exporter.cli.init import files, saved
 from nomad_exporter.cli.init.choice import Choice, InitRequest, choose_settings
@@ -54,6 +57,8 @@ def make_plan(request: InitRequest) -> Plan:
     directory = request.directory
     old_rules = "" if request.is_forced else read_old_rules(directory, files.list_rule_files())
     choice = choose_settings(request, old_rules)
+    if request.is_update:
+        _require_something_to_update(request, choice)
     alerts_file = choice.values.get("alerts_file")
     with _naming_saved_file(directory, choice):
         exporter = _load_exporter(request, choice)
@@ -88,6 +93,20 @@ def make_plan(request: InitRequest) -> Plan:
         saved_text=saved_text,
         has_old_rules=bool(old_rules),
         warnings=warnings,
+    )
+
+
+def _require_something_to_update(request: InitRequest, choice: Choice) -> None:
+    """Raise ClickException if an update would write a default set-up, as in a mistyped directory."""
+    directory = request.directory
+    has_our_files = any(os.path.lexists(directory / name) for name in (SAVED_FILE, *files.list_rule_files()))
+    if has_our_files or saved.without_foreign_variables(choice.given, request.raw):
+        return
+    command = shlex.join(["nomad-exporter", "init", str(directory)])
+    raise click.ClickException(
+        f"--update requires a directory with {SAVED_FILE} or our rules (got {directory}). "
+        "Pass the directory from which your Prometheus has the rules. "
+        f"To write a new set-up instead, add the exporter's settings to this command: {command}"
     )
 
 

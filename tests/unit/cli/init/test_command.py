@@ -727,6 +727,8 @@ def test_change_with_a_side_effect_is_made_with_a_warning(init):
 
 
 def test_update_prints_no_steps_of_a_new_installation(init):
+    init()
+
     output = init("--update")
 
     assert printed_steps(output) == []

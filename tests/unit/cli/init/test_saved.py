@@ -299,6 +299,39 @@ def test_each_run_names_the_saved_settings_that_it_uses(init):
     assert f"from {SAVED}: --nomad.cluster a\n" in init(EXTERNAL_URL).out
 
 
+@pytest.mark.parametrize("flags", [[], ["--force"]])
+def test_update_of_a_mistyped_directory_writes_nothing(init, monkeypatch, flags):
+    monkeypatch.setenv("NOMAD_ADDR", "http://10.0.0.1:4646")
+
+    with pytest.raises(ERRORS, match=r"--update requires a directory with init\.yml .*: nomad-exporter init 'set up'$"):
+        init("--update", *flags, directory="set up")
+
+    assert not Path("set up").exists()
+
+
+def test_update_of_the_directory_above_the_set_up_writes_nothing(init):
+    init(directory="setup/below")
+    before = written()
+
+    with pytest.raises(ERRORS, match="--update requires a directory"):
+        init("--update")
+
+    assert written() == before
+
+
+@pytest.mark.parametrize("source", ["file", "flag", "variable"])
+def test_update_writes_a_new_set_up_if_it_has_a_setting(init, monkeypatch, source):
+    if source == "file":
+        read("version: 1\nweb.external-url: https://old.example.org\n")
+    if source == "variable":
+        monkeypatch.setenv("NOMAD_EXPORTER_WEB_EXTERNAL_URL", "https://old.example.org")
+    flags = [EXTERNAL_URL] if source == "flag" else []
+
+    init("--update", *flags)
+
+    assert "https://old.example.org/runbooks" in RULES.read_text()
+
+
 @pytest.mark.ci
 def test_update_of_an_old_directory_says_that_settings_are_missing(init):
     init(*PLAIN_SEED)
