@@ -8,17 +8,27 @@ from pathlib import Path
 
 import click
 
+from nomad_exporter.cli.errors import print_warnings
 from nomad_exporter.cli.init import files
 from nomad_exporter.cli.init.choice import Choice, InitRequest
 from nomad_exporter.cli.init.plan import Plan, make_plan
 from nomad_exporter.cli.init.report import report
 from nomad_exporter.cli.init.saved_file import SAVED_FILE
-from nomad_exporter.cli.init.writing import FileOutcome, write_files
+from nomad_exporter.cli.init.writing import FileOutcome, describe_replaced_links, read_links, write_files
 
 
 def run(request: InitRequest) -> None:
     """Write the files, and print the next commands. Raises one of ``ERRORS``."""
     plan = make_plan(request)
+    links = read_links(request.directory / name for name in (*plan.texts, SAVED_FILE))
+    try:
+        _write_and_report(request, plan)
+    finally:
+        # Even a failed run can have replaced a link, which the next run could not know.
+        print_warnings(describe_replaced_links(links))
+
+
+def _write_and_report(request: InitRequest, plan: Plan) -> None:
     outcomes = write_files(request.directory, plan.texts, replaceable=_select_replaceable(request, plan))
     try:
         outcomes |= _save_settings(request.directory, plan.saved_text)

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from enum import StrEnum
 from pathlib import Path
@@ -45,6 +46,23 @@ def write_files(
 def format_outcomes(directory: Path, outcomes: Mapping[Path, FileOutcome]) -> str:
     """Return one line for each file."""
     return "".join(f"{outcome:9} {directory / name}\n" for name, outcome in outcomes.items())
+
+
+def read_links(paths: Iterable[Path]) -> dict[Path, Path]:
+    """Return the target of each path that is a symbolic link."""
+    return {path: path.readlink() for path in paths if os.path.islink(path)}
+
+
+def describe_replaced_links(links: Mapping[Path, Path]) -> Iterator[str]:
+    """Yield a warning for each of the former ``links`` that is now a file."""
+    for path, target in links.items():
+        if not os.path.islink(path):
+            command = shlex.join(["ln", "-sf", "--", str(target), str(path)])
+            yield (
+                f"{path} was a link to {target}, and init has replaced the link with a file. "
+                "The target is unchanged, and editing it no longer has any effect. "
+                f"To use the target again, merge the new file into it, and run: {command}"
+            )
 
 
 def _write(path: Path, content: bytes, model: Path | None, *, can_replace: bool) -> FileOutcome:

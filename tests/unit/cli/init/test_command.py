@@ -614,9 +614,10 @@ def test_nothing_is_written_through_a_link(init, tmp_path, flags, is_kept):
     ALERTMANAGER.parent.mkdir(parents=True)
     ALERTMANAGER.symlink_to(tmp_path / "elsewhere")
 
-    init(*flags)
+    output = init(*flags)
 
     assert ALERTMANAGER.is_symlink() is is_kept
+    assert (f"{ALERTMANAGER} was a link" in output.err) is not is_kept
     assert not (tmp_path / "elsewhere").exists()
 
 

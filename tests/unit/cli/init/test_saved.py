@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shlex
+import subprocess
 from pathlib import Path
 from textwrap import indent
 
@@ -367,6 +368,35 @@ def test_unsaved_settings_fail_only_a_run_that_has_changed_another_file(init, mo
     assert "now has" not in output.out
     with pytest.raises(ERRORS, match=f"cannot write {SAVED}"):
         init("--update", EXTERNAL_URL)
+
+
+def test_replaced_link_is_named_with_the_command_that_restores_it(init):
+    init()
+    in_git = SAVED.rename("in git.yml")
+    SAVED.symlink_to("../in git.yml")
+    assert "was a link" not in init("--update").err
+
+    warning = init("--update", EXTERNAL_URL).err.splitlines()[-1]
+
+    assert f"{SAVED} was a link to ../in git.yml" in warning
+    assert "old.example" not in in_git.read_text()
+    subprocess.run(shlex.split(warning.rpartition("run: ")[2]), check=True)
+    assert SAVED.samefile(in_git)
+
+
+@pytest.mark.ci
+def test_replaced_link_is_named_even_if_a_later_file_cannot_be_written(init, capsys):
+    init()
+    RULES.unlink()
+    RULES.mkdir()
+    link = RULES.with_name("nomad-jobs.rules.yml")
+    link.unlink()
+    link.symlink_to("elsewhere")
+
+    with pytest.raises(ERRORS, match=f"cannot write {RULES}"):
+        init("--update")
+
+    assert f"{link} was a link to elsewhere" in capsys.readouterr().err
 
 
 @pytest.mark.ci
