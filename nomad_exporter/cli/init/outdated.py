@@ -32,6 +32,7 @@ from nomad_exporter.cli.init.yaml_text import parse_edited_yaml
 _NOT_OUR_ALERTS = "alert_source!=nomad-exporter"
 
 _NOTIFYING_RECEIVERS = ("pager", "tickets")
+"""The ends of the names of our receivers that must be filled in. Users who have these names add a prefix."""
 
 _WITHOUT_TEXT = ("webhook_configs", "incidentio_configs")
 """The integrations that send the alerts as JSON, and have no use for the template."""
@@ -146,7 +147,7 @@ def _check_receivers(kept: Section, shipped: Section, *, is_running: bool) -> It
             continue
         yield from _check_receiver(receiver)
         is_empty = not any(sections(receiver, kind) for kind in receiver)
-        if is_running and is_empty and name in _NOTIFYING_RECEIVERS:
+        if is_running and is_empty and str(name).endswith(_NOTIFYING_RECEIVERS):
             yield f"The receiver {name} is empty, so nobody is notified of its alerts."
 
 
@@ -155,7 +156,11 @@ def _check_receiver(receiver: Section) -> Iterator[str]:
         place = f"In {kind} of the receiver {receiver.get('name')}"
         entries = sections(receiver, kind)
         if kind not in _WITHOUT_TEXT and any("nomad_exporter." not in str(entry) for entry in entries):
-            yield f"{place}, use the templates nomad_exporter.title and nomad_exporter.text, as our file shows."
+            yield (
+                f"{place}, use the templates nomad_exporter.title and nomad_exporter.text, as our file shows. "
+                "If your own alerts use this receiver too, route our alerts to a new receiver instead, "
+                "because our templates leave out details of your alerts."
+            )
         if kind in _WITHOUT_ALL_CLEAR and any("send_resolved" not in entry for entry in entries):
             yield f"{place}, add send_resolved: true, or you are not told when a fault has ended."
 

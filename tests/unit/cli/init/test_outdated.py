@@ -130,6 +130,16 @@ def test_running_alertmanager_needs_the_template_and_filled_receivers(check):
     assert "The receiver pager is empty" in empty
 
 
+def test_renamed_receivers_must_be_filled_in_too(check, tmp_path):
+    (tmp_path / "nomad-exporter.tmpl").touch()
+    renamed = re.sub(r"(receiver|name): (pager|tickets|nobody)", r"\1: nomad-\2", SHIPPED)
+
+    pager, tickets = check(renamed, is_running=True)
+
+    assert "The receiver nomad-pager is empty" in pager
+    assert "The receiver nomad-tickets is empty" in tickets
+
+
 def test_complete_file_of_a_running_alertmanager_has_no_warning(check, tmp_path):
     (tmp_path / "nomad-exporter.tmpl").touch()
 
@@ -140,6 +150,7 @@ RISKY = {
     "Entry 1 of inhibit_rules may hide": changed(inhibit_rules=[{"equal": ["alertname"]}, *INHIBIT_RULES]),
     "Add nomad-exporter.tmpl": changed(templates=None),
     "In slack_configs of the receiver pager, use the templates": with_slack(send_resolved=True),
+    "route our alerts to a new receiver instead": with_slack(title="mine", send_resolved=True),
     "add send_resolved: true": with_slack(title=TITLE),
 }
 
