@@ -50,13 +50,18 @@ def format_outcomes(directory: Path, outcomes: Mapping[Path, FileOutcome]) -> st
 
 def read_links(paths: Iterable[Path]) -> dict[Path, Path]:
     """Return the target of each path that is a symbolic link."""
-    return {path: path.readlink() for path in paths if os.path.islink(path)}
+    links = {}
+    for path in paths:
+        with suppress(OSError):
+            links[path] = path.readlink()
+    return links
 
 
 def describe_replaced_links(links: Mapping[Path, Path]) -> Iterator[str]:
     """Yield a warning for each of the former ``links`` that is now a file."""
+    remaining = read_links(links)
     for path, target in links.items():
-        if not os.path.islink(path):
+        if path not in remaining:
             command = shlex.join(["ln", "-sf", "--", str(target), str(path)])
             yield (
                 f"{path} was a link to {target}, and init has replaced the link with a file. "
