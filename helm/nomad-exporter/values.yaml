@@ -52,6 +52,7 @@ podAnnotations: {}
 
 scrapeConfig:
   # Create ScrapeConfigs, so that Prometheus scrapes Nomad's own telemetry from every agent.
+  # First switch that telemetry on, or every agent has `up == 0`.
   # The chart also creates a Secret with an empty token, which replaces the token of a scrape class.
   enabled: false
   # Labels by which the operator selects the ScrapeConfigs.
