@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import subprocess
+import sys
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -13,15 +14,17 @@ import yaml
 
 from tests.support import prometheus
 from tests.support.agents import refusing
+from tests.support.alertmanager import running_alertmanager
 from tests.support.demo import running_demo
 from tests.support.exporter import run
 from tests.support.real_tools import require_tool
 from tests.support.sentences import NOT_ASKED
-from tests.support.waiting import eventually_equal
+from tests.support.waiting import eventually, eventually_equal
 
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
+GETTING_STARTED = (ROOT / "docs/guide/getting-started.md").read_text()
 
 
 def init(directory, *arguments):
@@ -90,19 +93,59 @@ def test_nomad_reads_the_job(tmp_path, driver, keys):
     assert 'allow: ["10.0.0.0/16"]' in task["Templates"][0]["EmbeddedTmpl"]
 
 
-def test_walkthrough_fits_the_files(tmp_path):
-    walkthrough = (ROOT / "docs/guide/getting-started.md").read_text()
-    [receivers] = re.findall(r"```yaml\n(.+?)```", walkthrough, re.DOTALL)
+def install_as_in_getting_started(folder, kind):
+    """Do steps 4 and 5 below ``folder`` with the receivers of one kind, and return the stand-in for /etc/prometheus."""
+    target = folder / "prometheus"
+    target.mkdir()
     with refusing() as address:
-        init(tmp_path / "setup", "--nomad.address", str(address))
-
-    missing = {path for path in re.findall(r"setup/[\w./-]+", walkthrough) if not (tmp_path / path).exists()}
-    assert missing == {"setup/prometheus/data", "setup/alertmanager/data"}  # The programs create these directories.
-    file = tmp_path / "setup/alertmanager/alertmanager.yml"
-    edited, count = re.subn(r"^receivers:\n(?: .*\n)+", lambda _: receivers, file.read_text(), flags=re.MULTILINE)
+        init(folder / "nomad-exporter/setup", "--nomad.address", str(address))
+    [script] = re.findall(r"```sh\n(sudo ln .+?)```", GETTING_STARTED, re.DOTALL)
+    script = script.replace("sudo ", "").replace("--group=prometheus", "").replace(" /etc/", f" {folder}/")
+    subprocess.run([require_tool("sh"), "-ec", script], check=True)
+    [receivers] = [block for block in re.findall(r"```yaml\n(.+?)```", GETTING_STARTED, re.DOTALL) if kind in block]
+    file = target / "alertmanager.yml"
+    edited, count = re.subn(r"^receivers:\n(?: .*\n){3}", lambda _: receivers, file.read_text(), flags=re.MULTILINE)
     assert count == 1
     file.write_text(edited)
+    return target
+
+
+@pytest.mark.parametrize("kind", ["slack_configs", "webhook_configs"])
+def test_files_of_getting_started_pass_its_checks(tmp_path, kind):
+    target = install_as_in_getting_started(tmp_path, kind)
+
+    file = target / "alertmanager.yml"
+    update = run("init", str(tmp_path / "nomad-exporter/setup"), "--update", f"--alertmanager-file={file}")
+    checked = subprocess.check_output([require_tool("promtool"), "check", "config", target / "prometheus.yml"])
+
+    assert (update.returncode, update.stderr) == (0, "")
+    assert b"3 rule files found" in checked
     check_alertmanager(file)
+    named = set(re.findall(r"/etc/(nomad-exporter/setup/[\w./-]+)", GETTING_STARTED))
+    assert {path for path in named if not (tmp_path / path).exists()} == set()
+
+
+def test_example_webhook_prints_a_notification_of_alertmanager(tmp_path):
+    command = [sys.executable, ROOT / "examples/print-notifications.py", "0"]
+    output = tmp_path / "output"
+    alert = {"labels": {"alertname": "Test"}, "annotations": {"summary": "two\nlines \x1b[2J"}}
+
+    with output.open("wb") as stdout, subprocess.Popen(command, stdout=stdout) as webhook:
+        try:
+            eventually(lambda: output.read_text().endswith("/\n"))
+            receiver = {"name": "pager", "webhook_configs": [{"url": output.read_text().split()[-1]}]}
+            config = tmp_path / "alertmanager.yml"
+            config.write_text(
+                json.dumps({"route": {"receiver": "pager", "group_wait": "1ms"}, "receivers": [receiver]})
+            )
+            with running_alertmanager(tmp_path, config) as alertmanager:
+                alertmanager.post([alert])
+                eventually(lambda: output.read_text().endswith("}\n"))
+        finally:
+            webhook.terminate()
+
+    printed = json.loads(output.read_text().partition("\n")[2])
+    assert printed == {"receiver": "pager", "status": "firing", "alertname": "Test", **alert["annotations"]}
 
 
 @pytest.mark.parametrize(

@@ -35,7 +35,9 @@ Alert = dict[str, Any]
 
 
 def documented_receivers(page: str) -> list[dict[str, Any]]:
-    [block] = re.findall(r"```yaml\n(receivers:\n.+?)```", (DOCS / page).read_text(), re.DOTALL)
+    """Return the receivers of the page's example with Slack."""
+    blocks = re.findall(r"```yaml\n(receivers:\n.+?)```", (DOCS / page).read_text(), re.DOTALL)
+    [block] = [block for block in blocks if "slack_configs" in block]
     return yaml.safe_load(block)["receivers"]
 
 

@@ -1,6 +1,7 @@
 """The steps that ``init`` prints. Explanations are shell comments, and paths are quoted for a shell.
 
-The numbers, titles and commands are those of docs/guide/getting-started.md, so that a user can follow either.
+The steps for services have the commands of docs/guide/getting-started.md and docs/guide/alerts.md.
+The numbered steps run the programs by hand, and continue the section about that in docs/guide/install.md.
 """
 
 from __future__ import annotations
@@ -20,6 +21,8 @@ from nomad_exporter.config.settings import SETTINGS
 
 _LIST_RULE_FILES = """curl -sS localhost:9090/api/v1/rules | grep -o '"file":"[^"]*nomad[^"]*"' | sort -u"""
 
+_QUERY_EXPORTER = """promtool query instant http://localhost:9090 'up{job="nomad"}'"""
+
 _SEND_TEST_ALERT = (
     "amtool --alertmanager.url=http://localhost:9093 "
     "alert add alertname=Test alert_source=nomad-exporter severity=critical"
@@ -30,6 +33,8 @@ _INTRODUCTION = """\
 # Run one step at a time, in this terminal."""
 
 _FIRST_STEP = 3
+
+_DEBIAN_DIRECTORY = Path("/etc/prometheus")
 
 _BROKEN_JOB = """\
 job "exporter-test" {
@@ -57,22 +62,56 @@ def format_steps_after_update(directory: Path, outcomes: Mapping[Path, FileOutco
 
 
 def format_steps_for_services(directory: Path, alertmanager_file: Path) -> str:
-    """Return the steps of docs/guide/alerts.md, for a user who already runs Prometheus and Alertmanager."""
+    """Return the steps for a user whose Prometheus and Alertmanager run as services."""
     directory = directory.absolute()
-    return f"""\
-# Next steps, if your Prometheus and Alertmanager do not read this directory yet.
-# In your prometheus.yml, add {directory / files.RULE_FILES} to rule_files.
-# Also add the scrape_configs of {directory / files.PROMETHEUS_CONFIG}.
-# Merge {directory / files.ALERTMANAGER_CONFIG} into {alertmanager_file} by the steps at its top.
-# Fill in the receivers, or nobody is notified. Then check the files, and reload both programs:
-sudo nomad-exporter init {_quote(directory)} --update
-sudo promtool check config /etc/prometheus/prometheus.yml
-sudo amtool check-config {_quote(alertmanager_file)}
-sudo systemctl reload prometheus prometheus-alertmanager
-# The first command must list our three rule files. The second sends a test alert to whoever is on call.
-{_LIST_RULE_FILES}
-{_SEND_TEST_ALERT}
-"""
+    paragraphs = [
+        ["# Next steps, if your Prometheus and Alertmanager do not read this directory yet."],
+        _merge_configuration(directory, alertmanager_file),
+    ]
+    if alertmanager_file == _DEBIAN_DIRECTORY / files.ALERTMANAGER_CONFIG.name:
+        paragraphs.append(_replace_configuration(directory))
+    paragraphs.append(_reload_and_test(directory, alertmanager_file))
+    return "\n\n".join("\n".join(lines) for lines in paragraphs) + "\n"
+
+
+def _merge_configuration(directory: Path, alertmanager_file: Path) -> Iterator[str]:
+    yield "# If you have configured these programs before, add our parts to your files."
+    yield f"# In your prometheus.yml, add {directory / files.RULE_FILES} to rule_files."
+    yield f"# Also add the scrape job nomad of {directory / files.PROMETHEUS_CONFIG}."
+    yield from _warn_of_scrape_jobs(directory)
+    yield f"# Merge {directory / files.ALERTMANAGER_CONFIG} into {alertmanager_file} by the steps at its top."
+
+
+def _warn_of_scrape_jobs(directory: Path) -> Iterator[str]:
+    yield "# Add the agents' scrape jobs only when Nomad's telemetry is on, or your rule about up == 0 may page you."
+    yield f"# The telemetry is off by default. To switch it on, see {directory / files.TELEMETRY}."
+
+
+def _replace_configuration(directory: Path) -> Iterator[str]:
+    """Yield the way for new programs. Its commands are comments, so that nobody replaces their files by pasting."""
+    renewed = f"{_quote(directory)}/*/*.rules.yml {_quote(directory)}/*/*.tmpl"
+    edited = f"{_quote(directory / files.PROMETHEUS_CONFIG)} {_quote(directory / files.ALERTMANAGER_CONFIG)}"
+    yield "# If you have only just installed both programs, replace their configuration instead:"
+    yield f"#   sudo ln -sf {renewed} {_DEBIAN_DIRECTORY}/"
+    yield f"#   sudo install --backup=numbered --mode=640 --group=prometheus -t {_DEBIAN_DIRECTORY} {edited}"
+
+
+def _reload_and_test(directory: Path, alertmanager_file: Path) -> Iterator[str]:
+    yield f"# Fill in the receivers in {alertmanager_file}, or nobody is notified. Then check the files:"
+    yield f"sudo nomad-exporter init {_quote(directory)} --update"
+    yield f"sudo promtool check config {_DEBIAN_DIRECTORY / files.PROMETHEUS_CONFIG.name}"
+    yield f"sudo amtool check-config {_quote(alertmanager_file)}"
+    yield "# Reload both programs, and send a test alert to whoever is on call:"
+    yield "sudo systemctl reload prometheus prometheus-alertmanager"
+    yield _SEND_TEST_ALERT
+    yield "# Wait for the notification, which takes about 20 seconds."
+    yield from _check_prometheus()
+
+
+def _check_prometheus() -> Iterator[str]:
+    yield "# The first command must list our three rule files, and the second must show => 1:"
+    yield _LIST_RULE_FILES
+    yield _QUERY_EXPORTER
 
 
 def format_next_steps(
@@ -127,6 +166,7 @@ def _create_tokens_of(cluster: Cluster, directory: Path, suggested: Mapping[str,
     else:
         yield f"# If the cluster {cluster.name} has ACLs, run this {environment}:"
     yield "export NOMAD_TOKEN=YOUR_MANAGEMENT_TOKEN"
+    yield "# Every monitored agent receives the token nomad-exporter, which reads every agent's environment and log."
     credentials = [agent.credentials for agent in cluster.agents]
     token_files = {each.token_file or suggested["token_file"] for each in credentials}
     yield from _apply_policy("nomad-exporter", directory / files.POLICY, token_files)
@@ -205,15 +245,12 @@ def _start_prometheus(directory: Path) -> Iterator[str]:
     config = directory / files.PROMETHEUS_CONFIG
     start = f"prometheus --config.file={_quote(config)} --storage.tsdb.path={_quote(config.with_name('data'))}"
     yield f"# If you already run Prometheus, merge {_quote(config)} into your file by the steps at its top."
-    yield "# Otherwise, start Prometheus:"
+    yield from _warn_of_scrape_jobs(directory)
+    yield "# If you run no Prometheus yet, start it with the whole file:"
     yield f"promtool check config {_quote(config)}"
     yield _in_background(start, "prometheus.log")
     yield "sleep 30"
-    yield "promtool query instant http://localhost:9090 up"
-    yield f"# The agents show 0 until you add {_quote(directory / files.TELEMETRY)} to their configuration."
-    yield "# That can wait, because you must then restart the agents, one server at a time."
-    yield "# This must list our three rule files:"
-    yield _LIST_RULE_FILES
+    yield from _check_prometheus()
 
 
 def _start_alertmanager(directory: Path) -> Iterator[str]:
@@ -235,6 +272,7 @@ def _open_dashboards(directory: Path) -> Iterator[str]:
     start = f"GF_PATHS_PROVISIONING={provisioning} /path/to/grafana/bin/grafana server --homepath /path/to/grafana"
     yield f"# If you already run Grafana, import the files in {_quote(directory / files.DASHBOARDS)}."
     yield "# Otherwise, unpack Grafana, put in its directory, and then open http://localhost:3000/"
+    yield "# Sign in as admin with the password admin, and choose a new password."
     yield _in_background(start, "grafana.log")
 
 
@@ -243,8 +281,7 @@ def _break_something(clusters: Sequence[Cluster]) -> Iterator[str]:
         yield "# Skip this step, because these settings monitor no jobs."
         return
     yield "# This job never starts, because its datacenter does not exist."
-    yield f"cat > broken.nomad.hcl <<'EOF'\n{_BROKEN_JOB}\nEOF"
-    yield "nomad job run -detach broken.nomad.hcl"
+    yield f"nomad job run -detach - <<'EOF'\n{_BROKEN_JOB}\nEOF"
     yield "# Wait for the warning NomadJobDown, which takes up to two minutes. Then remove the job:"
     yield "nomad job stop -purge -detach exporter-test"
 

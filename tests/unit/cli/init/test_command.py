@@ -41,7 +41,8 @@ from tools.rules import FILES
 
 WITH_ACLS = Reply(403, b"Permission denied")
 WITHOUT_ACLS = Reply(200, b'{"config": {"ACL": {"Enabled": false}}, "stats": {"nomad": {}}}')
-WALKTHROUGH = (Path(__file__).parents[4] / "docs/guide/getting-started.md").read_text()
+GUIDE = Path(__file__).parents[4] / "docs/guide"
+DEBIAN_FILE = "--alertmanager-file=/etc/prometheus/alertmanager.yml"
 IN_BACKGROUND = [">", "exporter.log", "2>&1", "&"]
 
 
@@ -84,17 +85,16 @@ def printed_steps(output):
     return [(heading, split_commands(script)) for heading, script in steps]
 
 
-def walkthrough_steps(*notes):
-    """Return the heading and the commands of each step of the walkthrough, for a reader who follows these notes."""
-    text = WALKTHROUGH
-    for note, title in re.findall(r"^(> \*\*(.+?):\*\*.*\n(?:>.*\n)+)", text, re.MULTILINE):
-        unquoted = re.sub(r"^> ?", "", note, flags=re.MULTILINE)
-        text = text.replace(note, unquoted if title in notes else "")
-    steps = []
-    for heading, section in re.findall(r"^## (\d\. [^\n]*)(.*?)(?=^## )", text, re.MULTILINE | re.DOTALL):
-        script = "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL))
-        steps.append((heading, split_commands(script)))
-    return steps
+def documented_commands(page, heading):
+    """Return the words of each command in one section of the guide."""
+    [section] = re.findall(rf"^## {heading}\n(.*?)^## ", (GUIDE / page).read_text(), re.MULTILINE | re.DOTALL)
+    script = "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL))
+    return split_commands(script.replace("\\\n", ""))
+
+
+def as_if_installed(output):
+    """Return the printed steps as they read for the directory that the guide uses."""
+    return output.out[output.out.index("# Next steps") :].replace(str(Path.cwd()), "/etc/nomad-exporter")
 
 
 # Scrape jobs.
@@ -378,7 +378,7 @@ def test_job_requires_the_network_that_its_tokens_lack(init):
 
 
 def test_commands_for_the_job_are_those_of_the_guide(init):
-    guide = (Path(__file__).parents[4] / "docs/guide/install.md").read_text()
+    guide = (GUIDE / "install.md").read_text()
 
     put, run = job_commands(init(*PLAIN_SEED, "--nomad.discover-allow=10.0.0.0/16"))
 
@@ -639,32 +639,88 @@ def test_full_disk_damages_no_file(init, monkeypatch):
 # The next commands.
 
 
+CREATE_TOKENS = """\
+export NOMAD_TOKEN=YOUR_MANAGEMENT_TOKEN
+nomad acl policy apply nomad-exporter setup/nomad/policy.hcl
+(umask 077; nomad acl token create -name nomad-exporter -policy nomad-exporter \
+| awk '/^Secret ID/ {print $4}' > nomad-token)
+nomad acl policy apply nomad-exporter-jobs setup/nomad/jobs-policy.hcl
+(umask 077; nomad acl token create -name nomad-exporter-jobs -policy nomad-exporter-jobs \
+| awk '/^Secret ID/ {print $4}' > nomad-jobs-token)
+export NOMAD_EXPORTER_NOMAD_TOKEN_FILE="$PWD/nomad-token"
+export NOMAD_EXPORTER_NOMAD_JOBS_TOKEN_FILE="$PWD/nomad-jobs-token"
+"""
+ALLOW_NETWORK = "export NOMAD_EXPORTER_NOMAD_DISCOVER_ALLOW=10.0.0.0/16"
+START_EXPORTER = "NOMAD_TOKEN= nomad-exporter --nomad.cluster production --nomad.discover > exporter.log 2>&1 &"
+START_PROMETHEUS = """\
+promtool check config setup/prometheus/prometheus.yml
+prometheus --config.file=setup/prometheus/prometheus.yml --storage.tsdb.path=setup/prometheus/data \
+> prometheus.log 2>&1 &
+sleep 30
+"""
+START_ALERTMANAGER = """\
+amtool check-config setup/alertmanager/alertmanager.yml
+alertmanager --config.file=setup/alertmanager/alertmanager.yml --storage.path=setup/alertmanager/data \
+--cluster.listen-address= > alertmanager.log 2>&1 &
+sleep 5
+"""
+START_GRAFANA = """\
+GF_PATHS_PROVISIONING="$PWD/setup/grafana/provisioning" /path/to/grafana/bin/grafana server \
+--homepath /path/to/grafana > grafana.log 2>&1 &
+"""
+
+
 @pytest.mark.parametrize(
-    ("notes", "scheme", "agent_self"),
-    [([], "http", WITHOUT_ACLS), (["ACLs"], "https", WITH_ACLS), (["ACLs", "ACLs without TLS"], "http", WITH_ACLS)],
+    ("scheme", "agent_self", "tokens"),
+    [
+        ("http", WITHOUT_ACLS, ""),
+        ("https", WITH_ACLS, CREATE_TOKENS),
+        ("http", WITH_ACLS, CREATE_TOKENS + ALLOW_NETWORK),
+    ],
     ids=["no ACLs", "ACLs and TLS", "ACLs without TLS"],
 )
-def test_printed_steps_are_those_of_the_walkthrough(init, nomad, monkeypatch, notes, scheme, agent_self):
+def test_steps_by_hand_continue_the_guide_and_have_its_checks(init, nomad, monkeypatch, scheme, agent_self, tokens):
     nomad.replies = replies("global", agent_self=agent_self)
     monkeypatch.setenv("NOMAD_ADDR", f"{scheme}://10.0.0.1:4646")
-    _, (_, commands_of_step_2), *later_steps = walkthrough_steps(*notes)
-    _, _, directory, *flags = commands_of_step_2[-1]
+    [[_, _, directory, *flags]] = documented_commands("install.md", "By hand")
+    *_, send_test_alert, list_rules, query = documented_commands("getting-started.md", "6. Reload and test")
 
     output = init(*flags, directory=directory)
 
-    assert printed_steps(output) == later_steps
-    assert len(later_steps) == 7
+    assert printed_steps(output) == [
+        ("3. Create the tokens", split_commands(tokens)),
+        ("4. Start the exporter", split_commands(START_EXPORTER)),
+        ("5. Read the status page", split_commands("sleep 10\ncurl -sS http://localhost:9441/")),
+        ("6. Start Prometheus", [*split_commands(START_PROMETHEUS), list_rules, query]),
+        ("7. Start Alertmanager", [*split_commands(START_ALERTMANAGER), send_test_alert]),
+        ("8. Open the dashboards", split_commands(START_GRAFANA)),
+        ("9. Break something", documented_commands("getting-started.md", "8. Break something")),
+    ]
 
 
-def test_printed_steps_for_running_services_are_those_of_the_guide(init):
-    guide = (Path(__file__).parents[4] / "docs/guide/alerts.md").read_text()
+@pytest.mark.parametrize(
+    ("page", "heading"), [("getting-started.md", "6. Reload and test"), ("alerts.md", "Reload and test")]
+)
+def test_printed_steps_for_running_services_are_those_of_the_guide(init, page, heading):
+    printed = as_if_installed(init(DEBIAN_FILE))
 
-    output = init("--alertmanager-file=/etc/prometheus/alertmanager.yml")
+    assert split_commands(printed) == documented_commands(page, heading)
 
-    printed = [shlex.join(words).replace(str(Path.cwd()), "/etc/nomad-exporter") for words in commands(output)]
-    documented = guide.partition("## Reload and test")[2].partition("\n## ")[0]
-    script = "".join(re.findall(r"```sh\n(.*?)```", documented, re.DOTALL))
-    assert printed == [shlex.join(words) for words in split_commands(script)]
+
+def test_commands_that_replace_a_configuration_are_comments_and_those_of_the_guide(init):
+    _, *documented = documented_commands("getting-started.md", "4. Configure Prometheus and Alertmanager")
+
+    commented = re.findall(r"^#   (.*\n)", as_if_installed(init(DEBIAN_FILE)), re.MULTILINE)
+
+    assert split_commands("".join(commented)) == documented
+    assert "/etc/prometheus/\n" not in init("--alertmanager-file=elsewhere.yml").out
+
+
+@pytest.mark.parametrize(("flags", "load"), [([], "prometheus --config.file"), ([DEBIAN_FILE], "systemctl reload")])
+def test_steps_warn_of_the_agents_scrape_jobs_before_prometheus_loads_them(init, flags, load):
+    output = init(*PLAIN_SEED, *flags).out
+
+    assert output.index("only when Nomad's telemetry is on") < output.index(load)
 
 
 def test_steps_name_no_page_of_the_manual_because_pip_installs_none(init):
