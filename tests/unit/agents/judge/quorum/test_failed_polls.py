@@ -180,6 +180,7 @@ def test_law_holds_in_a_sample(world):
 
 @pytest.mark.full
 @pytest.mark.slow
+@pytest.mark.no_cover  # Tracing these cases takes over 20 minutes, and the sample above runs the same code.
 @pytest.mark.parametrize("failure", FAILURES)
 @pytest.mark.parametrize("settings", SETTINGS)
 @pytest.mark.parametrize("world", WORLDS)
