@@ -9,4 +9,19 @@
 record into the series behind the alerts, and into the answer of ``/health/problems``.
 
 Beside these steps, ``watch/`` logs how the verdicts change, and keeps their timelines.
+
+To add a problem with its alert, copy ``NomadAclOff`` and its kind ``ACL_OFF`` in each of these steps:
+
+1. Add the kind to ``kinds.py``. If everything still works despite the problem, set ``is_risk=True``, or else its alert
+   silences ``NomadOtherProblem``.
+2. Find the problem in a module that ``finders/all_problems.py`` lists, and test it with ``problems_of``.
+3. If a healthy client can have the problem, test that case, and change ``profile_of`` in
+   ``situation/healthy_clients.py``. The exporter inspects only one client of each profile. So return ``None`` for a
+   client with a problem of its own, or extend ``ClientProfile`` for a problem of a whole region.
+4. Add the alert to ``ALERTS`` in ``alerts/table.py``.
+5. Add the rule to ``prometheus/nomad.rules.yml``, in a group with fewer than 20 rules. Choose no ``for`` between 2 and
+   10 minutes, because Prometheus does not restore such a wait after a restart.
+6. Add the runbook to ``docs/runbooks.md``, in the order of the rules.
+7. Add a case to ``tests/simulation/lasting.py``, as its docstring explains. If the alert is critical, also list the
+   case in ``FOR_EVERY_CHANGE`` of ``test_server_rules.py``.
 """
