@@ -104,8 +104,8 @@ def _require_something_to_update(request: InitRequest, choice: Choice) -> None:
         return
     command = shlex.join(["nomad-exporter", "init", str(directory)])
     raise click.ClickException(
-        f"--update requires a directory with {SAVED_FILE} or our rules (got {directory}). "
-        "Pass the directory from which your Prometheus has the rules. "
+        f"--update requires a directory with {SAVED_FILE} or {files.RULE_FILES} (got {directory}). "
+        "Pass the directory that you first gave to init, such as /etc/nomad-exporter/setup. "
         f"To write a new set-up instead, add the exporter's settings to this command: {command}"
     )
 
