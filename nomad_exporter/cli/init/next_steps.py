@@ -94,6 +94,8 @@ def _replace_configuration(directory: Path) -> Iterator[str]:
     yield "# If you have only just installed both programs, replace their configuration instead:"
     yield f"#   sudo ln -sf {renewed} {_DEBIAN_DIRECTORY}/"
     yield f"#   sudo install --backup=numbered --mode=640 --group=prometheus -t {_DEBIAN_DIRECTORY} {edited}"
+    yield """#   echo 'ARGS="--cluster.listen-address="' | sudo tee -a /etc/default/prometheus-alertmanager"""
+    yield "#   sudo systemctl restart prometheus prometheus-alertmanager"
 
 
 def _reload_and_test(directory: Path, alertmanager_file: Path) -> Iterator[str]:
