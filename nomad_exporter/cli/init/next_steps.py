@@ -55,7 +55,7 @@ def format_steps_after_update(directory: Path, outcomes: Mapping[Path, FileOutco
     created = [path for path in files.list_rule_files() if outcomes[path] is FileOutcome.CREATED]
     lines = [
         *(f"# {directory / path} is new. Add it to rule_files, unless a pattern matches it." for path in created),
-        "# If Prometheus, Alertmanager or Grafana reads copies of the replaced files, copy the files again.",
+        "# If your programs read copies of the rules, the template or the dashboards, copy only those files again.",
         "# Then reload Prometheus and Alertmanager.",
     ]
     return "\n".join(lines) + "\n"
@@ -273,7 +273,7 @@ def _open_dashboards(directory: Path) -> Iterator[str]:
     provisioning = _quote((directory / files.PROVISIONING).resolve())
     start = f"GF_PATHS_PROVISIONING={provisioning} /path/to/grafana/bin/grafana server --homepath /path/to/grafana"
     yield f"# If you already run Grafana, import the files in {_quote(directory / files.DASHBOARDS)}."
-    yield "# Otherwise, unpack Grafana, put in its directory, and then open http://localhost:3000/"
+    yield "# Otherwise, if you want dashboards, unpack Grafana, put in its directory, and then open http://localhost:3000/"
     yield "# Sign in as admin with the password admin, and choose a new password."
     yield _in_background(start, "grafana.log")
 
