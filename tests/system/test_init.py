@@ -100,7 +100,7 @@ def install_as_in_getting_started(folder, kind):
     with refusing() as address:
         init(folder / "nomad-exporter/setup", "--nomad.address", str(address))
     [script] = re.findall(r"```sh\n(sudo ln .+?)echo ", GETTING_STARTED, re.DOTALL)
-    script = script.replace("sudo ", "").replace("--group=prometheus", "").replace(" /etc/", f" {folder}/")
+    script = script.replace("sudo ", "").replace("--group=prometheus", "").replace("/etc/", f"{folder}/")
     subprocess.run([require_tool("sh"), "-ec", script], check=True)
     [receivers] = [block for block in re.findall(r"```yaml\n(.+?)```", GETTING_STARTED, re.DOTALL) if kind in block]
     file = target / "alertmanager.yml"
