@@ -158,7 +158,7 @@ def test_installations_with_pip_take_the_tested_versions():
 @each_document
 def test_settings_exist(document: str) -> None:
     # tests/system/test_init.py checks the flags of these programs against the programs themselves.
-    text = re.sub(r"^(prometheus --|alertmanager --|amtool --|echo 'ARGS=).*", "", TEXTS[document], flags=re.MULTILINE)
+    text = re.sub(r"^(amtool --|echo 'ARGS=).*", "", TEXTS[document], flags=re.MULTILINE)
     flags = set(re.findall(r"--[a-z]++\.[a-z]+(?:[.-][a-z]+)*", text))
 
     assert flags <= options(), "no such flag"
