@@ -8,7 +8,8 @@
 # 3. Add alert_source!="nomad-exporter" to `source_matchers` and `target_matchers` of each of your own inhibit rules.
 #    Otherwise Alertmanager's stock rule lets a critical alert about one Nomad job hide the warnings about other jobs.
 # 4. Copy the inhibit rules and the receivers. If you already have a receiver with one of our names, put `nomad-`
-#    before the name of ours, also in our routes. Our template would leave out details of your own alerts.
+#    before the name of ours, also in our routes.
+#    Do not use our template for your own alerts, because it leaves out some of their details.
 # 5. Fill in the receivers, reload Alertmanager, and send a test alert.
 templates:
   - nomad-exporter.tmpl

@@ -88,7 +88,10 @@ def _warn_of_scrape_jobs(directory: Path) -> Iterator[str]:
 
 
 def _replace_configuration(directory: Path) -> Iterator[str]:
-    """Yield the way for new programs. Its commands are comments, so that nobody replaces their files by pasting."""
+    """Yield the commands that replace the configuration of a newly installed Prometheus and Alertmanager.
+
+    The commands are comments, so that pasting all steps does not replace a configuration that is in use.
+    """
     renewed = f"{_quote(directory)}/*/*.rules.yml {_quote(directory)}/*/*.tmpl"
     edited = f"{_quote(directory / files.PROMETHEUS_CONFIG)} {_quote(directory / files.ALERTMANAGER_CONFIG)}"
     yield "# If you have only just installed both programs, replace their configuration instead:"
@@ -168,7 +171,7 @@ def _create_tokens_of(cluster: Cluster, directory: Path, suggested: Mapping[str,
     else:
         yield f"# If the cluster {cluster.name} has ACLs, run this {environment}:"
     yield "export NOMAD_TOKEN=YOUR_MANAGEMENT_TOKEN"
-    yield "# Every monitored agent receives the token nomad-exporter, which reads every agent's environment and log."
+    yield "# Root on any monitored client can use the token nomad-exporter to read every agent's environment and log."
     credentials = [agent.credentials for agent in cluster.agents]
     token_files = {each.token_file or suggested["token_file"] for each in credentials}
     yield from _apply_policy("nomad-exporter", directory / files.POLICY, token_files)

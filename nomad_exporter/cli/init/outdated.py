@@ -32,7 +32,7 @@ from nomad_exporter.cli.init.yaml_text import parse_edited_yaml
 _NOT_OUR_ALERTS = "alert_source!=nomad-exporter"
 
 _NOTIFYING_RECEIVERS = ("pager", "tickets")
-"""The ends of the names of our receivers that must be filled in. Users who have these names add a prefix."""
+"""Our receivers that must be filled in. A user who already has these names gives ours a prefix, such as ``nomad-``."""
 
 _WITHOUT_TEXT = ("webhook_configs", "incidentio_configs")
 """The integrations that send the alerts as JSON, and have no use for the template."""
