@@ -19,7 +19,7 @@ from tests.support.web_files import write_credentials
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
-COMMITS = {"0.5.0": "5315d286", "0.6.0": "83cb4362", "0.7.0": "4350208d", "0.8.0": "68d4511e"}
+COMMITS = {"0.5.0": "5315d286", "0.6.0": "83cb4362", "0.7.0": "4350208d", "0.8.0": "68d4511e", "0.9.0": "9c725854"}
 ALERTMANAGER = Path("setup/alertmanager/alertmanager.yml")
 EXTERNAL_URL = "--web.external-url=https://ops.example.org/nomad"
 
@@ -90,9 +90,10 @@ def test_update_loses_no_setting_and_no_receiver(releases, version, flags, is_re
     assert "Our routes and inhibit rules have not changed" in ended.stderr
 
 
-def test_update_applies_the_settings_that_an_earlier_release_has_saved(releases):
+@pytest.mark.parametrize("version", ["0.8.0", "0.9.0"])
+def test_update_applies_the_settings_that_an_earlier_release_has_saved(releases, version):
     flags = [EXTERNAL_URL, "--alerts-file=alerts.yml", "--web.config.file=web.yml"]
-    init(releases["0.8.0"], "setup", *flags).check_returncode()
+    init(releases[version], "setup", *flags).check_returncode()
 
     init(ROOT, "setup", "--update").check_returncode()
 
