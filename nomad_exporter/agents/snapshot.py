@@ -17,6 +17,7 @@ from msgspec.structs import replace
 
 from nomad_exporter.agents.budget import ValueBudget
 from nomad_exporter.agents.contacts import Contacts, update_contacts
+from nomad_exporter.agents.failover import Failover
 from nomad_exporter.agents.history import History
 from nomad_exporter.agents.identity import Identity
 from nomad_exporter.agents.replication import Replication
@@ -40,6 +41,7 @@ Each region adds the series of another cluster. A real agent changes its region 
 _ONLY_CLIENT = frozenset({Role.CLIENT})
 _USUAL_SOURCES = tuple(source for source in SOURCES if not source.optional)
 _NO_CERTIFICATES = Certificates()
+_NO_FAILOVER = Failover()
 _NO_HISTORY = History()
 _NO_IDENTITY = Identity()
 _NO_REPLICATION = Replication()
@@ -198,6 +200,8 @@ class Snapshot(Struct, frozen=True):
     """What later readings are compared with. ``transitions.apply`` updates this field, and ``after`` does not."""
     replication: Replication = _NO_REPLICATION
     """What a server stores and applies. ``transitions.apply`` updates this field, too."""
+    failover: Failover = _NO_FAILOVER
+    """How long the leaders of a server have led. ``transitions.apply`` updates this field, too."""
     contacts: Contacts = {}
     """The last contacts in the answers to ``autopilot``."""
     last_significant_reading: Reading[Any] | None = None

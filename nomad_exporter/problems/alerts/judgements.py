@@ -25,6 +25,7 @@ from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.table import (
     AGENT_NOT_LIVE,
     ALERTS,
+    CLIENTS_UNREACHABLE,
     JOB_ALERTS,
     OTHER_PROBLEM,
     AlertRow,
@@ -144,6 +145,10 @@ def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[Al
     # An agent that has never answered may be anybody, and discovery does not find a server that has left.
     is_nameless = key.row is AGENT_NOT_LIVE and "member" not in dict(alert.labels)
     if is_nameless or (problem.kind is Kind.VOTERS_MISSING and key.region.cluster in context.discoveries):
+        yield AGENT_NOT_LIVE
+
+    # After an outage, a dead client looks unreachable until the new leader has marked its node as down.
+    if key.row is CLIENTS_UNREACHABLE and not alert.has_begun:
         yield AGENT_NOT_LIVE
 
 

@@ -192,6 +192,13 @@ AGENT_NOT_LIVE = AlertRow(
     needs="agent", only_if=when.may_be_dead, begins=when.has_stayed_silent, lasts=when.is_still_missed,
 )
 
+CLIENTS_UNREACHABLE = AlertRow(
+    "NomadClientsUnreachable", Topic.AGENTS, [Kind.CLIENT_UNREACHABLE, *_SILENT], about.agent,
+    needs="nodes and agent", wait=when.UNREACHABLE_SECONDS, offset=420, only_if=when.is_unreachable,
+    pending=when.is_heartbeat_due_soon, begins=when.has_stayed_unreachable, takeover=NOTICE_SECONDS,
+    can_see=Context.can_see_nodes,
+)
+
 ALERTS = (
     _outage("NomadQuorumLost", Kind.QUORUM_LOST, when.has_lost_quorum),
     _outage("NomadNoLeader", Kind.NO_LEADER, when.has_stayed_leaderless, when.has_no_leader),
@@ -237,12 +244,7 @@ ALERTS = (
         "NomadGossipEncryptionOff", Topic.AGENTS, [Kind.GOSSIP_UNENCRYPTED], about.agent,
         needs="servers", pending=when.at_once, can_see=Context.can_see_servers,
     ),
-    AlertRow(
-        "NomadClientsUnreachable", Topic.AGENTS, [Kind.CLIENT_UNREACHABLE, *_SILENT], about.agent,
-        needs="nodes and agent", wait=when.UNREACHABLE_SECONDS, offset=420, only_if=when.is_unreachable,
-        pending=when.is_heartbeat_due_soon, begins=when.has_stayed_unreachable, takeover=NOTICE_SECONDS,
-        can_see=Context.can_see_nodes,
-    ),
+    CLIENTS_UNREACHABLE,
 
     AlertRow(
         "NomadAllPollsFailing", Topic.AGENTS, [Kind.POLL_FAILING], about.known_region,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -18,13 +18,10 @@ from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.situation.cut_off_causes import explain_cut_off, tries_one_of
-from nomad_exporter.problems.situation.silent_clients import node_id_of
+from nomad_exporter.problems.situation.silent_clients import ServersOf, node_id_of
 
 CUT_OFF_REASONS = (VerdictReason.SERVERS_UNREACHABLE, VerdictReason.NOT_REGISTERED)
 """The reasons for which a client that reaches no server is not ready."""
-
-ServersOf = Callable[[RegionKey], Iterable[Snapshot]]
-"""Returns the monitored servers of a region."""
 
 
 class CutOffClient(NamedTuple):

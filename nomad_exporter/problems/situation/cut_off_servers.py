@@ -23,7 +23,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import find_own_server
 from nomad_exporter.output.reports.remedy import Remedy
-from nomad_exporter.problems.situation.cut_off_clients import ServersOf
+from nomad_exporter.problems.situation.silent_clients import ServersOf
 
 _CHECK_GOSSIP = (
     "Check that the gossip port (4648, TCP and UDP) is open between this server and the others, and that they have "

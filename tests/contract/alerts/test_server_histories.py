@@ -689,6 +689,91 @@ def test_silent_client_of_a_huge_fleet_is_not_unreachable_while_its_last_heartbe
     assert alerts["NomadClientsUnreachable"].first > START + 14
 
 
+C1_IS_DEAD = "NomadAgentNotLive c1 c1 clients"
+BEHIND_FIREWALL = done(Cluster.block_http, Cluster.unblock_http, "c1")
+ONE_OF_EACH = machines(servers=1, clients=1)
+
+
+def leave_to_the_exporter(watched, exporter):
+    pass
+
+
+def replace_the_exporter(watched, exporter):
+    exporter.start("e2:9441")
+
+
+def elect_again(watched, exporter):
+    watched.watch(4)
+    with killed(S1)(watched):
+        watched.watch(0.2)
+
+
+@pytest.mark.parametrize(
+    ("servers", "afterwards"),
+    [
+        (1, leave_to_the_exporter),
+        (1, replace_the_exporter),
+        pytest.param(1, elect_again, marks=full),
+        pytest.param(3, leave_to_the_exporter, marks=full),
+    ],
+)
+def test_client_that_dies_in_a_long_outage_keeps_an_alert_although_the_new_leader_lists_it(servers, afterwards):
+    with WatchedCluster(machines(servers, clients=1)) as watched:
+        exporter = watched.start_exporter(DISCOVERED.config)
+        watched.watch(START)
+        watched.cluster.kill("c1")
+        with killed(*SERVERS[:servers])(watched):
+            watched.watch(7)
+        afterwards(watched, exporter)
+        watched.watch(10)
+
+    alerts = alerts_of(exporter.scrapes)
+    assert alerts[C1_IS_DEAD].last + 1 >= alerts["NomadNodeDown c1 clients"].first
+    assert "NomadClientsUnreachable" not in alerts
+
+
+def test_exporter_on_a_client_that_dies_in_a_long_outage_keeps_its_alert_until_the_node_is_down():
+    with WatchedCluster(ONE_OF_EACH) as watched:
+        on_server, on_client = (watched.start_exporter(listing([each]), each.name) for each in watched.setups)
+        watched.watch(START)
+        watched.cluster.kill("c1")
+        with killed(S1)(watched):
+            watched.watch(7)
+        recovery = watched.minute
+        watched.watch(10)
+
+    alerts = alerts_of(on_server.scrapes + on_client.scrapes)
+    assert alerts[C1_IS_DEAD].last > recovery + 5
+    assert "NomadClientsUnreachable" not in alerts
+
+
+@pytest.mark.parametrize("config", [DISCOVERED.config, listing(ONE_OF_EACH)], ids=["discovered", "listed"])
+def test_client_that_a_firewall_hides_since_a_long_outage_is_unreachable_in_the_end(config):
+    with WatchedCluster(ONE_OF_EACH) as watched:
+        exporter = watched.start_exporter(config)
+        watched.watch(START)
+        with BEHIND_FIREWALL(watched):
+            with killed(S1)(watched):
+                watched.watch(7)
+            watched.watch(11)
+
+    assert firing(exporter) == {"NomadClientsUnreachable"}
+
+
+@pytest.mark.parametrize("minutes", [2, 12], ids=["before it is recognized", "after it is recognized"])
+def test_election_brings_no_new_alert_about_a_client_behind_a_firewall(minutes):
+    with WatchedCluster(machines(clients=1)) as watched:
+        exporter = watched.start_exporter(DISCOVERED.config)
+        watched.watch(START)
+        with BEHIND_FIREWALL(watched):
+            watched.watch(minutes)
+            with killed(leader(watched.cluster))(watched):
+                watched.watch(0.25)
+            watched.watch(14 - minutes)
+
+    assert set(alerts_of(exporter.scrapes)) == firing(exporter) == {"NomadClientsUnreachable"}
+
+
 @full
 def test_removed_client_that_is_still_listed_is_a_warning():
     site = Site(WITH_CLIENTS.setups, listing(WITH_CLIENTS.setups))

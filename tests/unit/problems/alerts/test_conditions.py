@@ -3,7 +3,9 @@
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
+from nomad_exporter.agents.failover import Failover
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
 from nomad_exporter.cluster.nodes.read.node import Drain
@@ -171,13 +173,22 @@ def test_client_that_keeps_falling_silent_is_not_live_although_its_node_sends_he
     assert due_after(STEP, WITH_NODES, recurring) == {NOT_LIVE}
 
 
-@pytest.mark.parametrize(("read_after", "alerts"), [(NOTICE_SECONDS, {NOT_LIVE}), (NOTICE_SECONDS + 1, {UNREACHABLE})])
-def test_outdated_list_proves_heartbeats_only_if_the_servers_had_time_to_notice_a_death(read_after, alerts):
+@pytest.mark.parametrize(
+    ("read_after", "led_for", "alerts"),
+    [
+        (NOTICE_SECONDS, NOTICE_SECONDS + 1, {NOT_LIVE}),
+        (NOTICE_SECONDS + 1, NOTICE_SECONDS, {NOT_LIVE}),
+        (NOTICE_SECONDS + 1, NOTICE_SECONDS + 1, {UNREACHABLE}),
+    ],
+)
+def test_outdated_list_proves_heartbeats_only_if_the_servers_had_time_to_notice_a_death(read_after, led_for, alerts):
     run = settled(WITH_NODES)
-    silent_since = run.now.wall + STEP
-    gap = NodesGap(outdated=listed(node("c1")), read_at=silent_since + read_after)
+    silent_since = run.now + STEP
+    gap = NodesGap(outdated=listed(node("c1")), read_at=silent_since.wall + read_after)
+    servers = cluster(3)
+    servers["s2"] = structs.replace(servers["s2"], failover=Failover(complete_at=silent_since + led_for))
 
-    assert run.see_twice(with_nodes(gap, c1=SILENT_CLIENT), UNREACHABLE_SECONDS).due.keys() == alerts
+    assert run.see_twice(with_nodes(gap, servers, c1=SILENT_CLIENT), UNREACHABLE_SECONDS).due.keys() == alerts
 
 
 def test_client_with_heartbeats_is_unreachable_only_after_its_death_would_have_been_noticed():

@@ -51,6 +51,17 @@ def block_for_long(watcher):
     watcher.run()
 
 
+def kill_with_the_servers(watcher):
+    """Let the servers return after a long outage. Their new leader lists the dead client as ready."""
+    servers = [f"s{number}.global" for number in (1, 2, 3)]
+    for name in ("c1", *servers):
+        watcher.cluster.kill(name)
+    pass_time(watcher.cluster, NOTICE_SECONDS)
+    for name in servers:
+        watcher.cluster.start(name)
+    watcher.run(4)
+
+
 def kill(watcher):
     watcher.cluster.kill("c1")
     watcher.run(3)
@@ -74,6 +85,7 @@ def replace(watcher):
     [
         (block, "If it works on its own machine, do not restart it", "If it works on its own machine, do not restart"),
         (block_for_long, "Do not restart the client.", "If it works on its own machine, do not restart it"),
+        (kill_with_the_servers, "Start the agent if it is down", "If it works on its own machine, do not restart it"),
         (kill, "Check the machine", "Check the machine"),
         (disconnect, "Check the network to the client first", "Check the network to the client first"),
         (replace, "needs no repair", "needs no repair"),

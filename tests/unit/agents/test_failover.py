@@ -1,0 +1,44 @@
+"""Until when the answers of a server show a leader that could notice the death of a client."""
+
+import pytest
+
+from nomad_exporter.agents.failover import FAILOVER_SECONDS
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.agents.transitions import apply
+from nomad_exporter.nomad.sources import SELF
+from tests.support.answers import START, agent
+from tests.support.fleets import raft, self_answer
+
+LONG = FAILOVER_SECONDS
+
+
+def answer(term, leader=1, **stats):
+    return term, leader, stats
+
+
+def complete_at(answers):
+    """Return the second of ``complete_at`` after the only server has given these answers, by their seconds."""
+    snapshot = Snapshot(agent("s1"))
+    for second, (term, leader, stats) in answers.items():
+        numbers = {"nomad.leader": int(leader == 1), "raft.term": term, "raft.commit_index": second + 1}
+        numbers |= {f"raft.{name}": value for name, value in stats.items()}
+        reading = Reading(SELF, self_answer(1, raft(1), leader, numbers=numbers), START + second, 0.0)
+        snapshot, _ = apply(snapshot, reading)
+    instant = snapshot.failover.complete_at
+    return instant.since(START) if instant else None
+
+
+@pytest.mark.parametrize(
+    ("answers", "expected"),
+    [
+        pytest.param({0: answer(2), LONG - 1: answer(2)}, None, id="new leader"),
+        pytest.param({0: answer(2), LONG: answer(2), LONG + 15: answer(2)}, LONG + 15, id="old leader"),
+        pytest.param({0: answer(2), LONG: answer(3)}, None, id="same server wins again"),
+        pytest.param({0: answer(2, None), 15: answer(2), LONG: answer(2)}, None, id="term begins without a leader"),
+        pytest.param({0: answer(2), LONG: answer(2, None)}, None, id="leader is lost"),
+        pytest.param({0: answer(2), LONG: answer(2), LONG + 15: answer(3)}, LONG, id="election undoes nothing"),
+        pytest.param({0: answer(2, fsm_pending=128), LONG: answer(2, fsm_pending=128)}, None, id="leader hangs"),
+    ],
+)
+def test_only_a_leader_that_has_worked_for_longer_than_the_failover_counts(answers, expected):
+    assert complete_at(answers) == expected
