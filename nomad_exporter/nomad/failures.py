@@ -109,7 +109,7 @@ class Failure:
     """One line, without any secret and without a text from the response."""
     _: KW_ONLY
     has_partial_response: bool = False
-    """Whether an earlier request of the same poll was answered, or the agent answers ``health`` despite a timeout."""
+    """Whether another request of the same poll was answered, or the agent answers ``health`` despite a timeout."""
     status: int = 0
     """The unexpected HTTP status, or 0. Only failures with the reason ``status`` or ``gateway`` can have one."""
     file: str = ""

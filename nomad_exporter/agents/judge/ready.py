@@ -73,6 +73,14 @@ REGISTER_THE_CLIENT = Remedy(
 )
 """The remedy if a rebuilt client has not registered."""
 
+_SERVERS_OR_TOKEN = Remedy(
+    "Do not restart the client. Check that the servers have a leader (nomad server members), then the network from the "
+    "client to their RPC port (4647). If both work, check the exporter's token. An invalid token looks the same."
+)
+"""The remedy if a client runs, but its task API does not accept the exporter's requests."""
+
+_PROBABLY_NO_SERVER = "probably because the client reaches no server to validate the exporter's token"
+
 SHORT_ID = 8
 """The length of an ID in a message, in characters, as in Nomad's own output."""
 
@@ -164,6 +172,9 @@ def _judge_health_poll(snapshot: Snapshot, now: Instant, thresholds: Thresholds)
 
     if failure == OTHER_AGENT and snapshot.other_agent:
         return judge_identity(Question.READY, snapshot)
+    if failure and _waits_for_server(snapshot, failure):
+        message = f"Poll of /v1/agent/health failed{in_brackets(failure)}, {_PROBABLY_NO_SERVER}."
+        return _not_ready(VerdictReason.SERVERS_UNREACHABLE, message, _SERVERS_OR_TOKEN)
     if failure:
         message = f"Poll of /v1/agent/health failed{in_brackets(failure)}."
         return failed_poll_verdict(Question.READY, snapshot, failure, message)
@@ -171,6 +182,13 @@ def _judge_health_poll(snapshot: Snapshot, now: Instant, thresholds: Thresholds)
         message = f"The exporter has not polled /v1/agent/health for {humanize(state.age(now))}."
         return _not_ready(VerdictReason.EXPORTER_STALLED, message)
     return None
+
+
+def _waits_for_server(snapshot: Snapshot, failure: Failure) -> bool:
+    """Return whether a client has failed a poll through its task API, where it asks a server even about its health."""
+    if snapshot.agent.address.scheme != "unix" or not failure.proves_life:
+        return False
+    return failure.reason is FailureReason.TIMEOUT or failure.status == 500
 
 
 def judge_identity(question: Question, snapshot: Snapshot) -> Verdict | None:
@@ -225,10 +243,7 @@ def _judge_self_poll(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -
     """Return a no if the newest answer to ``self`` is missing, too old, or from before a restart."""
     state = snapshot[SELF]
     if _cannot_validate_token(snapshot):
-        message = (
-            f"Poll of /v1/agent/self failed{in_brackets(state.failure)}, probably because the client reaches no server "
-            "to validate the exporter's token."
-        )
+        message = f"Poll of /v1/agent/self failed{in_brackets(state.failure)}, {_PROBABLY_NO_SERVER}."
         return _not_ready(VerdictReason.SERVERS_UNREACHABLE, message)
     if state.last is None:
         return _not_ready(VerdictReason.STARTING, "/v1/agent/self has not been polled yet.")

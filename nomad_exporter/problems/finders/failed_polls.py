@@ -60,7 +60,7 @@ def _failed_polls(problems: Sequence[Problem], situation: Situation) -> Iterator
         snapshot = judged.snapshot
         region = situation.region_of(snapshot)
         own = of_agents.get((region, snapshot.agent.name))
-        reported = {_failure_behind(own, snapshot)}
+        reported = _failures_behind(own, snapshot)
         for failure, sources in _failures(snapshot, situation.now).items():
             is_in_verdict = own is not None and own.reason in (failure.reason, poll_reason(failure))
             is_silence = is_in_verdict and judged.is_silent and failure.reason not in _NOT_OF_ONE_AGENT
@@ -87,16 +87,17 @@ def _is_about_verdict(problem: Problem) -> bool:
     return problem.kind.value.symptom_group is SymptomGroup.AGENT
 
 
-def _failure_behind(problem: Problem | None, snapshot: Snapshot) -> FailureReason | None:
-    """Return the reason of the failed polls that an agent's problem explains, although it has another reason."""
+def _failures_behind(problem: Problem | None, snapshot: Snapshot) -> set[FailureReason]:
+    """Return the reasons of the failed polls that an agent's problem explains, although it has another reason."""
     if problem is None:
-        return None
+        return set()
     if is_rebuilt(snapshot):
-        return FailureReason.OTHER_AGENT
-    failure = snapshot[SELF].failure
-    if problem.reason is VerdictReason.SERVERS_UNREACHABLE and failure and not failure.is_own:
-        return failure.reason  # Without a server, a client cannot validate the token.
-    return None
+        return {FailureReason.OTHER_AGENT}
+    if problem.reason is VerdictReason.SERVERS_UNREACHABLE:
+        # Without a server, a client cannot validate the token.
+        failures = (snapshot[HEALTH].failure, snapshot[SELF].failure)
+        return {failure.reason for failure in failures if failure and not failure.is_own}
+    return set()
 
 
 def _failures(snapshot: Snapshot, now: Instant) -> Mapping[Failure, list[str]]:

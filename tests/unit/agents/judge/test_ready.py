@@ -15,7 +15,7 @@ from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.transitions import apply
-from nomad_exporter.nomad.agent import Credentials, Registration, Secret
+from nomad_exporter.nomad.agent import Address, Credentials, Registration, Secret
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Check, Role
 from nomad_exporter.nomad.rpc_errors import RpcError
@@ -215,6 +215,22 @@ def test_client_that_cannot_validate_token_reaches_no_server(before: Snapshot, f
         f"Poll of /v1/agent/self failed ({cause}), probably because the client reaches no server to validate the "
         "exporter's token."
     )
+
+
+@pytest.mark.parametrize(
+    ("scheme", "failure", "reason"),
+    [
+        ("unix", replace(TIMED_OUT, has_partial_response=True), VerdictReason.SERVERS_UNREACHABLE),
+        ("unix", ERROR, VerdictReason.SERVERS_UNREACHABLE),
+        ("unix", TIMED_OUT, VerdictReason.UNRESPONSIVE),
+        ("unix", replace(ERROR, has_foreign_body=True), VerdictReason.POLL_ERROR),
+        ("http", ERROR, VerdictReason.POLL_ERROR),
+    ],
+)
+def test_health_needs_a_server_only_in_the_task_api_of_a_client_that_responds(scheme, failure, reason):
+    polled = structs.replace(CLIENT, agent=replace(CLIENT.agent, address=Address(scheme, "c1", 4646, "/api.sock")))
+
+    assert verdict_on(after_poll(polled, HEALTH, failure)).reason is reason
 
 
 def test_client_that_reports_a_failed_rpc_reaches_no_server_even_without_a_token() -> None:

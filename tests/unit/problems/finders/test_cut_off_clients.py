@@ -5,19 +5,22 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
+from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.cluster.jobs.read.model import Group
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, Trouble
+from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.rpc_errors import RpcError
-from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.cut_off_causes import explain_cut_off
 from nomad_exporter.problems.situation.cut_off_clients import find_cut_off_clients
 from nomad_exporter.problems.situation.fleet_state import next_state
-from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster
+from tests.support.fleets import AT, THRESHOLDS, TIMED_OUT, after_poll, client, cluster
 from tests.support.node_lists import REGION, down, judged, node
 from tests.support.region_jobs import read, service
 from tests.support.situations import situation_of
@@ -70,6 +73,19 @@ def test_token_that_cannot_be_validated_is_no_further_problem():
     problems = problems_of(with_acls("No path to region"), down("c1"))
 
     assert [problem.kind for problem in problems if not problem.repeats_its_cause] == [Kind.NODE_LOST]
+
+
+def test_task_api_without_a_server_is_one_problem_that_names_the_servers_and_the_token():
+    polled = client()
+    polled = structs.replace(polled, agent=replace(polled.agent, address=Address("unix", path="/api.sock")))
+    polled = after_poll(polled, SELF, TIMED_OUT)
+    polled = after_poll(polled, HEALTH, HEALTH.read(Reply(500, b"Server error authenticating request")))
+
+    [problem] = [each for each in find_problems(situation_of({"c1": polled})) if each.name == "c1"]
+
+    assert (problem.kind, problem.reason) == (Kind.AGENT_NOT_READY, VerdictReason.SERVERS_UNREACHABLE)
+    assert "servers" in problem.remedy.advice
+    assert "token" in problem.remedy.advice
 
 
 def test_loss_for_another_reason_hides_no_failed_poll():

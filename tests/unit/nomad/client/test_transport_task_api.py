@@ -1,0 +1,75 @@
+"""After a timeout on a Unix socket, a request without a token tells a client without servers from a frozen client."""
+
+import time
+from types import SimpleNamespace
+
+import pytest
+
+from nomad_exporter.nomad.agent import Address, Secret
+from nomad_exporter.nomad.client.connections import Connections
+from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.nomad.sources.health import STALE_PATH
+from tests.support.transports import LOOPBACK, TOKEN, transport
+from tests.support.waiting import PATIENCE
+
+SOCKET = Address("unix", path="/secrets/api.sock")
+PORT = Address("http", LOOPBACK, 4646)
+
+
+@pytest.fixture
+def client(monkeypatch):
+    """Return a client that meets each request with the next of its ``outcomes``, a status or an exception."""
+    client = SimpleNamespace(outcomes=[], tokens=[], deadlines=[])
+
+    def send(_, request, timeout):
+        client.tokens.append(request.headers.get("X-Nomad-Token"))
+        client.deadlines.append(timeout.deadline)
+        outcome = client.outcomes.pop(0)
+        if isinstance(outcome, Exception):
+            raise outcome
+        return SimpleNamespace(status_code=outcome, content=b"", headers={}, compressed_size=None)
+
+    monkeypatch.setattr(Connections, "send", send)
+    return client
+
+
+@pytest.mark.parametrize(("without_token", "is_alive"), [(401, True), (200, True), (TimeoutError(), False)])
+def test_any_reply_without_a_token_proves_life_and_blames_no_token(client, without_token, is_alive):
+    client.outcomes = [TimeoutError(), without_token]
+
+    with transport(SOCKET) as wire:
+        failure = wire.get(STALE_PATH, PATIENCE)
+
+    assert client.tokens == [TOKEN, None]
+    assert failure.reason is FailureReason.TIMEOUT
+    assert failure.proves_life is is_alive
+    assert wire.token == Secret(TOKEN)
+
+
+def test_both_requests_share_the_timeout(client):
+    client.outcomes = [TimeoutError(), 401]
+
+    with transport(SOCKET) as wire:
+        wire.get(STALE_PATH, PATIENCE)
+
+    first, second = client.deadlines
+    assert first < second <= time.monotonic() + PATIENCE
+
+
+@pytest.mark.parametrize(
+    ("address", "path", "outcome"),
+    [
+        pytest.param(PORT, STALE_PATH, TimeoutError(), id="port"),
+        pytest.param(SOCKET, SELF.path, TimeoutError(), id="other source"),
+        pytest.param(SOCKET, STALE_PATH, ConnectionRefusedError(), id="dead client"),
+        pytest.param(SOCKET, STALE_PATH, 500, id="reply"),
+    ],
+)
+def test_no_other_request_lacks_the_token(client, address, path, outcome):
+    client.outcomes = [outcome]
+
+    with transport(address) as wire:
+        wire.get(path, PATIENCE)
+
+    assert client.tokens == [TOKEN]
