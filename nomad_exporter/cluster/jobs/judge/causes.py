@@ -9,7 +9,7 @@ from enum import Enum, auto
 from nomad_exporter.base.text import printable
 from nomad_exporter.cluster.jobs.judge.errors import ERRORS, describe_error
 from nomad_exporter.cluster.jobs.read.model import Group, PlacementReason
-from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, Trouble
+from nomad_exporter.cluster.jobs.read.troubles import CONSUL_KEY, CONSUL_SERVICE, Cause, Origin, Trouble
 
 
 class WhereToLook(Enum):
@@ -43,6 +43,17 @@ SIGKILL_CODE = "137"
 """The exit code with which Docker reports signal 9."""
 
 SIGKILL_ADVICE = f"{_READ_LOGS} Code {SIGKILL_CODE} {_KILLED_FOR_MEMORY}"
+
+_CONSUL_ADVICE = (
+    "Check on the client that Consul runs and has a leader (consul info). If so, create what the task waits for, or "
+    "let the task read it. The events of the allocation name it."
+)
+
+_ADVICE_BY_DETAIL: Mapping[tuple[Cause, str], str] = {
+    (Cause.EXITED, SIGKILL_CODE): SIGKILL_ADVICE,
+    (Cause.TEMPLATE_WAITING, CONSUL_KEY): _CONSUL_ADVICE,
+    (Cause.TEMPLATE_WAITING, CONSUL_SERVICE): _CONSUL_ADVICE,
+}
 
 CAUSES: Mapping[Cause, CauseRow] = {
     Cause.EXITED: CauseRow("{task} exited with code {detail}", _READ_LOGS, WhereToLook.LOGS),
@@ -240,6 +251,4 @@ def advice_about(trouble: Trouble) -> str:
     """Return what to do about a trouble, or an empty text if its cause has no advice."""
     if trouble.error:
         return ERRORS[trouble.error].advice
-    if (trouble.cause, trouble.detail) == (Cause.EXITED, SIGKILL_CODE):
-        return SIGKILL_ADVICE
-    return CAUSES[trouble.cause].advice
+    return _ADVICE_BY_DETAIL.get((trouble.cause, trouble.detail), CAUSES[trouble.cause].advice)

@@ -155,7 +155,7 @@ def _sequel(state: JobState, trouble: Trouble, retry: Retry) -> str:
 
 
 def _after_outage(error: TaskError | None, retry: Retry) -> str:
-    """Return the step that follows the repair of a registry or of Vault, for a job that has not ended."""
+    """Return the step that follows an outage, as of a registry or of Vault, for a job that has not ended."""
     advice = retry_advice(error)
     if not advice or retry in _REPEATING_WORK:  # The active run would do the work, too.
         return ""

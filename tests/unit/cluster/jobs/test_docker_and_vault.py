@@ -109,6 +109,8 @@ def test_constraint_that_nomad_has_added_is_not_blamed_on_the_job(attribute):
 DAEMON = "Failed to pull `registry.example.com/app:2`: Error response from daemon: "
 STATUS = DAEMON + "unexpected status from HEAD request to https://registry.example.com:5000/v2/app/manifests/2: "
 LOGIN = "Vault: failed to derive vault token: "
+KEY = "Template failed: kv.block(app): "
+VARIABLE = "Template failed: nomad.var.block(nomad/jobs/web@default.global): "
 
 
 @pytest.mark.parametrize(
@@ -140,7 +142,14 @@ LOGIN = "Vault: failed to derive vault token: "
         (LOGIN + "Code: 400. Errors: fetching keys: dial tcp 192.0.2.1:4646: i/o timeout", None),
         (LOGIN + "Code: 500. Errors: write /vault/audit.log: no space left on device", None),
         ('pre-run hook "csi_hook" failed: mounting volumes: exit status 32', TaskError.VOLUME_NOT_MOUNTED),
-        ("Template failed: kv.block(app): dial tcp 127.0.0.1:8500: connect: connection refused", None),
+        (KEY + "dial tcp 127.0.0.1:8500: connect: connection refused", TaskError.CONSUL_UNREACHABLE),
+        (KEY + "dial tcp 127.0.0.1:8500: socket: too many open files", TaskError.OUT_OF_FILES),
+        (KEY + "Unexpected response code: 500 (No cluster leader)", TaskError.CONSUL_UNREACHABLE),
+        (KEY + "Unexpected response code: 500 (rpc error making call: ACL not found)", None),
+        (KEY + "Unexpected response code: 500 (No path to datacenter)", None),
+        (VARIABLE + "Unexpected response code: 500 (No cluster leader)", TaskError.SERVERS_UNREACHABLE),
+        (VARIABLE + "Unexpected response code: 403 (Permission denied)", None),
+        ('Template failed: (dynamic): execute: template: :1:3: executing "" at <plugin>: dial tcp', None),
         ("Template failed: write /data/alloc/1/app/secrets/big: no space left on device", None),
     ],
 )

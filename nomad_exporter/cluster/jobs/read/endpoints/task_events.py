@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from nomad_exporter.cluster.jobs.read.client_symptoms import Wait
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Name, Nanoseconds, to_seconds
 from nomad_exporter.cluster.jobs.read.endpoints.task_errors import Classified, classify_error
-from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, TaskError
+from nomad_exporter.cluster.jobs.read.troubles import CONSUL_KEY, CONSUL_SERVICE, Cause, Origin, TaskError
 
 EVENTS_LIMIT = 100
 """The maximum number of events of a task. Nomad keeps ten."""
@@ -154,7 +154,9 @@ _SIGNS = (
 _DEPENDENCIES: Mapping[str, str] = {
     "Missing: nomad.var": "a Nomad variable",
     "Missing: vault": "a Vault secret",
-    "Missing: kv": "a Consul key",
+    "Missing: kv": CONSUL_KEY,
+    "Missing: health.": CONSUL_SERVICE,
+    "Missing: catalog.": CONSUL_SERVICE,
     "Missing:": "a service or a file",
 }
 """What a template waits for, by the beginning of its event."""

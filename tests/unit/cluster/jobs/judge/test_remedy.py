@@ -126,6 +126,7 @@ def test_retry_after_an_outage_does_not_double_active_work(job, ending):
     [
         (JobState.CRASH_LOOPING, TaskError.IMAGE_MISSING, ["revert the job"]),
         (JobState.CRASH_LOOPING, TaskError.LOGIN_REFUSED, ["retry each service"]),
+        (JobState.CRASH_LOOPING, TaskError.CONSUL_UNREACHABLE, ["retry each service"]),
         (JobState.CRASH_LOOPING, TaskError.DISK_FULL, []),
         (JobState.NOT_RUNNING, TaskError.REGISTRY_UNREACHABLE, ["retry each service"]),
         (JobState.GIVEN_UP, TaskError.REGISTRY_UNREACHABLE, ["retry the job"]),
