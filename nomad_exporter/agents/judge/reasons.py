@@ -26,8 +26,14 @@ ASK_ELSEWHERE = (
 RESTART_IF_HANGING = "Restart a server only if it hangs on its own machine (timeout 10 nomad agent-info)."
 """The step for a silent server while there is no quorum, in which case no server is ever safe to stop."""
 
-RECOVER = f"stop each server, copy its data_dir, and follow Nomad's outage recovery guide ({OUTAGE_RECOVERY_GUIDE})."
-"""The steps of an outage recovery. They complete a sentence that begins with the condition for them."""
+TASKS_STOP = "After five minutes without any server, tasks stop if their templates read Nomad variables or services."
+"""The warning that must follow any advice to stop the last server."""
+
+RECOVER = (
+    f"stop each server, copy its data_dir, and follow Nomad's outage recovery guide ({OUTAGE_RECOVERY_GUIDE}). "
+    f"{TASKS_STOP}"
+)
+"""The steps of an outage recovery, and its cost. They complete a sentence that begins with the condition for them."""
 
 LAST_RESORT = f"Only if too many servers are lost for good, {RECOVER}"
 """The end of each remedy for a lost quorum."""
@@ -252,7 +258,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         _QUORUM,
         "Without the server, too few healthy voters would remain. A cluster with only one or two voters cannot spare "
         "any voter. If the cluster is meant to have only one server, restart that server without this check, when no "
-        "job needs to start.",
+        f"job needs to start. {TASKS_STOP}",
         "Do not stop the server until the other voters are healthy again, or new servers are added.",
     ),
 }

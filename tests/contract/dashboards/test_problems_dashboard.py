@@ -2,7 +2,7 @@
 
 import pytest
 
-from nomad_exporter.agents.judge.reasons import LAST_RESORT
+from nomad_exporter.agents.judge.reasons import LAST_RESORT, OUTAGE_RECOVERY_GUIDE
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.traits import FaultyPart
 from tests.contract.dashboards.problem_series import EAST, of_job, of_kind, problem, selector
@@ -192,9 +192,9 @@ def test_server_that_lags_gets_the_runbook_of_its_cause(expect):
 @pytest.mark.parametrize("table", [FLEET, JOBS])
 def test_remedy_loses_only_its_url(expect, table):
     lost = problem("quorum_lost", "servers", remedy=f"Do not restart s2. {LAST_RESORT} First look: nomad")
-    advice = LAST_RESORT.partition(" (https")[0]
+    advice = LAST_RESORT.replace(f" ({OUTAGE_RECOVERY_GUIDE})", "")
 
-    expect(table, lost, [{"remedy": f"Do not restart s2. {advice}. First look: nomad"}])
+    expect(table, lost, [{"remedy": f"Do not restart s2. {advice} First look: nomad"}])
 
 
 @pytest.mark.parametrize(

@@ -53,3 +53,14 @@ def test_all_advice_prunes_a_server_that_it_forces_to_leave():
     commands = {command for text in texts for command in re.findall(r"server\s+force-leave(?: -prune)?", text)}
 
     assert commands == {"server force-leave -prune"}
+
+
+def test_retry_setting_never_stands_without_its_warning_about_older_versions():
+    pages = [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md"), *(ROOT / "deploy").rglob("*.hcl")]
+    texts = {path: path.read_text() for path in (*files("*.py", *OTHER_FILES), *pages)}
+    with_setting = {path: text for path, text in texts.items() if "nomad_retry" in text}
+
+    warning = re.compile(r"Before Nomad 1\.5\.17, 1\.6\.10 and 1\.7\.7, .* switches off `?function_denylist")
+
+    assert with_setting
+    assert [path for path, text in with_setting.items() if not warning.search(text)] == []

@@ -71,6 +71,13 @@ def test_agents_of_the_nomad_job_are_valid(job: str, tmp_path: Path) -> None:
     assert load_by_command("--config.check", "--config.file", str(tmp_path / "local/fleet.yml")) == 0
 
 
+@pytest.mark.parametrize("job", sorted(DEPLOY.glob("nomad/*.nomad.hcl")), ids=lambda job: job.name)
+def test_job_asks_for_endless_retries_exactly_if_it_reads_a_variable(job: Path) -> None:
+    text = job.read_text()
+
+    assert ("template { nomad_retry { attempts = 0 } }" in text) is ("nomadVar" in text)
+
+
 @pytest.mark.parametrize("job", ["servers", "servers-zipapp"])
 def test_tls_lines_of_the_nomad_job_work_when_uncommented(job: str, tmp_path: Path) -> None:
     commented = (DEPLOY / f"nomad/{job}.nomad.hcl").read_text()

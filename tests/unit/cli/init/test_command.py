@@ -377,6 +377,14 @@ def test_job_requires_the_network_that_its_tokens_lack(init):
     assert "var.network" in job_configuration()
 
 
+def test_job_that_reads_a_variable_asks_for_endless_retries_before_it_is_run(init):
+    steps = init(*PLAIN_SEED).out
+
+    header = Path("setup/nomad/exporter.nomad.hcl").read_text().partition("\nvariable ")[0]
+    assert "template { nomad_retry { attempts = 0 } }" in header
+    assert steps.index("the top of the job's file") < steps.index("nomad job run -var client")
+
+
 def test_commands_for_the_job_are_those_of_the_guide(init):
     guide = (GUIDE / "install.md").read_text()
 

@@ -43,7 +43,8 @@ from tests.support.situations import problems_of, with_dead
 
 LAST_RESORT = (
     "Only if too many servers are lost for good, stop each server, copy its data_dir, and follow Nomad's outage "
-    "recovery guide (https://developer.hashicorp.com/nomad/docs/manage/outage-recovery)."
+    "recovery guide (https://developer.hashicorp.com/nomad/docs/manage/outage-recovery). After five minutes without "
+    "any server, tasks stop if their templates read Nomad variables or services."
 )
 
 
@@ -146,9 +147,9 @@ def test_only_server_gets_a_no_and_a_way_to_restart() -> None:
 
     assert verdict.reason is VerdictReason.WOULD_LOSE_QUORUM
     assert str(verdict.remedy) == (
-        "While the only server is stopped, Nomad schedules nothing, but tasks normally keep running. If you accept "
-        "that, restart the server without this check (systemctl restart nomad). An agent that runs with -dev stops its "
-        "tasks and forgets all jobs."
+        "While the only server is stopped, Nomad schedules nothing. After five minutes without any server, tasks stop "
+        "if their templates read Nomad variables or services. If you accept that, restart the server without this "
+        "check (systemctl restart nomad). An agent that runs with -dev stops its tasks and forgets all jobs."
     )
 
 
