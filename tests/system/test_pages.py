@@ -26,6 +26,9 @@ from tests.support.waiting import PATIENCE, eventually
 
 pytestmark = pytest.mark.slow
 
+LAPTOP_HEIGHT = 660
+"""The pixels that a browser has for a page on a small laptop."""
+
 MARKUP = "<img src=x onerror=alert(1)>"
 
 
@@ -120,11 +123,13 @@ def test_table_of_alerts_keeps_each_name_on_one_line(demo: Demo, chromium: Brows
         assert set(names.evaluate_all("all => all.map(name => name.getClientRects().length)")) == {1}
 
 
-def test_remedy_links_the_recovery_guide(demo: Demo, chromium: Browser) -> None:
+def test_first_screen_of_a_laptop_has_the_whole_advice_about_the_outage(demo: Demo, chromium: Browser) -> None:
     with opened(chromium, f"{demo.exporter}/?refresh=off") as page:
-        link = page.page.get_by_role("region", name="Problems").get_by_role("link", name=OUTAGE_RECOVERY_GUIDE)
+        advice = page.page.get_by_role("region", name="Problems").locator("p", has_text="What to do:").first
+        [box] = boxes(advice)
 
-        assert link.get_attribute("href") == OUTAGE_RECOVERY_GUIDE
+        assert advice.get_by_role("link", name="Runbook").get_attribute("href") == "runbooks#NomadQuorumLost"
+        assert box["bottom"] <= LAPTOP_HEIGHT
 
 
 def test_last_hour_has_a_text_alternative(demo: Demo, chromium: Browser) -> None:

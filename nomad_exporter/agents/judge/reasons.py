@@ -17,15 +17,6 @@ from nomad_exporter.output.reports.report import OK_REASON
 
 OUTAGE_RECOVERY_GUIDE = "https://developer.hashicorp.com/nomad/docs/manage/outage-recovery"
 
-ASK_ELSEWHERE = (
-    "First ask on the other servers' machines whether the cluster has a leader (nomad server members). If "
-    "it has, repair only the network."
-)
-"""The beginning of each remedy for a quorum that may only be hidden. A recovery would then create a second cluster."""
-
-RESTART_IF_HANGING = "Restart a server only if it hangs on its own machine (timeout 10 nomad agent-info)."
-"""The step for a silent server while there is no quorum, in which case no server is ever safe to stop."""
-
 TASKS_STOP = "After five minutes without any server, tasks stop if their templates read Nomad variables or services."
 """The warning that must follow any advice to stop the last server."""
 
@@ -36,7 +27,7 @@ RECOVER = (
 """The steps of an outage recovery, and its cost. They complete a sentence that begins with the condition for them."""
 
 LAST_RESORT = f"Only if too many servers are lost for good, {RECOVER}"
-"""The end of each remedy for a lost quorum."""
+"""The end of a remedy for a lost quorum."""
 
 
 class Question(StrEnum):
@@ -244,7 +235,9 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         _QUORUM,
         "So many voters have stopped responding or storing Raft entries that the rest is not a quorum. The cluster "
         "takes no writes until more voters return, unless the voters are cut off only from the exporter.",
-        f"{ASK_ELSEWHERE} Otherwise bring back the voters that do not respond. {RESTART_IF_HANGING} {LAST_RESORT}",
+        "First ask on the other servers' machines whether the cluster has a leader (nomad server members). If it has, "
+        "repair only the network. Otherwise bring back the voters that do not respond. Restart a server only if it "
+        f"hangs on its own machine (timeout 10 nomad agent-info). {LAST_RESORT}",
     ),
     VerdictReason.INSUFFICIENT_EVIDENCE: ReasonRow(
         _QUORUM,

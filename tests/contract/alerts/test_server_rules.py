@@ -14,8 +14,9 @@ from nomad_exporter.agents.judge.quorum.remedies import moved_voters_remedy
 from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from nomad_exporter.problems.finders.servers import FLAPPING_ELECTIONS
-from tests.simulation.lasting import INCIDENTS, LISTED, START, alerts_of, healthy, play
+from tests.simulation.lasting import DISCOVERED, INCIDENTS, LISTED, S2, S3, START, alerts_of, healthy, play
 from tests.simulation.scrapes import Span, told
+from tests.simulation.watched import WatchedCluster
 from tests.support.fleets import raft, rpc
 from tests.support.staleness import Markers
 from tools.rules import FILES, load_groups
@@ -303,7 +304,10 @@ def test_new_prometheus_takes_old_elections_for_no_fault():
 
 TEXTS = {
     OUTAGE: {
-        "NomadQuorumLost": ("default/global", "s2.global, s3.global"),
+        "NomadQuorumLost": (
+            "default/global has no quorum that an exporter can see. Bring back s2, s3. ",
+            "Start Nomad",
+        ),
         "NomadNoLeader": ("has no leader", "s3.global. Restart no server that responds on its own machine. Start"),
         "NomadAgentNotLive": ("Server s2 does not respond", "The agent, its machine or the network"),
     },
@@ -347,7 +351,26 @@ def test_outage_has_the_remedy_for_servers_that_have_moved():
 
     alerts = scrapes.renamed("remedy", usual, remedy).texts(["NomadQuorumLost", "NomadNoLeader"], minute)
 
-    assert [texts["description"] for _, texts in alerts] == [f"Not responding: s2.global, s3.global. {remedy}"] * 2
+    assert len(alerts) == 2
+    for _, texts in alerts:
+        assert texts["description"].endswith(remedy)
+        assert "Not responding: s2.global, s3.global. " in f"{texts['summary']} {texts['description']}"
+
+
+@pytest.mark.ci
+def test_outage_names_only_the_servers_whose_return_restores_the_quorum():
+    with WatchedCluster(DISCOVERED.setups) as watched:
+        exporter = watched.start_exporter(DISCOVERED.config)
+        watched.watch(START)
+        watched.cluster.kill(S2)
+        watched.watch(3)  # Autopilot removes its vote.
+        watched.cluster.kill(S3)
+        watched.watch(2)
+
+    [(_, texts)] = exporter.scrapes.texts(["NomadQuorumLost"], watched.minute)
+
+    assert "Bring back s3. " in texts["summary"]
+    assert not re.search(r"s2|\d of \d", f"{texts['summary']} {texts['description']}")
 
 
 @pytest.mark.full

@@ -18,25 +18,40 @@ from tests.support.situations import overview_of, problems_of, with_dead
 
 
 def test_cause_has_the_place_of_its_worst_effect_and_hides_no_effect():
+    [dead] = problems_of(with_dead("c1"))
+    [broken] = problems_of(jobs=[read(given_up())])
+    problems = [replace(broken, cause=dead), replace(broken, name="shop/other"), dead]
+
+    groups = arrange(problems, NOW, has_several_regions=False).groups
+
+    assert [(group.depth, group.rows[0].name) for group in groups] == [(0, "c1"), (1, broken.name), (0, "shop/other")]
+
+
+def test_outage_comes_first_with_its_effects_although_it_has_a_cause():
     overview = overview_of(with_dead("s2", "s3"), nodes={REGION: NodesGap()}, jobs=[read(given_up())])
 
     groups = [(group.depth, group.severity, [row.name for row in group.rows]) for group in overview.problems.groups]
     assert groups == [
-        (0, "warning", ["s2", "s3"]),
-        (1, "critical", ["default/global"]),
-        (2, "warning", ["s1"]),
-        (2, "unknown", ["default/global"]),
+        (0, "critical", ["default/global"]),
+        (1, "warning", ["s1"]),
+        (1, "unknown", ["default/global"]),
         (0, "critical", ["shop/payments"]),
+        (0, "warning", ["s2", "s3"]),
     ]
+    assert overview.headline.cause == "s2, s3 do not respond"
 
 
 def test_effects_are_folded_under_their_cause_unless_they_are_grave():
-    [outage] = overview_of(with_dead("s2", "s3"), nodes={REGION: NodesGap()}).problems.incidents
+    [outage, _] = overview_of(with_dead("s2", "s3"), nodes={REGION: NodesGap()}).problems.incidents
     [dead_server] = overview_of(with_dead("s3")).problems.incidents
+    [dead] = problems_of(with_dead("c1"))
+    [broken] = problems_of(jobs=[read(given_up())])
+    [dead_client] = arrange([replace(broken, cause=dead), dead], NOW, has_several_regions=False).incidents
 
-    assert (outage.cause.tone, outage.tone) == ("warn", "bad")
-    assert [effect.is_grave for effect in outage.effects] == [True, False, False]
+    assert [effect.is_grave for effect in outage.effects] == [False, False]
     assert [effect.is_grave for effect in dead_server.effects] == [True]
+    assert [effect.is_grave for effect in dead_client.effects] == [True]
+    assert (dead_client.cause.tone, dead_client.tone) == ("warn", "bad")
 
 
 def test_problems_share_their_advice_and_keep_their_commands():

@@ -112,11 +112,15 @@ def test_server_that_autopilot_has_removed_is_named() -> None:
 
 
 @pytest.mark.ci
-def test_remedy_of_a_lost_quorum_links_to_the_recovery_guide() -> None:
+def test_remedy_for_silent_voters_leaves_the_recovery_guide_to_the_runbook() -> None:
     watcher = Watcher().run()
     watcher.cluster.kill("s2.global")
     watcher.cluster.kill("s3.global")
     watcher.run(2)
 
-    for target in ("/", "/reasons"):
+    page = text_of(watcher, "/", accept="text/html")
+
+    assert OUTAGE_RECOVERY_GUIDE not in page
+    assert '<a href="runbooks#NomadQuorumLost">' in page
+    for target in ("/runbooks", "/reasons"):
         assert f'<a href="{OUTAGE_RECOVERY_GUIDE}">' in text_of(watcher, target, accept="text/html")

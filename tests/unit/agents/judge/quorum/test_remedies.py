@@ -55,10 +55,9 @@ def test_lost_quorum_does_not_ask_to_bring_back_the_survivor() -> None:
 
     assert verdict.reason is VerdictReason.QUORUM_LOST
     assert str(verdict.remedy) == (
-        "First ask on the other servers' machines whether the cluster has a leader (nomad server members). If it has, "
-        "repair only the network. Otherwise stop no server that works. Bring back s1, s2: check Nomad (systemctl "
-        "status nomad) and the network. Restart a server only if it hangs on its own machine (timeout 10 nomad "
-        f"agent-info). Do not restart s3. {LAST_RESORT}"
+        "Start Nomad on s1, s2 if it is down (systemctl status nomad). Restart it only if it hangs there (timeout 10 "
+        "nomad agent-info). If it responds there (nomad server members), repair only the network. Do not restart s3. "
+        "If too many servers are lost for good, follow the runbook NomadQuorumLost."
     )
 
 
