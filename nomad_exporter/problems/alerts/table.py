@@ -11,6 +11,7 @@ from dataclasses import KW_ONLY, dataclass
 from enum import StrEnum, auto
 from typing import Literal
 
+from nomad_exporter.agents.failover import FAILOVER_SECONDS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.alerts import conditions as when
 from nomad_exporter.problems.alerts import subjects as about
@@ -19,7 +20,6 @@ from nomad_exporter.problems.finders.failed_polls import UNREADABLE_SECONDS
 from nomad_exporter.problems.finders.nodes import MAINTENANCE_SECONDS
 from nomad_exporter.problems.kinds import DEPENDENCIES, MISSING_NODES, OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.situation.silent_clients import NOTICE_SECONDS
 from nomad_exporter.problems.traits import Severity
 
 CanSee = Callable[[Context, RegionKey], bool]
@@ -195,7 +195,7 @@ AGENT_NOT_LIVE = AlertRow(
 CLIENTS_UNREACHABLE = AlertRow(
     "NomadClientsUnreachable", Topic.AGENTS, [Kind.CLIENT_UNREACHABLE, *_SILENT], about.agent,
     needs="nodes and agent", wait=when.UNREACHABLE_SECONDS, offset=420, only_if=when.is_unreachable,
-    pending=when.is_heartbeat_due_soon, begins=when.has_stayed_unreachable, takeover=NOTICE_SECONDS,
+    pending=when.is_heartbeat_due_soon, begins=when.has_stayed_unreachable, takeover=FAILOVER_SECONDS,
     can_see=Context.can_see_nodes,
 )
 

@@ -732,19 +732,40 @@ def test_client_that_dies_in_a_long_outage_keeps_an_alert_although_the_new_leade
     assert "NomadClientsUnreachable" not in alerts
 
 
-def test_exporter_on_a_client_that_dies_in_a_long_outage_keeps_its_alert_until_the_node_is_down():
+@pytest.mark.parametrize(("minutes_before", "minutes_after"), [(0, {5, 6}), (2, {0, 1})], ids=["ready", "already down"])
+def test_exporter_on_a_dead_client_keeps_its_alert_after_an_outage_until_the_node_is_down(
+    minutes_before, minutes_after
+):
     with WatchedCluster(ONE_OF_EACH) as watched:
         on_server, on_client = (watched.start_exporter(listing([each]), each.name) for each in watched.setups)
         watched.watch(START)
         watched.cluster.kill("c1")
+        watched.watch(minutes_before)
         with killed(S1)(watched):
             watched.watch(7)
         recovery = watched.minute
         watched.watch(10)
 
     alerts = alerts_of(on_server.scrapes + on_client.scrapes)
-    assert alerts[C1_IS_DEAD].last > recovery + 5
+    assert alerts[C1_IS_DEAD].last - recovery in minutes_after
     assert "NomadClientsUnreachable" not in alerts
+
+
+def test_client_that_returns_from_a_power_failure_gets_its_all_clear_although_a_server_stays_dead():
+    with WatchedCluster(machines(clients=1)) as watched:
+        exporter = watched.start_exporter(DISCOVERED.config)
+        watched.watch(START)
+        watched.cluster.kill(S3)
+        with killed(S1, S2, "c1")(watched):
+            watched.watch(6)
+            exporter.stop()
+            watched.watch(1)
+        watched.watch(1)
+        exporter.start()
+        watched.watch(3)
+
+    assert C1_IS_DEAD in alerts_of(exporter.scrapes)
+    assert C1_IS_DEAD not in firing(exporter)
 
 
 @pytest.mark.parametrize("config", [DISCOVERED.config, listing(ONE_OF_EACH)], ids=["discovered", "listed"])

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
-from nomad_exporter.agents.failover import Failover
+from nomad_exporter.agents.failover import FAILOVER_SECONDS, Failover
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
 from nomad_exporter.cluster.nodes.read.node import Drain
@@ -24,7 +24,6 @@ from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About
 from nomad_exporter.problems.record.all_clear import SETTLE
 from nomad_exporter.problems.situation.region_nodes import NodesGap
-from nomad_exporter.problems.situation.silent_clients import NOTICE_SECONDS
 from tests.support.fleets import (
     after_poll,
     client,
@@ -176,9 +175,9 @@ def test_client_that_keeps_falling_silent_is_not_live_although_its_node_sends_he
 @pytest.mark.parametrize(
     ("read_after", "led_for", "alerts"),
     [
-        (NOTICE_SECONDS, NOTICE_SECONDS + 1, {NOT_LIVE}),
-        (NOTICE_SECONDS + 1, NOTICE_SECONDS, {NOT_LIVE}),
-        (NOTICE_SECONDS + 1, NOTICE_SECONDS + 1, {UNREACHABLE}),
+        (FAILOVER_SECONDS, FAILOVER_SECONDS + 1, {NOT_LIVE}),
+        (FAILOVER_SECONDS + 1, FAILOVER_SECONDS, {NOT_LIVE}),
+        (FAILOVER_SECONDS + 1, FAILOVER_SECONDS + 1, {UNREACHABLE}),
     ],
 )
 def test_outdated_list_proves_heartbeats_only_if_the_servers_had_time_to_notice_a_death(read_after, led_for, alerts):

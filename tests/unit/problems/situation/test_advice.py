@@ -9,8 +9,8 @@ import json
 
 import pytest
 
+from nomad_exporter.agents.failover import FAILOVER_SECONDS
 from nomad_exporter.cli import entry
-from nomad_exporter.problems.situation.silent_clients import NOTICE_SECONDS
 from tests.support.advice import assert_not_opposite, compare_page_with_probes
 from tests.support.clusters import pass_time
 from tests.support.discovery import Watcher
@@ -47,7 +47,7 @@ def block(watcher):
 
 def block_for_long(watcher):
     block(watcher)
-    pass_time(watcher.cluster, NOTICE_SECONDS)
+    pass_time(watcher.cluster, FAILOVER_SECONDS)
     watcher.run()
 
 
@@ -56,7 +56,7 @@ def kill_with_the_servers(watcher):
     servers = [f"s{number}.global" for number in (1, 2, 3)]
     for name in ("c1", *servers):
         watcher.cluster.kill(name)
-    pass_time(watcher.cluster, NOTICE_SECONDS)
+    pass_time(watcher.cluster, FAILOVER_SECONDS)
     for name in servers:
         watcher.cluster.start(name)
     watcher.run(4)
