@@ -188,6 +188,8 @@ def _waits_for_server(snapshot: Snapshot, failure: Failure) -> bool:
     """Return whether a client has failed a poll through its task API, where it asks a server even about its health."""
     if snapshot.agent.address.scheme != "unix" or not failure.proves_life:
         return False
+    if Role.SERVER in snapshot.roles:  # It validates the token itself.
+        return False
     return failure.reason is FailureReason.TIMEOUT or failure.status == 500
 
 

@@ -233,6 +233,12 @@ def test_health_needs_a_server_only_in_the_task_api_of_a_client_that_responds(sc
     assert verdict_on(after_poll(polled, HEALTH, failure)).reason is reason
 
 
+def test_server_that_fails_in_its_task_api_waits_for_no_other_server():
+    polled = structs.replace(SERVER, agent=replace(SERVER.agent, address=Address("unix", path="/api.sock")))
+
+    assert verdict_on(after_poll(polled, HEALTH, ERROR)).reason is VerdictReason.POLL_ERROR
+
+
 def test_client_that_reports_a_failed_rpc_reaches_no_server_even_without_a_token() -> None:
     failure = replace(ERROR, rpc_error=RpcError.REFUSED)
 
