@@ -148,6 +148,7 @@ VARIABLE = "Template failed: nomad.var.block(nomad/jobs/web@default.global): "
         (KEY + "Unexpected response code: 500 (rpc error making call: ACL not found)", None),
         (KEY + "Unexpected response code: 500 (No path to datacenter)", None),
         (VARIABLE + "Unexpected response code: 500 (No cluster leader)", TaskError.SERVERS_UNREACHABLE),
+        ('Template failed: nomad.service(web@-1|k): Get "http://127.0.0.1/v1/service/web": EOF', None),
         (VARIABLE + "Unexpected response code: 403 (Permission denied)", None),
         ('Template failed: (dynamic): execute: template: :1:3: executing "" at <plugin>: dial tcp', None),
         ("Template failed: write /data/alloc/1/app/secrets/big: no space left on device", None),
