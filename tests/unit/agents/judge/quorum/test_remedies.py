@@ -55,8 +55,8 @@ def test_lost_quorum_does_not_ask_to_bring_back_the_survivor() -> None:
 
     assert verdict.reason is VerdictReason.QUORUM_LOST
     assert str(verdict.remedy) == (
-        "Start Nomad on s1, s2 if it is down (systemctl status nomad). Restart it only if it hangs there (timeout 10 "
-        "nomad agent-info). If it responds there (nomad server members), repair only the network. Do not restart s3. "
+        "Start Nomad on s1, s2 if it is down (systemctl status nomad). Restart Nomad only where it hangs (timeout 10 "
+        "nomad agent-info). Where it responds (nomad server members), repair only the network. Do not restart s3. "
         "If too many servers are lost for good, follow the runbook NomadQuorumLost."
     )
 
@@ -171,7 +171,8 @@ def test_remedy_for_the_dead_only_server_names_no_other_servers() -> None:
     assert str(verdict.remedy) == (
         "Check Nomad on s1, the only server (systemctl status nomad). Restart it if it hangs there (timeout 10 nomad "
         "agent-info). If it works there, check the network from the exporter. While the server is down, Nomad "
-        "schedules nothing."
+        "schedules nothing. After five minutes without any server, tasks stop if their templates read Nomad variables "
+        "or services."
     )
 
 
