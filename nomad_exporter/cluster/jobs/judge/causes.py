@@ -45,8 +45,7 @@ SIGKILL_CODE = "137"
 SIGKILL_ADVICE = f"{_READ_LOGS} Code {SIGKILL_CODE} {_KILLED_FOR_MEMORY}"
 
 _CONSUL_ADVICE = (
-    "Check on the client that Consul runs and has a leader (consul info). If so, create what the task waits for, or "
-    "let the task read it. The events of the allocation name it."
+    "Check Consul on the client (consul info). If Consul works, create what the task's events name, or permit the read."
 )
 
 _ADVICE_BY_DETAIL: Mapping[tuple[Cause, str], str] = {

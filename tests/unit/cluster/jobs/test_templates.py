@@ -22,7 +22,11 @@ def verdict_of(server, seconds_later=0):
 @pytest.mark.parametrize(
     ("text", "told", "advice"),
     [
-        (NO_SERVER, "on c1, because Nomad's servers could not be reached", "If the servers were down, the template"),
+        (
+            NO_SERVER,
+            "on c1, because Nomad's servers could not be reached",
+            "If the servers were down, leave the template",
+        ),
         (NO_CONSUL, "on c1, because Consul could not be reached", "Leave the template as it is"),
         (DENIED, "failed on c1", "Correct the template"),
     ],

@@ -11,7 +11,7 @@ from nomad_exporter.cluster.jobs.judge.one_job import judge_job
 from nomad_exporter.cluster.jobs.judge.remedy import advice_for, retry_for
 from nomad_exporter.cluster.jobs.judge.states import JobState, Retry
 from nomad_exporter.cluster.jobs.read.model import Ending, JobKey, Outcome
-from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, Phase, TaskError, Trouble
+from nomad_exporter.cluster.jobs.read.troubles import CONSUL_KEY, Cause, Origin, Phase, TaskError, Trouble
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from tests.support.job_facts import HOUR, NOON, batch, deployment, group, parameterized, periodic, runs, service, system
 from tests.support.job_reports import PAYMENTS, ask_jobs, region_of
@@ -147,6 +147,7 @@ def test_collected_allocation_needs_another_run_unless_it_was_evicted(cause, nee
 
 def test_advice_of_every_state_with_every_cause_fits_on_a_phone():
     causes = [Trouble(cause=cause, group="web") for cause in Cause]
+    causes.append(Trouble(cause=Cause.TEMPLATE_WAITING, group="web", detail=CONSUL_KEY))
     errors = [Trouble(cause=Cause.SETUP, group="web", error=error) for error in TaskError]
     cases = [(state, retry) for state in JobState for retry in Retry if state is not JobState.INTERRUPTED]
     cases += [(JobState.INTERRUPTED, retry_for(job, JobState.INTERRUPTED)) for job in FINITE_JOBS]
