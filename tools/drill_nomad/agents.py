@@ -54,6 +54,7 @@ class Ports(NamedTuple):
     alertmanager: int
     alertmanager_gossip: int
     inbox: int
+    downloads: int
     consul_http: int
     consul_rpc: int
     consul_serf: int
@@ -66,6 +67,8 @@ class Layout(NamedTuple):
     servers: Sequence[str] = ("server",)
     docker_clients: Sequence[str] = ()
     """The clients that also have the driver ``docker``, whose daemon is at the port ``docker``."""
+    patient_clients: Sequence[str] = ()
+    """The clients whose templates wait for the servers without end. The others have Nomad's default retries."""
     is_like_production: bool = False
     """Whether the agents publish their telemetry."""
     heartbeat_grace: str = "30s"
@@ -75,7 +78,7 @@ class Layout(NamedTuple):
     consul: Path | None = None
     """The program for a Consul server, and for a Consul agent beside each client."""
     ports_per_client: int = 50
-    """The number of dynamic ports of each client. All clients together may have 650."""
+    """The number of dynamic ports of each client. All clients together may have 700."""
     first_host: str = HOST
     """The address of the first server. The other agents have the following addresses."""
     launchers: Mapping[str, Sequence[str]] = MappingProxyType({})
@@ -129,6 +132,10 @@ def client_config(name: str, layout: Layout, ports: Ports, version: Version, con
         "chroot_env": {os.path.realpath(path): path for path in _files_to_run(MEMORY_HOG)},
         "options": {"fingerprint.denylist": ",".join(denied), "driver.allowlist": drivers},
     }
+    if name in layout.patient_clients:
+        # Before Nomad 1.5.17, 1.6.10 and 1.7.7, this block switches off function_denylist.
+        # See docs/guide/install.md#keep-templates-alive-in-an-outage.
+        client["template"] = [{"nomad_retry": [{"attempts": 0}]}]
     config: Config = _agent_config(name, layout, ports) | {"client": client, "plugin": plugins}
     if layout.consul:
         config["consul"] |= {"address": f"{layout.host(name)}:{ports.consul_http}", "token": consul_token}

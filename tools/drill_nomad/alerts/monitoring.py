@@ -14,6 +14,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from tests.support import exporter
 from tests.support.exporter import send
 from tools.drill_nomad.agents import HOST, Ports
+from tools.drill_nomad.alerts.exporter_job import run_exporter_job
 from tools.drill_nomad.alerts.notifications import ALERTS_TEMPLATE, PAGER, TEAM, TICKETS, Labels
 from tools.drill_nomad.alerts.scenario import Scenario
 from tools.drill_nomad.cluster import Cluster, DrillError, find_program
@@ -107,6 +108,8 @@ class Monitoring:
         self._ports = cluster.ports
         self._programs = programs
         self._folder = cluster.folder / "setup"
+        self._log = cluster.folder / "exporter.log"
+        self._exporter_client = scenario.exporter_client
         self._exporters = _replicas("exporter", 2 if scenario.is_redundant else 1)
         self._alertmanagers = _replicas("alertmanager", 3 if scenario.is_redundant else 1)
         self._flags = [
@@ -119,15 +122,20 @@ class Monitoring:
         ]
 
     def start_exporters(self) -> None:
-        """Start the exporters with their default intervals."""
-        command = [*self._programs.exporter, *self._flags, "--log.level=debug"]
+        """Run ``init``, and start the exporters with their default intervals."""
+        port = self._ports.exporter
+        # init writes a Nomad job only for an exporter that listens on all interfaces.
+        flags = [*self._flags, f"--web.listen-address=:{port}", f"--exporter-address={HOST}:{port}"]
+        printed = self._cluster.shell(shlex.join([*self._programs.exporter, "init", str(self._folder), *flags]))
+        command = [*self._programs.exporter, "--log.level=debug"]
+        if self._exporter_client:
+            run_exporter_job(self._cluster, self._exporter_client, self._folder, printed, command, self._log)
+            return
         for name, host in self._exporters.items():
-            self._cluster.serve(name, command, f"{host}:{self._ports.exporter}", "/metrics")
+            self._cluster.serve(name, [*command, *self._flags], f"{host}:{port}", "/metrics")
 
     def start_alerting(self) -> None:
-        """Run ``init``, start Alertmanager and Prometheus with its files, and wait until both are ready."""
-        flags = [*self._flags, f"--web.listen-address={HOST}:{self._ports.exporter}"]
-        self._cluster.shell(shlex.join([*self._programs.exporter, "init", str(self._folder), *flags]))
+        """Start Alertmanager and Prometheus with the files of ``init``, and wait until both are ready."""
         self._start_alertmanagers()
         self._start_prometheus()
 
@@ -168,7 +176,7 @@ class Monitoring:
         outputs = {path: self._get(self._ports.exporter, path).text for path in _PATHS}
         url = f"http://{HOST}:{self._ports.exporter}/"
         outputs["the page for browsers"] = send("GET", url, headers={"Accept": "text/html"}).text
-        outputs["the log"] = self._cluster.programs["exporter"].log.read_text()
+        outputs["the log"] = self._log.read_text()
         return {name for name, text in outputs.items() if SECRET in text}
 
     def alerts(self) -> set[str]:

@@ -119,6 +119,7 @@ def _play(scenario: Scenario, options: Options) -> bool:
         clients,
         scenario.servers,
         scenario.docker_clients,
+        patient_clients=[scenario.exporter_client] if scenario.exporter_client else [],
         is_like_production=True,
         heartbeat_grace=scenario.heartbeat_grace,
         has_acls=scenario.has_acls,
@@ -227,6 +228,9 @@ def _judge(incident: AlertIncident, stage: Stage, notifications: Sequence[Notifi
     misses = [*find_misses(incident.expected_messages, notifications, times), *stage.misses]
     forbidden = {f"{job} {state}" for job in stage.subjects for state in incident.never}
     misses.extend(f"the exporter has reported {each}" for each in sorted(forbidden & timeline.ever["state"]))
+    for kind in incident.never_kinds:
+        if any(f'kind="{kind}"' in series for series in timeline.ever["problem"]):
+            misses.append(f"the exporter has reported a problem of the kind {kind}")
     if incident.is_normal_work:
         misses.extend(
             f"/health/problems has answered {each}" for each in sorted(timeline.ever["probe"] - {PROBE_IS_OK})

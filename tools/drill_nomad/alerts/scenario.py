@@ -36,6 +36,8 @@ class AlertIncident:
     needs_consul: bool = False
     never: tuple[str, ...] = ()
     """The states that the exporter must never report for the incident's jobs."""
+    never_kinds: tuple[str, ...] = ()
+    """The kinds of problems that the exporter must never report, about any subject."""
     is_normal_work: bool = False
     """Whether ``/health/problems`` must answer 200 all the time."""
 
@@ -61,5 +63,7 @@ class Scenario:
     has_acls: bool = True
     is_redundant: bool = False
     """Whether the monitoring has a pair of exporters, and a cluster of three Alertmanagers."""
+    exporter_client: str = ""
+    """The client that runs the exporter as the Nomad job of ``init``. By default, the exporter runs outside Nomad."""
     heartbeat_grace: str = "10s"
     """The default is Nomad's."""

@@ -67,8 +67,8 @@ def timeline_with_logs(name: str, cluster: Cluster, evidence: Path | None) -> It
     try:
         yield Timeline(folder)
     finally:
-        for program in cluster.programs.values():
-            shutil.copy(program.log, folder)
+        for log in cluster.folder.glob("*.log"):
+            shutil.copy(log, folder)
 
 
 def _append(file: Path, text: str) -> None:
