@@ -13,6 +13,8 @@ scenarios:
   servers     Checks the answers after routine changes of servers, in about half an hour.
               Each scenario whose name begins with servers- plays one of these changes.
   all others  Check who is notified. Need prometheus, and alertmanager or prometheus-alertmanager, on the PATH.
+              Of these, long-outage stops all servers for eight minutes, and takes about half an hour.
+              It runs the exporter as the Nomad job of init, which needs Nomad 1.6 and /usr/bin/python3.
 
 While checks-without-acls runs, every user of this machine can run commands as you through its Nomad agents.
 Play it only on a machine that you do not share.
@@ -37,6 +39,7 @@ from tools.drill_nomad import results
 from tools.drill_nomad.agents import Layout, Version
 from tools.drill_nomad.alerts import run
 from tools.drill_nomad.alerts.checks import CHECK_SCENARIOS, WITHOUT_ACLS
+from tools.drill_nomad.alerts.long_outage import LONG_OUTAGE
 from tools.drill_nomad.alerts.monitoring import find_exporter, find_programs
 from tools.drill_nomad.alerts.normal_work import NORMAL_WORK, normal_work
 from tools.drill_nomad.alerts.scenarios import FAULT_SCENARIOS
@@ -132,7 +135,7 @@ def drill(arguments: argparse.Namespace) -> bool:
         return drill_histories(nomad, arguments)
     selected = [REPORTS] if arguments.only else arguments.scenarios
     # The scenarios about checks run many tasks, so they have the machine for themselves.
-    groups = ((*FAULT_SCENARIOS, normal_work(arguments.work_minutes)), (*CHECK_SCENARIOS, WITHOUT_ACLS))
+    groups = ((LONG_OUTAGE, *FAULT_SCENARIOS, normal_work(arguments.work_minutes)), (*CHECK_SCENARIOS, WITHOUT_ACLS))
     batches = [run.playable([each for each in group if each.name in selected], nomad) for group in groups]
     changes = [name for name in CHANGES if name in selected or SERVERS in selected]
     if {REPORTS, HISTORIES, NETWORK}.isdisjoint(selected) and not any(batches) and not changes:
@@ -172,7 +175,7 @@ def positive(text: str) -> int:
 def parse_arguments() -> argparse.Namespace:
     """Return the arguments of the command line."""
     usual = [REPORTS, *(scenario.name for scenario in (*FAULT_SCENARIOS, *CHECK_SCENARIOS))]
-    on_request = [HISTORIES, NETWORK, SERVERS, *CHANGES, NORMAL_WORK, WITHOUT_ACLS.name]
+    on_request = [HISTORIES, NETWORK, SERVERS, *CHANGES, NORMAL_WORK, LONG_OUTAGE.name, WITHOUT_ACLS.name]
     parser = argparse.ArgumentParser(
         prog="python -m tools.drill_nomad", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )

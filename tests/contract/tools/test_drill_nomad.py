@@ -5,17 +5,25 @@ from __future__ import annotations
 import re
 import subprocess
 import sys
+import threading
 from ipaddress import ip_address
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
+import requests
 
+from nomad_exporter.cli.init import job as init_job
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.read.troubles import Cause
+from nomad_exporter.problems.kinds import Kind
 from tests.support.waiting import PROCESS_PATIENCE
-from tools.drill_nomad.__main__ import find_nomad
+from tools.drill_nomad.__main__ import find_nomad, parse_arguments
 from tools.drill_nomad.agents import CONSUL_SERVER, Layout, Ports, client_config, server_config
+from tools.drill_nomad.alerts import expectations
 from tools.drill_nomad.alerts.checks import CHECK_SCENARIOS, DEAD_CONSUL, WITHOUT_ACLS
+from tools.drill_nomad.alerts.exporter_job import EXPORTER_JOB, on_loopback
+from tools.drill_nomad.alerts.long_outage import LONG_OUTAGE
 from tools.drill_nomad.alerts.monitoring import alertmanager_config, find_programs, gossip_flags
 from tools.drill_nomad.alerts.notifications import (
     Alert,
@@ -28,10 +36,11 @@ from tools.drill_nomad.alerts.notifications import (
 from tools.drill_nomad.alerts.run import playable
 from tools.drill_nomad.alerts.scenarios import FAULT_SCENARIOS, JOBS
 from tools.drill_nomad.alerts.table import Result, format_results
-from tools.drill_nomad.cluster import DrillError, reserved_ports
+from tools.drill_nomad.cluster import Cluster, DrillError, reserved_ports
 from tools.drill_nomad.consul import consul_config
 from tools.drill_nomad.incidents import INCIDENTS
 from tools.drill_nomad.reports import Expected, Report, Sample, find_miss
+from tools.drill_nomad.steps import Stage
 
 ROOT = Path(__file__).parents[3]
 
@@ -85,6 +94,33 @@ def test_clients_look_for_no_cloud(consul: Path | None) -> None:
     denied = config["client"]["options"]["fingerprint.denylist"].split(",")
 
     assert {"env_aws", "env_gce", "env_azure", "env_digitalocean"} <= set(denied)
+
+
+def test_only_patient_clients_change_the_retries_of_templates() -> None:
+    layout = Layout(["monitor", "shared"], patient_clients=["monitor"])
+
+    assert "template" in client_config("monitor", layout, PORTS, (2, 0))["client"]
+    assert "template" not in client_config("shared", layout, PORTS, (2, 0))["client"]
+
+
+def test_job_of_the_exporter_runs_only_on_loopback() -> None:
+    assert on_loopback('listen: [":9441"]', 9441) == 'listen: ["127.0.0.1:9441"]'
+    with pytest.raises(DrillError, match="must listen at"):
+        on_loopback('listen: ["0.0.0.0:9441"]', 9441)
+
+
+def test_long_outage_has_acls_and_is_played_only_on_request(monkeypatch) -> None:
+    monkeypatch.setattr(sys, "argv", ["drill"])
+
+    assert LONG_OUTAGE.has_acls
+    assert LONG_OUTAGE.name not in parse_arguments().scenarios
+
+
+def test_long_outage_names_a_job_and_kinds_that_exist() -> None:
+    forbidden = {kind for incident in LONG_OUTAGE.incidents for kind in incident.never_kinds}
+
+    assert init_job.NAME == EXPORTER_JOB
+    assert forbidden <= {kind.name.lower() for kind in Kind}
 
 
 def test_docker_driver_talks_only_to_the_drill() -> None:
@@ -264,12 +300,61 @@ def test_all_clear_about_another_subject_is_a_miss(
     assert misses == ["tickets must get a title with db (got [ENDED] c1)"]
 
 
+NOT_LIVE = sent(60, alertname="NomadAgentNotLive")
+
+
+@pytest.mark.parametrize(
+    ("updates", "misses"),
+    [
+        ([sent(400)], []),
+        ([NOT_LIVE._replace(at=400)], ["tickets must get a later warning with NomadNodeDown"]),
+        (
+            [ended(200), sent(400)],
+            [
+                "tickets must get warning, warning, all-clear (got warning, all-clear, warning, all-clear)",
+                "tickets got an all-clear before the repair",
+            ],
+        ),
+    ],
+)
+def test_successor_takes_over_without_an_all_clear(updates: list[Notification], misses: list[str]) -> None:
+    expected_messages = ExpectedMessages({"tickets": ["c1"]}, successor="NomadNodeDown")
+
+    assert find_misses(expected_messages, [NOT_LIVE, *updates, ended(700)], TIMES) == misses
+
+
+@pytest.mark.parametrize(
+    ("answers", "misses"),
+    [
+        (["200", "200", "200"], []),
+        (["200", "503", "200"], ["health must match 200 until 6s (got '503' after 2s)"]),
+        (["200", "200", None], ["health must match 200 until 6s (got '(no answer)' after 4s)"]),
+    ],
+)
+def test_break_in_an_output_is_a_miss(monkeypatch, tmp_path, answers: list[str | None], misses: list[str]) -> None:
+    stage = Stage("web", [], Cluster(Path("nomad"), tmp_path, LAYOUT, PORTS), str, threading.Event())
+    pauses: list[float] = []
+    monkeypatch.setattr(stage, "pause", pauses.append)
+    monkeypatch.setattr(expectations, "time", SimpleNamespace(monotonic=lambda: sum(pauses)))
+
+    def health(_: Stage) -> str:
+        answer = answers[len(pauses)]
+        if answer is None:
+            raise requests.ConnectionError
+        return answer
+
+    expectations.expect_until(health, "200", 6)(stage)
+
+    assert stage.misses == misses
+
+
 def test_text_may_count_the_alerts_that_do_not_fit() -> None:
     assert sent(60)._replace(text="Alertmanager lists 9 more.").says("c1")
 
 
 def test_every_incident_that_notifies_is_repaired() -> None:
     incidents = [each for scenario in (*FAULT_SCENARIOS, *CHECK_SCENARIOS, WITHOUT_ACLS) for each in scenario.incidents]
+    incidents += LONG_OUTAGE.incidents
 
     assert [each.name for each in incidents if each.expected_messages.texts and not each.repair] == []
 

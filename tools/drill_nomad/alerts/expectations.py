@@ -6,6 +6,8 @@ import re
 import time
 from collections.abc import Callable
 
+import requests
+
 from tests.support.exporter import send
 from tools.drill_nomad.agents import HOST
 from tools.drill_nomad.outputs import run_check
@@ -32,6 +34,23 @@ def probe(stage: Stage) -> str:
     return "{} {reason}: {message}".format(response.status_code, **response.json())
 
 
+def remedy(stage: Stage) -> str:
+    """Return the remedy of ``/health/jobs`` for the incident's job, or an empty text."""
+    return send("GET", _probe_url(stage)).json().get("remedy") or ""
+
+
+def health(stage: Stage) -> str:
+    """Return the status of ``/-/healthy``."""
+    return str(send("GET", f"http://{HOST}:{stage.cluster.ports.exporter}/-/healthy").status_code)
+
+
+def firing(stage: Stage) -> str:
+    """Return a line for each alert that fires in Prometheus, with its name and any agent."""
+    answer = send("GET", f"http://{HOST}:{stage.cluster.ports.prometheus}/api/v1/alerts").json()
+    alerts = [alert["labels"] for alert in answer["data"]["alerts"] if alert["state"] == "firing"]
+    return "\n".join(f"{labels['alertname']} {labels.get('agent', '')}" for labels in alerts)
+
+
 def check_jobs(stage: Stage) -> str:
     """Return the exit code, the duration and the output of ``check jobs`` about the incident's job."""
     began = time.monotonic()
@@ -50,10 +69,10 @@ def expect(output: Output, pattern: str, within: float = 0.0) -> Step:
 
     def step(stage: Stage) -> None:
         deadline = time.monotonic() + within
-        text = output(stage)
+        text = _read(output, stage)
         while not re.search(pattern, text, re.MULTILINE) and time.monotonic() < deadline:
             stage.pause(2.0)
-            text = output(stage)
+            text = _read(output, stage)
         line = re.search(f"^.*(?:{pattern}).*", text, re.MULTILINE)
         if line:
             stage.seen.append((time.monotonic(), f"{output.__name__}: {line[0].strip()}"))
@@ -65,14 +84,49 @@ def expect(output: Output, pattern: str, within: float = 0.0) -> Step:
     return step
 
 
+def expect_until(output: Output, pattern: str, seconds: float) -> Step:
+    """Return the step that demands a matching line of an output without a break, until the fault has lasted so long."""
+
+    def step(stage: Stage) -> None:
+        while time.monotonic() < stage.began + seconds:
+            text = _read(output, stage)
+            if not re.search(pattern, text, re.MULTILINE):
+                got = f"{text[:600]!r} after {time.monotonic() - stage.began:.0f}s"
+                stage.misses.append(f"{output.__name__} must match {pattern} until {seconds:.0f}s (got {got})")
+                return
+            stage.pause(2.0)
+        stage.seen.append((time.monotonic(), f"{output.__name__} has matched {pattern} without a break"))
+
+    return step
+
+
+def evaluate_as_advised(stage: Stage) -> None:
+    """Paste the command of the remedy that has the incident's job evaluated."""
+    advice = _read(remedy, stage)
+    command = re.search(r"nomad job eval [^()]*", advice)
+    if command:
+        stage.cluster.shell(command[0])
+        stage.seen.append((time.monotonic(), f"pasted: {command[0]}"))
+    else:
+        stage.misses.append(f"the remedy must name nomad job eval (got {advice!r})")
+
+
 def paste_remedy(stage: Stage) -> None:
     """Paste the commands of the remedy, one of which must show the response of the failing service."""
-    remedy = send("GET", _probe_url(stage)).json().get("remedy") or ""
-    commands = [*READING_COMMAND.findall(remedy), *re.findall(r"consul watch [^()]*", remedy)]
+    advice = remedy(stage)
+    commands = [*READING_COMMAND.findall(advice), *re.findall(r"consul watch [^()]*", advice)]
     if SECRET in "".join(map(stage.cluster.shell, commands)):
-        stage.seen.append((time.monotonic(), f"the pasted remedy shows the response: {remedy}"))
+        stage.seen.append((time.monotonic(), f"the pasted remedy shows the response: {advice}"))
     else:
-        stage.misses.append(f"the remedy does not show the response of the service: {remedy}")
+        stage.misses.append(f"the remedy does not show the response of the service: {advice}")
+
+
+def _read(output: Output, stage: Stage) -> str:
+    """Return the text of an output. An exporter that does not answer is a miss, and no failure of the drill."""
+    try:
+        return output(stage)
+    except (requests.ConnectionError, requests.Timeout):
+        return "(no answer)"
 
 
 def _probe_url(stage: Stage) -> str:
