@@ -8,7 +8,7 @@ on:
   workflow_call:
     inputs:
       skip-searches:
-        description: Whether to leave out the searches with new random histories, network faults and changes of servers
+        description: Whether to leave out the long outage, and the searches with new random histories, network faults and changes of servers
         type: boolean
         default: false
 
@@ -79,9 +79,10 @@ jobs:
       fail-fast: false
       matrix:
         nomad: ["1.4.14", "2.0.5", "2.1.1"]
-        part: ${{ fromJSON(inputs.skip-searches && '["faults", "normal-work"]' || '["faults", "normal-work", "histories", "network", "servers"]') }}
+        part: ${{ fromJSON(inputs.skip-searches && '["faults", "normal-work"]' || '["faults", "normal-work", "histories", "network", "servers", "long-outage"]') }}
         exclude:
           - { nomad: "1.4.14", part: servers } # It lacks force-leave -prune.
+          - { nomad: "1.4.14", part: long-outage } # The job of init needs Nomad 1.6.
     container:
       image: python:3.11-bookworm
       options: --privileged --cgroupns=host # Nomad's clients create cgroups and mounts, and the drill namespaces.
@@ -120,6 +121,7 @@ jobs:
             histories) arguments="--scenarios histories" ;;
             network) arguments="--scenarios network" ;;
             servers) arguments="--scenarios servers" ;;
+            long-outage) arguments="--scenarios long-outage" ;;
           esac
           make drill-nomad ARGS="--save build/drill $arguments"
       - if: ${{ !cancelled() }}

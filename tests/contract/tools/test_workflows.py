@@ -60,7 +60,7 @@ def test_nothing_is_published_before_the_full_tests_have_passed() -> None:
     assert "push" in release["release"]["needs"]
 
 
-def test_release_skips_only_the_searches() -> None:
+def test_release_skips_only_the_searches_and_the_long_outage() -> None:
     conditions = {name: job["if"] for name, job in FULL.items() if "if" in job}
     choice = re.search(r"\(inputs.skip-searches && '(.*)' \|\| '(.*)'", FULL["nomad"]["strategy"]["matrix"]["part"])
     assert choice
@@ -68,7 +68,14 @@ def test_release_skips_only_the_searches() -> None:
 
     assert WORKFLOWS["release.yml"]["full"]["with"] == {"skip-searches": True}
     assert conditions == {"simulate": "${{ !inputs.skip-searches }}"}
-    assert daily == [*in_release, "histories", "network", "servers"]
+    assert daily == [*in_release, "histories", "network", "servers", "long-outage"]
+
+
+def test_each_daily_part_of_the_drill_has_its_arguments() -> None:
+    daily = re.findall(r"'(\[.*?\])'", FULL["nomad"]["strategy"]["matrix"]["part"])[-1]
+    [script] = [step["run"] for step in FULL["nomad"]["steps"] if "make drill-nomad" in step.get("run", "")]
+
+    assert re.findall(r"^ *([\w-]+)\) arguments=", script, re.MULTILINE) == json.loads(daily)
 
 
 @pytest.mark.parametrize("workflow", WORKFLOWS)
