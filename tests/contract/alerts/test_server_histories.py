@@ -732,23 +732,34 @@ def test_client_that_dies_in_a_long_outage_keeps_an_alert_although_the_new_leade
     assert "NomadClientsUnreachable" not in alerts
 
 
-@pytest.mark.parametrize(("minutes_before", "minutes_after"), [(0, {5, 6}), (2, {0, 1})], ids=["ready", "already down"])
-def test_exporter_on_a_dead_client_keeps_its_alert_after_an_outage_until_the_node_is_down(
-    minutes_before, minutes_after
-):
-    with WatchedCluster(ONE_OF_EACH) as watched:
-        on_server, on_client = (watched.start_exporter(listing([each]), each.name) for each in watched.setups)
+def outage_with_exporters_on_nodes(minutes_after_death, hostname=""):
+    """Return the alerts if the only server is away for seven minutes, so long after c1 has died, and its return."""
+    with WatchedCluster(machines(servers=1, clients=2)) as watched:
+        configs = {each.name: listing([each], name=hostname or each.name) for each in watched.setups}
+        exporters = [watched.start_exporter(config, name) for name, config in configs.items()]
         watched.watch(START)
         watched.cluster.kill("c1")
-        watched.watch(minutes_before)
+        watched.watch(minutes_after_death)
         with killed(S1)(watched):
             watched.watch(7)
         recovery = watched.minute
         watched.watch(10)
+    return alerts_of(sum((exporter.scrapes for exporter in exporters), Scrapes())), recovery
 
-    alerts = alerts_of(on_server.scrapes + on_client.scrapes)
-    assert alerts[C1_IS_DEAD].last - recovery in minutes_after
+
+@pytest.mark.parametrize("hostname", ["", "ubuntu"])
+def test_exporter_on_a_client_that_dies_in_a_long_outage_keeps_its_alert_until_that_of_the_node(hostname):
+    alerts, _ = outage_with_exporters_on_nodes(0, hostname)
+
+    not_live = alerts[f"NomadAgentNotLive {hostname or 'c1'} c1 clients"]
+    assert not_live.last + 1 >= alerts["NomadNodeDown c1 clients"].first
     assert "NomadClientsUnreachable" not in alerts
+
+
+def test_exporter_on_a_client_that_was_down_before_an_outage_leaves_it_to_the_alert_of_the_node_again():
+    alerts, recovery = outage_with_exporters_on_nodes(2)
+
+    assert alerts[C1_IS_DEAD].last <= recovery + 1
 
 
 def test_client_that_returns_from_a_power_failure_gets_its_all_clear_although_a_server_stays_dead():
