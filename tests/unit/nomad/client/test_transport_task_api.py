@@ -51,10 +51,11 @@ def test_both_requests_share_the_timeout(client):
     client.outcomes = [TimeoutError(), 401]
 
     with transport(SOCKET) as wire:
-        wire.get(STALE_PATH, PATIENCE)
+        failure = wire.get(STALE_PATH, 20.0)
 
     first, second = client.deadlines
-    assert first < second <= time.monotonic() + PATIENCE
+    assert first < second <= time.monotonic() + 20.0
+    assert failure.detail == "no complete response within 18s"
 
 
 @pytest.mark.parametrize(
