@@ -12,9 +12,24 @@ import pytest
 from nomad_exporter.agents.judge.quorum.count import VoterCount
 from nomad_exporter.agents.judge.quorum.remedies import moved_voters_remedy
 from nomad_exporter.agents.judge.quorum.state import QuorumState
+from nomad_exporter.agents.judge.reasons import TASKS_STOP
 from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from nomad_exporter.problems.finders.servers import FLAPPING_ELECTIONS
-from tests.simulation.lasting import DISCOVERED, INCIDENTS, LISTED, S2, S3, START, alerts_of, healthy, play
+from tests.simulation.faults import killed
+from tests.simulation.lasting import (
+    DISCOVERED,
+    INCIDENTS,
+    LISTED,
+    S1,
+    S2,
+    S3,
+    START,
+    WITH_CLIENTS,
+    alerts_of,
+    healthy,
+    observe,
+    play,
+)
 from tests.simulation.scrapes import Span, told
 from tests.simulation.watched import WatchedCluster
 from tests.support.fleets import raft, rpc
@@ -355,6 +370,16 @@ def test_outage_has_the_remedy_for_servers_that_have_moved():
     for _, texts in alerts:
         assert texts["description"].endswith(remedy)
         assert "Not responding: s2.global, s3.global. " in f"{texts['summary']} {texts['description']}"
+
+
+@pytest.mark.ci
+def test_outage_of_the_only_server_names_it_and_the_tasks_that_stop():
+    scrapes = observe(WITH_CLIENTS, 2, killed(S1))
+
+    [(_, texts)] = scrapes.texts(["NomadQuorumLost"], START + 2)
+
+    assert "Not responding: s1.global. " in texts["summary"]
+    assert texts["description"].endswith(TASKS_STOP)
 
 
 @pytest.mark.ci
