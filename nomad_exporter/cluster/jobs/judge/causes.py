@@ -45,7 +45,7 @@ SIGKILL_CODE = "137"
 SIGKILL_ADVICE = f"{_READ_LOGS} Code {SIGKILL_CODE} {_KILLED_FOR_MEMORY}"
 
 _CONSUL_ADVICE = (
-    "Check Consul on the client (consul info). If Consul works, create what the task's events name, or permit the read."
+    "Check on the client that Consul works (consul info). If so, create the missing entry, or let the task read it."
 )
 
 _ADVICE_BY_DETAIL: Mapping[tuple[Cause, str], str] = {
