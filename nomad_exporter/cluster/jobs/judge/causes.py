@@ -45,7 +45,8 @@ SIGKILL_CODE = "137"
 SIGKILL_ADVICE = f"{_READ_LOGS} Code {SIGKILL_CODE} {_KILLED_FOR_MEMORY}"
 
 _CONSUL_ADVICE = (
-    "Check on the client that Consul works (consul info). If so, create the missing entry, or let the task read it."
+    "Check Consul from the client (consul catalog nodes). If Consul works, create the missing entry, or let the task "
+    "read it."
 )
 
 _ADVICE_BY_DETAIL: Mapping[tuple[Cause, str], str] = {
