@@ -13,7 +13,7 @@ scenarios:
   servers     Checks the answers after routine changes of servers, in about half an hour.
               Each scenario whose name begins with servers- plays one of these changes.
   all others  Check who is notified. Need prometheus, and alertmanager or prometheus-alertmanager, on the PATH.
-              Of these, long-outage stops all servers for eight minutes, and takes about half an hour.
+              Of these, long-outage stops all servers for eight minutes, and takes about 25 minutes.
               It runs the exporter as the Nomad job of init, which needs Nomad 1.6 and /usr/bin/python3.
 
 While checks-without-acls runs, every user of this machine can run commands as you through its Nomad agents.

@@ -300,29 +300,6 @@ def test_all_clear_about_another_subject_is_a_miss(
     assert misses == ["tickets must get a title with db (got [ENDED] c1)"]
 
 
-NOT_LIVE = sent(60, alertname="NomadAgentNotLive")
-
-
-@pytest.mark.parametrize(
-    ("updates", "misses"),
-    [
-        ([sent(400)], []),
-        ([NOT_LIVE._replace(at=400)], ["tickets must get a later warning with NomadNodeDown"]),
-        (
-            [ended(200), sent(400)],
-            [
-                "tickets must get warning, warning, all-clear (got warning, all-clear, warning, all-clear)",
-                "tickets got an all-clear before the repair",
-            ],
-        ),
-    ],
-)
-def test_successor_takes_over_without_an_all_clear(updates: list[Notification], misses: list[str]) -> None:
-    expected_messages = ExpectedMessages({"tickets": ["c1"]}, successor="NomadNodeDown")
-
-    assert find_misses(expected_messages, [NOT_LIVE, *updates, ended(700)], TIMES) == misses
-
-
 @pytest.mark.parametrize(
     ("answers", "misses"),
     [

@@ -5,5 +5,4 @@ and the receivers, scrapes every 30 seconds, and adds the team route from the co
 
 Each receiver of a fault must get one warning that names the subject and the cause, and then one all-clear. Any other
 message fails the scenario. ``notifications.py`` has the deadlines. Add a fault to ``scenarios.py`` or ``checks.py``.
-An alert that takes over from another alert brings a second warning, as in ``long_outage.py``.
 """

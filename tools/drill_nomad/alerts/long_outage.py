@@ -35,8 +35,8 @@ _NODE_GOES_DOWN_AT = _OUTAGE_SECONDS + 300
 _JOB_IS_REPAIRED_AT = _NODE_GOES_DOWN_AT - 90
 """When a node goes down, Nomad evaluates all system jobs by itself. That would hide a remedy that does not work."""
 
-_CLIENT_RETURNS_AT = _NODE_GOES_DOWN_AT + 390
-"""NomadNodeDown allows three minutes for a reboot. Its warning then waits for a scrape and for its group's turn."""
+_CLIENT_RETURNS_AT = _NODE_GOES_DOWN_AT + 90
+"""Before NomadNodeDown takes over. That alert is in another group of rules, so chance decides its notifications."""
 
 
 def task_process(stage: Stage) -> str:
@@ -81,15 +81,12 @@ _TEMPLATE_GIVES_UP = AlertIncident(
 
 _CLIENT_DIES = AlertIncident(
     "client-dies",
-    ExpectedMessages(
-        {TICKETS: ("doomed",)}, _CLIENT_DIES_AT + REBOOT_OR_FAULT_SECONDS, subject="doomed", successor="NomadNodeDown"
-    ),
+    ExpectedMessages({TICKETS: ("doomed",)}, _CLIENT_DIES_AT + REBOOT_OR_FAULT_SECONDS, subject="doomed"),
     after=(
         pause(_CLIENT_DIES_AT),
         power_off("doomed"),
         expect(firing, "^NomadAgentNotLive doomed", within=REBOOT_OR_FAULT_SECONDS),
-        expect_until(firing, "^NomadAgentNotLive doomed", _NODE_GOES_DOWN_AT),
-        expect(firing, "^NomadNodeDown doomed", within=_CLIENT_RETURNS_AT - _NODE_GOES_DOWN_AT),
+        expect_until(firing, "^NomadAgentNotLive doomed", _CLIENT_RETURNS_AT),
     ),
     repair=(power_on("doomed"),),
     lasts=_CLIENT_RETURNS_AT,

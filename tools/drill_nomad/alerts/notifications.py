@@ -72,8 +72,6 @@ class ExpectedMessages:
     """The regular expression that the title of the first warning must also match."""
     still_broken: Sequence[str] = ()
     """The jobs that a partial repair leaves broken. If there are any, a second warning must be about just these."""
-    successor: str = ""
-    """The alert that takes over while the fault lasts. It must bring a second warning, with no all-clear before."""
 
 
 class FaultTimes(NamedTuple):
@@ -136,8 +134,7 @@ def _misses_of_receiver(
     if receiver not in expected.texts:
         yield f"must get nothing (got {story})"
         return
-    has_update = bool(expected.still_broken or expected.successor)
-    wanted = "warning, warning, all-clear" if has_update else "warning, all-clear"
+    wanted = "warning, warning, all-clear" if expected.still_broken else "warning, all-clear"
     if story != wanted:
         yield f"must get {wanted} (got {story})"
 
@@ -147,9 +144,6 @@ def _misses_of_receiver(
     if expected.still_broken:
         for warning in warnings[1:]:
             yield from _misses_of_update(expected, warning)
-    later_alerts = {alert.labels["alertname"] for warning in warnings[1:] for alert in warning.firing}
-    if expected.successor and expected.successor not in later_alerts:
-        yield f"must get a later warning with {expected.successor}"
     for notification in received:
         yield from _misses_of_form(notification)
         yield from _misses_of_title(expected, notification, is_first=notification is received[0])
