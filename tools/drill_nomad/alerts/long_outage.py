@@ -72,7 +72,7 @@ _TEMPLATE_GIVES_UP = AlertIncident(
         expect_until(task_process, "runs", 240),
         expect(task_process, "ended", within=150),
         lambda stage: stage.pause_until(stage.began + _OUTAGE_SECONDS),
-        expect(probe, "^503 .*Nomad's servers could not be reached", within=150),
+        expect(probe, "^503 .*could not reach Nomad's servers", within=150),
         expect(remedy, "^(?!.*Correct the template)."),
     ),
     repair=(evaluate_as_advised, expect(probe, "^200 ok", within=75)),

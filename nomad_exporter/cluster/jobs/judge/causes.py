@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from nomad_exporter.base.text import printable
-from nomad_exporter.cluster.jobs.judge.errors import ERRORS, describe_error
+from nomad_exporter.cluster.jobs.judge.errors import ERRORS
 from nomad_exporter.cluster.jobs.read.model import Group, PlacementReason
 from nomad_exporter.cluster.jobs.read.troubles import CONSUL_KEY, CONSUL_SERVICE, Cause, Origin, Trouble
 
@@ -241,10 +241,11 @@ def describe_trouble(trouble: Trouble | None) -> str:
 def describe_cause(trouble: Trouble) -> str:
     """Return the text of a trouble's cause, together with its error."""
     task = f"task {trouble.task}" if trouble.task else "an allocation"
-    text = CAUSES[trouble.cause].text.format(task=task, detail=trouble.detail, node=trouble.origin.node_name)
+    text = CAUSES[trouble.cause].text
     if trouble.error:
-        text += f", because {describe_error(trouble.error, trouble.detail)}"
-    return printable(text)
+        row = ERRORS[trouble.error]
+        text = row.text if row.is_whole_cause else f"{text}, because {row.text}"
+    return printable(text.format(task=task, detail=trouble.detail, node=trouble.origin.node_name))
 
 
 def advice_about(trouble: Trouble) -> str:

@@ -24,10 +24,10 @@ def verdict_of(server, seconds_later=0):
     [
         (
             NO_SERVER,
-            "on c1, because Nomad's servers could not be reached",
+            "task app's template on c1 could not reach Nomad's servers",
             "If the servers were down, leave the template",
         ),
-        (NO_CONSUL, "on c1, because Consul could not be reached", "Leave the template as it is"),
+        (NO_CONSUL, "task app's template on c1 could not reach Consul", "Leave the template as it is"),
         (DENIED, "failed on c1", "Correct the template"),
     ],
 )
