@@ -692,6 +692,8 @@ def test_silent_client_of_a_huge_fleet_is_not_unreachable_while_its_last_heartbe
 C1_IS_DEAD = "NomadAgentNotLive c1 c1 clients"
 BEHIND_FIREWALL = done(Cluster.block_http, Cluster.unblock_http, "c1")
 ONE_OF_EACH = machines(servers=1, clients=1)
+LONG_OUTAGE = 7.7
+"""Its minutes end shortly before a scrape, which delays NomadNodeDown most after the last scrape without a leader."""
 
 
 def leave_to_the_exporter(watched, exporter):
@@ -723,9 +725,9 @@ def test_client_that_dies_in_a_long_outage_keeps_an_alert_although_the_new_leade
         watched.watch(START)
         watched.cluster.kill("c1")
         with killed(*SERVERS[:servers])(watched):
-            watched.watch(7)
+            watched.watch(LONG_OUTAGE)
         afterwards(watched, exporter)
-        watched.watch(10)
+        watched.watch(12)
 
     alerts = alerts_of(exporter.scrapes)
     assert alerts[C1_IS_DEAD].last + 1 >= alerts["NomadNodeDown c1 clients"].first
@@ -733,7 +735,7 @@ def test_client_that_dies_in_a_long_outage_keeps_an_alert_although_the_new_leade
 
 
 def outage_with_exporters_on_nodes(minutes_after_death, hostname=""):
-    """Return the alerts if the only server is away for seven minutes, so long after c1 has died, and its return."""
+    """Return the alerts if the only server has a long outage, so long after c1 has died, and its return."""
     with WatchedCluster(machines(servers=1, clients=2)) as watched:
         configs = {each.name: listing([each], name=hostname or each.name) for each in watched.setups}
         exporters = [watched.start_exporter(config, name) for name, config in configs.items()]
@@ -741,9 +743,9 @@ def outage_with_exporters_on_nodes(minutes_after_death, hostname=""):
         watched.cluster.kill("c1")
         watched.watch(minutes_after_death)
         with killed(S1)(watched):
-            watched.watch(7)
+            watched.watch(LONG_OUTAGE)
         recovery = watched.minute
-        watched.watch(10)
+        watched.watch(12)
     return alerts_of(sum((exporter.scrapes for exporter in exporters), Scrapes())), recovery
 
 
