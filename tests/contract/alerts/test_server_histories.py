@@ -693,7 +693,7 @@ C1_IS_DEAD = "NomadAgentNotLive c1 c1 clients"
 BEHIND_FIREWALL = done(Cluster.block_http, Cluster.unblock_http, "c1")
 ONE_OF_EACH = machines(servers=1, clients=1)
 LONG_OUTAGE = 7.7
-"""Its minutes end shortly before a scrape, which delays NomadNodeDown most after the last scrape without a leader."""
+"""In minutes. The servers return shortly before a scrape, so the rules see the outage end earlier than it does."""
 
 
 def leave_to_the_exporter(watched, exporter):
@@ -735,7 +735,7 @@ def test_client_that_dies_in_a_long_outage_keeps_an_alert_although_the_new_leade
 
 
 def outage_with_exporters_on_nodes(minutes_after_death, hostname=""):
-    """Return the alerts if the only server has a long outage, so long after c1 has died, and its return."""
+    """Kill c1, wait, and keep the only server down for long. Return the alerts, and the minute of the recovery."""
     with WatchedCluster(machines(servers=1, clients=2)) as watched:
         configs = {each.name: listing([each], name=hostname or each.name) for each in watched.setups}
         exporters = [watched.start_exporter(config, name) for name, config in configs.items()]
