@@ -115,7 +115,7 @@ def _faulty_namespaces(find_jobs: FindJobs, server: Snapshot) -> frozenset[str]:
     region = server.server_region
     jobs = find_jobs(region) if region else None
     not_ok = jobs.judgement.not_ok if jobs else ()
-    return frozenset(judged.job.key.namespace for judged in not_ok if judged.job.has_details or judged.last_seen)
+    return frozenset(judged.job.key.namespace for judged in not_ok if judged.needs_access_check)
 
 
 def _read_eligible_nodes(session: Session) -> EligibleNodes | None:

@@ -172,10 +172,12 @@ def _faults(read: _Read, judged: JudgedJob) -> list[Problem]:
     if judged.last_seen is None:
         return [present]
     # No read confirms a hidden fault. If it was confirmed before, the record keeps it confirmed.
-    earlier = replace(_fault(read, judged.last_seen), remedy=_RESTORE_READ_JOB, is_confirmed=False)
+    earlier = replace(_fault(read, judged.last_seen), is_confirmed=False)
+    if not judged.job.has_details:
+        earlier = replace(earlier, remedy=_RESTORE_READ_JOB)
     hidden = list(as_last_seen([earlier], judged.last_seen_at - read.skew))
     if present.kind is Kind.JOB_UNREAD:
-        return hidden or [replace(present, remedy=_RESTORE_READ_JOB)]
+        return hidden or [replace(present, remedy=earlier.remedy)]
     return [present] if present.kind is earlier.kind else [present, *hidden]
 
 

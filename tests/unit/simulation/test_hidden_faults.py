@@ -2,6 +2,7 @@
 
 import json
 import logging
+from dataclasses import replace
 
 import pytest
 
@@ -9,7 +10,8 @@ from nomad_exporter.nomad.sources import SELF
 from nomad_sim.api.acl import JOB_COUNTING, JOB_READING, LIST_JOBS, in_namespace
 from nomad_sim.job_faults import REPAIR, behave
 from nomad_sim.model.jobs.catalogue import WEB
-from nomad_sim.model.jobs.specs import Behavior
+from nomad_sim.model.jobs.specs import Behavior, Key, Restart
+from tests.simulation import transport
 from tests.simulation.jobs import ClusterWithJobs
 from tests.simulation.watched import WatchedCluster, listing, machines
 from tests.support.clusters import followers, leader
@@ -195,3 +197,49 @@ def test_hidden_fault_that_was_not_confirmed_raises_no_alert_and_hides_none(worl
         world.pass_time(60)
         seen |= due_alerts(exporter.metrics())
     assert seen == {"NomadJobDegraded"}
+
+
+TEAMS = [replace(WEB.with_groups(count=1), key=Key(f"team-{number:02}", "app")) for number in range(30)]
+
+
+def let_teams_behave(world, behavior):
+    for spec in TEAMS:
+        behave(spec.key, behavior, restart=Restart.FOR_EVER)(world.cluster.jobs_of_first_region())
+
+
+def teams_that_are_down(exporter):
+    problems = json.loads(exporter.get("/health/problems")[1])["problems"]
+    return {each["nomad_namespace"] for each in problems if each["kind"] == "job_down" and each["confirmed"]}
+
+
+@pytest.fixture
+def distant_exporter(world, monkeypatch):
+    """Return an exporter that has confirmed crash loops in more namespaces than one read has the time to check."""
+    monkeypatch.setattr(transport, "LATENCY_SECONDS", 0.14)
+    for spec in TEAMS:
+        world.cluster.jobs_of_first_region().run(spec)
+    exporter = world.start_exporter(jobs_token=JOB_READER)
+    world.pass_time(180)
+    assert exporter.probe("/health/jobs") == (200, "ok")
+    let_teams_behave(world, Behavior.LEAKS)
+    world.pass_time(600)
+    assert len(teams_that_are_down(exporter)) == len(TEAMS)
+    return exporter
+
+
+@pytest.mark.ci
+def test_faults_in_many_namespaces_end_with_their_repair(world, distant_exporter):
+    let_teams_behave(world, Behavior.WORKS)
+    for _ in range(20):
+        world.pass_time(30)
+        assert "has lost read-job" not in distant_exporter.get("/health/problems")[1]
+    assert distant_exporter.probe("/health/problems") == (200, "ok")
+
+
+@pytest.mark.ci
+def test_faults_in_many_namespaces_outlast_the_loss_of_read_job(world, distant_exporter):
+    world.set_policy(JOB_READER, REDUCED_POLICIES["another namespace"])
+    for _ in range(20):
+        world.pass_time(30)
+        assert len(teams_that_are_down(distant_exporter)) == len(TEAMS)
+        assert "running" not in {distant_exporter.states()[f"{spec.key.namespace}/app"] for spec in TEAMS}

@@ -12,9 +12,9 @@ from nomad_exporter.cluster.jobs.judge.one_job import in_doubt, judge_job
 from nomad_exporter.cluster.jobs.judge.patience import has_stayed_down
 from nomad_exporter.cluster.jobs.judge.patterns import is_selected, named_jobs
 from nomad_exporter.cluster.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs, tally_jobs, tally_namespaces
+from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs, severity_rank, tally_jobs, tally_namespaces
 from nomad_exporter.cluster.jobs.read.check_results import NO_CHECKS, JobChecks
-from nomad_exporter.cluster.jobs.read.model import Job, JobKey, Jobs
+from nomad_exporter.cluster.jobs.read.model import JobKey, Jobs
 
 
 class _Patterns(NamedTuple):
@@ -55,12 +55,13 @@ def judge_jobs(
             by_key[key] = await_first_checks(new, jobs.checks.monitored, now)
         elif can_reuse and old.job is job and old.checks == _checks_of(jobs, key) and now < old.verdict.valid_until:
             by_key[key] = old
-        elif _has_hidden_fault(old, job):
-            by_key[key] = _follow_hidden(old, _judge_new(patterns, jobs, key, now, is_first_read=False), now)
         else:
             new = _judge_new(patterns, jobs, key, now, is_first_read=False)
-            old = old.last_seen or old  # If read-job is back, the fault goes on with its former age.
-            by_key[key] = _follow(old, await_checks(old, new, jobs.checks.monitored, now))
+            if _may_hide_fault(old, new):
+                by_key[key] = _follow_hidden(old, new, now)
+            else:
+                old = old.last_seen or old  # If read-job is back, the fault goes on with its former age.
+                by_key[key] = _follow(old, await_checks(old, new, jobs.checks.monitored, now))
     return _summarize(patterns, jobs, by_key, now)
 
 
@@ -138,12 +139,12 @@ def _follow(old: JudgedJob, new: JudgedJob) -> JudgedJob:
     )
 
 
-def _has_hidden_fault(old: JudgedJob, job: Job) -> bool:
-    """Return whether the token has lost ``read-job`` since a job was last seen with a fault."""
-    if job.has_details or job.is_stopped or job.is_scaled_to_zero:
+def _may_hide_fault(old: JudgedJob, new: JudgedJob) -> bool:
+    """Return whether the token has lost ``read-job`` since a job had a fault, or that may be why it looks better."""
+    if not old.needs_access_check or new.job.is_stopped or new.job.is_scaled_to_zero:
         return False
-    had_fault = old.job.has_details and not old.verdict.ok
-    return had_fault or old.last_seen is not None
+    looks_better = severity_rank(new) > severity_rank(old.last_seen or old)
+    return not new.job.has_details or (new.job.is_access_check_postponed and looks_better)
 
 
 def _follow_hidden(old: JudgedJob, new: JudgedJob, now: float) -> JudgedJob:

@@ -102,7 +102,7 @@ class JudgedJob:
     awaits_checks_until: float = math.inf
     """If an outage lasts only because results of checks are missing, the Unix timestamp at which that wait ends."""
     last_seen: JudgedJob | None = None
-    """If the token has lost ``read-job`` while the job had a fault, the job as it was then."""
+    """If the token has lost ``read-job`` while the job had a fault, or may have, the job as it was then."""
     last_seen_at: float = 0.0
     """The Unix timestamp until which ``last_seen`` was the newest verdict."""
 
@@ -112,6 +112,13 @@ class JudgedJob:
         if self.verdict.state is JobState.ROLLED_BACK and self.job.deployment:
             return self.job.deployment.trouble
         return self.verdict.trouble
+
+    @property
+    def needs_access_check(self) -> bool:
+        """Whether a loss of ``read-job`` could look like a repair of the job."""
+        was_never_read = self.verdict.condition is Condition.UNKNOWN and self.is_since_first_read
+        may_have_fault = self.job.has_details and not self.verdict.ok and not was_never_read
+        return may_have_fault or self.last_seen is not None
 
     @property
     def is_stopped_by_mistake(self) -> bool:

@@ -48,6 +48,7 @@ class Answers:
             or self.details.unstable.is_current != old.details.unstable.is_current
             or self.details.placement_reasons != old.details.placement_reasons
             or self.details.access.keys() != old.details.access.keys()
+            or self.details.postponed_checks != old.details.postponed_checks
             or self.details.deleted_namespaces != old.details.deleted_namespaces
             or old.awaits_nodes
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from nomad_exporter.cluster.jobs.read.access import NamespaceAccess, check_access
+from nomad_exporter.cluster.jobs.read.access import NamespaceAccess, check_access, postponed_checks
 from nomad_exporter.cluster.jobs.read.backlog import EvaluationQueue, read_queue
 from nomad_exporter.cluster.jobs.read.endpoints.deployments import DEPLOYMENTS_INDEX, Deployments, deployments_request
 from nomad_exporter.cluster.jobs.read.endpoints.evaluations import PlacementReasons, placement_reasons_request
@@ -38,6 +38,8 @@ class RegionDetails:
 
     access: Mapping[str, NamespaceAccess] = field(default_factory=dict)
     """The access by namespace. A namespace is missing until it has been checked."""
+    postponed_checks: frozenset[str] = frozenset()
+    """The namespaces with a fault whose access this read could not check."""
     deleted_namespaces: frozenset[str] = frozenset()
     deployments: Deployments = _NO_DEPLOYMENTS
     unstable: UnstableJobs = _NO_UNSTABLE
@@ -78,6 +80,7 @@ def read_details(
     request = _placement_request(jobs, run_lists)
     details = RegionDetails(
         access=access,
+        postponed_checks=postponed_checks(session, access),
         deleted_namespaces=frozenset(namespace for namespace, known in access.items() if known.deleted_after),
         deployments=deployments,
         unstable=_read_unstable(session, granted, previous.unstable),

@@ -251,6 +251,8 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     """
     has_details: bool = False
     """Whether the facts that need ``read-job`` were read. If not, a ``deployment`` of None means nothing."""
+    is_access_check_postponed: bool = False
+    """Whether the token may have lost ``read-job`` unnoticed in a namespace that has a fault."""
     deployment: Deployment | None = None
     missing_nodes: tuple[str, ...] | None = None
     """The names of the nodes on which the allocation of a system job has ended and was not replaced."""

@@ -86,9 +86,12 @@ class JobSession:
     @property
     def can_get_single(self) -> bool:
         """Whether this read may send another request about a single job or namespace."""
-        if self._is_interrupted or self._single_requests >= MAX_SINGLE_REQUESTS:
-            return False
-        return has_time_for_single(self._session)
+        return not self._is_interrupted and self.budget_left > 0
+
+    @property
+    def budget_left(self) -> float:
+        """The share of the time for single requests that is left, or of their number if that share is smaller."""
+        return min(_share_of_time_left(self._session), 1 - self._single_requests / MAX_SINGLE_REQUESTS)
 
     def get_single(self, request: JobRequest[T]) -> T | Failure:
         """Send a request about a single job or namespace. Report any failure except a denial."""
@@ -112,7 +115,13 @@ class JobSession:
 
 def has_time_for_single(session: Session) -> bool:
     """Return whether a session has enough time left to begin one of many requests about single things."""
-    return session.seconds_left > session.timeout * _RESERVED_SHARE
+    return _share_of_time_left(session) > 0
+
+
+def _share_of_time_left(session: Session) -> float:
+    if session.seconds_left <= 0:
+        return 0.0
+    return (session.seconds_left / session.timeout - _RESERVED_SHARE) / (1 - _RESERVED_SHARE)
 
 
 def is_denied(outcome: object) -> bool:

@@ -9,8 +9,8 @@ No single endpoint of Nomad says whether a job runs as it should, so a read join
   changed, or has canaries, restarting allocations or new allocations of undecided health. Each read also refreshes a
   few of the oldest answers.
 - ``/v1/deployments`` gives the deployments that have neither succeeded nor been cancelled. It is read if its index has
-  moved. Every five minutes, a request for each namespace shows where the token has ``read-job``. While a job is
-  not ok, each read sends that request for the job's namespace.
+  moved. Every five minutes, a request for each namespace shows where the token has ``read-job``. While a job has a
+  fault, each read sends that request for the job's namespace, as far as a third of its time allows.
 - ``/v1/evaluations`` says why placements fail. It is read while an allocation is queued.
 - ``/v1/evaluations`` also gives the work that waits for the scheduler. That list is read if its index has moved. While
   work is overdue, the newest completed evaluations show whether the queue moves. While the queue does not move,

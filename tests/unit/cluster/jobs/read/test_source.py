@@ -1,5 +1,7 @@
 """A whole read: what it asks, with which token, and what it makes of limits and faults."""
 
+from collections import Counter
+
 import pytest
 
 from nomad_exporter.cluster.jobs.read import facts, session
@@ -273,6 +275,33 @@ def test_jobs_are_unread_while_it_is_unknown_whether_they_have_details(server):
     assert not server.read_job("web").is_read
     server.faults.clear()
     assert server.read_job("web").is_read
+
+
+@pytest.mark.parametrize(("seconds_per_request", "max_requests"), [(0.08, 2000), (0.4, 2000), (0.0, 60)])
+def test_checks_of_access_take_turns_and_leave_room_for_jobs(server, monkeypatch, seconds_per_request, max_requests):
+    monkeypatch.setattr(session, "MAX_SINGLE_REQUESTS", max_requests)
+    server.seconds_per_request = seconds_per_request
+    namespaces = frozenset(f"team-{number}" for number in range(100))
+    for namespace in namespaces:
+        server.put("web", namespace=namespace)
+
+    checks = Counter()
+    for _ in range(50):
+        jobs = server.read(faulty_namespaces=namespaces)
+        assert server.paths_with("/scale")
+        checks.update(server.paths_with("deployments?namespace=team"))
+    assert not unread(jobs)
+    assert min(checks.values()) > 1
+
+
+def test_failed_check_of_access_in_a_faulty_namespace_counts_as_postponed(server):
+    faulty = frozenset({"default"})
+    server.put("web")
+    server.read()
+    server.faults["prefix="] = ERROR
+    assert server.read_job("web", faulty_namespaces=faulty).is_access_check_postponed
+    server.faults.clear()
+    assert not server.read_job("web", faulty_namespaces=faulty).is_access_check_postponed
 
 
 def test_namespace_that_a_new_policy_opens_appears_although_no_index_moves(server):
