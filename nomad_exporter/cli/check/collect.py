@@ -26,6 +26,7 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, AgentSource
 
 LEADER_SECONDS = 1.0
@@ -62,6 +63,7 @@ def poll_agents(
     collector = Collector(connect, now, budget)
     collector.poll(agents, sources, seconds)
     collector.identify_agents_without_health(deadline)
+    collector.identify_failed_servers(deadline)
     collector.poll_missing_leaders(configured, deadline)
     collector.poll_servers_behind(deadline, time.sleep)
     collector.poll_followers_without_leader(deadline, time.sleep)
@@ -120,6 +122,16 @@ class Collector:
         """
         agents = [snapshot.agent for snapshot in self.snapshots() if _is_unidentified(snapshot)]
         self.poll(agents, (SELF,), max(0.0, deadline.since(self._clock())))
+
+    def identify_failed_servers(self, deadline: Instant) -> None:
+        """Find out who has answered ``health`` at the address of a server that gossip has given up.
+
+        Another agent may have got that address. Only ``/v1/agent/self`` shows this, and discards later answers.
+        """
+        servers = [snapshot.agent for snapshot in self.snapshots() if _may_be_another_agent(snapshot)]
+        self.poll(servers, (SELF,), max(0.0, deadline.since(self._clock())))
+        taken = [snapshot.agent for snapshot in self.snapshots() if snapshot.other_agent and snapshot.agent in servers]
+        self.poll(taken, (HEALTH,), max(0.0, deadline.since(self._clock())))
 
     def poll_missing_leaders(self, configured: Iterable[Agent], deadline: Instant) -> None:
         """Poll the ``configured`` agents that may lead a polled server. Leave time to poll that server again."""
@@ -184,3 +196,11 @@ def _is_unidentified(snapshot: Snapshot) -> bool:
     """Return whether an agent has no health endpoint, and has not been polled for ``self``."""
     failure = snapshot[HEALTH].failure
     return snapshot[SELF].last is None and failure is not None and failure.status == 404
+
+
+def _may_be_another_agent(snapshot: Snapshot) -> bool:
+    """Return whether only ``health`` was answered for a server that has failed or left."""
+    registration = snapshot.agent.registration
+    if registration is None or registration.role is not Role.SERVER or not registration.is_given_up:
+        return False
+    return snapshot[HEALTH].answer is not None and snapshot[SELF].last is None

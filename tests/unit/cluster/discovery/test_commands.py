@@ -271,6 +271,17 @@ def test_ignored_discovery_is_a_problem_at_once(load, watcher, flag, key, status
 
 
 @pytest.mark.ci
+def test_check_does_not_take_a_client_for_the_dead_voter_whose_address_it_has(watcher, capsys):
+    for name in ("s2.global", "s3.global"):
+        watcher.cluster.kill(name)
+    watcher.run(2)
+    watcher.join("c3", "127.0.1.3")
+
+    assert main("check", *FLAGS, "--timeout=20s", "live", "--agent=s3") == 3
+    assert "Another agent answers" in capsys.readouterr().out
+
+
+@pytest.mark.ci
 @pytest.mark.parametrize("status", ["left", "failed"])
 def test_check_finds_a_removed_server_only_by_its_name(watcher, capsys, status):
     check = partial(main, "check", *FLAGS, "--timeout=20s")
