@@ -1,4 +1,4 @@
-"""Finds the servers that ``--agent`` names although they have left gossip, or have failed and lost their vote.
+"""Finds the servers that ``--agent`` names although they have left gossip, or have failed and were replaced.
 
 Autopilot does that to a server that has died or is cut off. A running exporter remembers such a server. A check has no
 memory, so its discovery takes the server for one that was removed on purpose.

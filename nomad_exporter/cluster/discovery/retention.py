@@ -31,7 +31,8 @@ def kept_servers(
 ) -> Iterator[DiscoveredAgent]:
     """Yield the servers in gossip, except those that have left and are not missed, or were removed long ago.
 
-    After autopilot has removed a dead server from Raft, Nomad 1 lists it as "left", and Nomad 2 as "failed".
+    After autopilot has removed a dead server from Raft, Nomad 1 lists it as "left", and Nomad 2 as "failed". A failed
+    server counts as removed only when enough others are alive.
     """
     servers = inventory.servers
     for member, discovered_address in servers.by_name.values():

@@ -67,15 +67,15 @@ class ServerSearch:
         found = Servers(servers, frozenset(server_key(voter) for voter in voters))
         # Most failed servers are dead, and their timeouts must leave time for the rest of the round.
         hurried = replace(self.context.with_half_the_time(), timeout=FAILED_SERVER_TIMEOUT)
-        return replace(self, context=hurried).with_cut_off_servers(found)
+        found = replace(self, context=hurried).with_cut_off_servers(found)
+        return found.with_replaced(self.previous)
 
     def with_cut_off_servers(self, found: Servers) -> Servers:
         """Return the servers, after asking the failed servers without a vote whether they are only cut off."""
         polled_addresses = {snapshot.agent.address for snapshot in self.context.polled}
         by_name = dict(found.by_name)
         for name, server in found.by_name.items():
-            is_dropped = found.is_removed(server.member) and server.address not in polled_addresses
-            if server.member.status == "failed" and is_dropped:
+            if found.has_lost_vote(server.member) and server.address not in polled_addresses:
                 answer = self._ask_server(server)
                 if answer and answer.member:
                     by_name[name] = Server(answer.member, server.address)

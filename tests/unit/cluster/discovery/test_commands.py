@@ -282,8 +282,8 @@ def test_check_does_not_take_a_client_for_the_dead_voter_whose_address_it_has(wa
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("status", ["left", "failed"])
-def test_check_finds_a_removed_server_only_by_its_name(watcher, capsys, status):
+@pytest.mark.parametrize(("status", "code_without_name"), [("left", 0), ("failed", 2)])
+def test_check_finds_a_server_without_a_vote_by_its_name(watcher, capsys, status, code_without_name):
     check = partial(main, "check", *FLAGS, "--timeout=20s")
     watcher.cluster.partition("s3.global", watcher.cluster.world.agents)
     watcher.run(2)
@@ -296,7 +296,7 @@ def test_check_finds_a_removed_server_only_by_its_name(watcher, capsys, status):
     assert (check("live", "--agent=s3"), check("live", "--agent=s3.global")) == (2, 2)
     assert f"The servers report the agent as {status}." in capsys.readouterr().out
     assert check("quorum", "--agent=s3") != 0
-    assert check("live") == 0
+    assert check("live") == code_without_name
 
     watcher.join("c3", "127.0.1.3")
     watcher.run()

@@ -495,14 +495,16 @@ def test_new_exporter_monitors_a_failed_server_without_a_vote_if_it_answers(serv
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize(
-    ("servers", "before", "after"), [(3, "s1 s2", "s1 s2 s3"), (5, "s1 s2 s4 s5", "s1 s2 s3 s4 s5")]
-)
-def test_dead_server_without_a_vote_is_monitored_again_when_it_answers(servers, before, after):
-    watcher = with_removed_s3(servers, is_running=False)
-    assert watcher.run().names == before
-    assert watcher.run(2).names == before
+def test_new_exporter_monitors_a_dead_server_without_a_vote_that_is_still_expected():
+    assert with_removed_s3(3, is_running=False).run().names == "s1 s2 s3"
+
+
+@pytest.mark.ci
+def test_dead_server_without_a_vote_is_monitored_again_when_it_answers():
+    watcher = with_removed_s3(5, is_running=False)
+    assert watcher.run().names == "s1 s2 s4 s5"
+    assert watcher.run(2).names == "s1 s2 s4 s5"
 
     watcher.cluster.start("s3.global")
 
-    assert watcher.run().names == after
+    assert watcher.run().names == "s1 s2 s3 s4 s5"

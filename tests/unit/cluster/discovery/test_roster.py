@@ -34,6 +34,7 @@ def server(name, number, status="alive", expect=1):
 def after(*steps, has_leader=True, voters=()):
     """Return the last digit of each address, by name, after lists of agents; a number between them is a new time."""
     roster, now = {}, 0.0
+    inventory = Inventory()
     voter_keys = frozenset(("address", each.member.address) for each in voters)
     for step in steps:
         if isinstance(step, float):
@@ -42,7 +43,7 @@ def after(*steps, has_leader=True, voters=()):
         nodes, servers = (tuple(each for each in step if isinstance(each, kind)) for kind in (Node, Server))
         clients = Clients(nodes, frozenset(each.id for each in nodes), details=dict.fromkeys(nodes, NodeDetails()))
         by_name = {each.member.name: each for each in servers}
-        inventory = Inventory(Servers(by_name, voter_keys), clients, has_leader)
+        inventory = Inventory(Servers(by_name, voter_keys).with_replaced(inventory.servers), clients, has_leader)
         roster = next_roster(roster, inventory, SEED, Presence(), now)
     return {found.name: found.address and int(found.address.host[-1]) for found in roster.values()}
 
@@ -51,6 +52,7 @@ C1, DOWN, TWIN = node("c", 1), node("c", 1, "down"), node("c", 2)
 S1, FAILED, LEAVING, LEFT = (server("s", 1, status) for status in ("alive", "failed", "leaving", "left"))
 ONE_OF_TWO = server("t", 2, expect=2)
 VOTER = server("t", 2)
+NEW, NEW_FAILED = server("u", 3), server("u", 3, "failed")
 
 STORIES = {
     "lost node is polled for its alert": ([[C1], LOST_SECONDS - 1, [DOWN]], {"c": 1}),
@@ -111,6 +113,25 @@ def test_dead_server_stays_while_it_is_a_voter(dead):
 )
 def test_failed_server_without_a_vote(later, expected):
     assert after([S1, VOTER], [FAILED, VOTER], *later, voters=[VOTER]) == expected
+
+
+@pytest.mark.parametrize(
+    ("steps", "expected"),
+    [
+        ([[FAILED, ONE_OF_TWO], 2 * LOST_SECONDS, [FAILED, ONE_OF_TWO]], "s t"),
+        ([[ONE_OF_TWO], [FAILED, ONE_OF_TWO]], "s t"),
+        ([[FAILED, ONE_OF_TWO], 60.0, [FAILED, ONE_OF_TWO, NEW]], "t u"),
+        ([[FAILED, ONE_OF_TWO], 60.0, [FAILED, ONE_OF_TWO, NEW], [FAILED, ONE_OF_TWO, NEW_FAILED]], "t u"),
+        ([[FAILED, ONE_OF_TWO, NEW], [FAILED, ONE_OF_TWO, NEW_FAILED], [FAILED, ONE_OF_TWO, NEW_FAILED]], "t u"),
+        (
+            [[FAILED, ONE_OF_TWO, NEW], [S1, ONE_OF_TWO], [FAILED, ONE_OF_TWO], LOST_SECONDS, [FAILED, ONE_OF_TWO]],
+            "s t",
+        ),
+    ],
+    ids=["stays", "found late", "replaced", "stays replaced", "replaced before the start", "returns and dies again"],
+)
+def test_failed_server_without_a_vote_counts_while_the_region_is_short(steps, expected):
+    assert " ".join(after(*steps, voters=[ONE_OF_TWO])) == expected
 
 
 def test_nobody_goes_without_a_leader():
