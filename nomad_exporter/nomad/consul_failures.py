@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
+from nomad_exporter.nomad.mistakes import Mistake
 
 CONSUL_POLICY = 'node_prefix "" { policy = "read" } and service_prefix "" { policy = "read" }'
 """The rules that the Consul token needs, for use in a sentence."""
@@ -92,7 +93,8 @@ _REWORDINGS: Mapping[str, str] = {
 def consul_failure(failure: Failure) -> Failure:
     """Return the failure of a request to Consul, with a detail and a remedy that are about Consul.
 
-    A failure with the reason ``status`` keeps a remedy of its own. Call this before ``Failure.at``.
+    A failure with the reason ``status`` keeps a remedy of its own, and so does a wrong clock.
+    Call this before ``Failure.at``.
     """
     detail = failure.detail
     for pattern, replacement in _REWORDINGS.items():
@@ -100,6 +102,12 @@ def consul_failure(failure: Failure) -> Failure:
     # The detail appears in a sentence about Nomad's jobs, where "connection refused" would seem to be about Nomad.
     if not re.search(r"\bConsul\b|^--consul\.", detail):
         detail = f"Consul: {detail}"
+    return replace(failure, detail=detail, remedy=_find_remedy(failure))
+
+
+def _find_remedy(failure: Failure) -> str:
+    if failure.mistake is Mistake.WRONG_CLOCK:
+        return failure.mistake.remedy
     if failure.reason is FailureReason.STATUS and failure.remedy:
-        return replace(failure, detail=detail)
-    return replace(failure, detail=detail, remedy=CONSUL_REMEDIES[failure.reason])
+        return failure.remedy
+    return CONSUL_REMEDIES[failure.reason]

@@ -87,6 +87,12 @@ class Mistake(Enum):
         "Set --nomad.ca-file (ca_file in --config.file) to the CA that has signed the agent's certificate, including "
         "any intermediate CA. The agent's configuration names its CA in tls.ca_file.",
     )
+    WRONG_CLOCK = MistakeRow(
+        "certificate is not yet valid",
+        "Correct the clock of the exporter's machine (timedatectl), which is earlier than the start of the "
+        "certificate. If that clock is right, correct the clock of the machine that has issued the certificate, and "
+        "renew the certificate.",
+    )
     WRONG_NAME = MistakeRow(
         "mismatch, certificate is not valid for",
         "Set --nomad.server-name (server_name in --config.file) to a name in the agent's certificate. That is usually "

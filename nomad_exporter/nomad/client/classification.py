@@ -58,6 +58,7 @@ _AGENT_EXPIRED = 10
 _VERIFY_MISTAKES: Mapping[int | None, Mistake] = {
     2: Mistake.WRONG_CA,  # UNABLE_TO_GET_ISSUER_CERT
     7: Mistake.WRONG_CA,  # CERT_SIGNATURE_FAILURE, as with another CA of the same name
+    9: Mistake.WRONG_CLOCK,  # CERT_NOT_YET_VALID
     18: Mistake.WRONG_CA,  # DEPTH_ZERO_SELF_SIGNED_CERT
     19: Mistake.WRONG_CA,  # SELF_SIGNED_CERT_IN_CHAIN
     20: Mistake.WRONG_CA,  # UNABLE_TO_GET_ISSUER_CERT_LOCALLY

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import ssl
 from contextlib import closing
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
+import trustme
 
 from nomad_exporter.base.clock import now
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
 from nomad_exporter.nomad.client.diagnosis import diagnose
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
+from nomad_exporter.nomad.consul_failures import consul_failure
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.mistakes import Mistake
 from nomad_exporter.nomad.session import Session
@@ -56,6 +60,16 @@ def test_missing_ca_and_wrong_ca_have_different_remedies(other_ca_file: Path, se
     with tls_agent(server_context()) as address:
         assert_mistake(failure_of(Agent("s1", address)), Mistake.NO_CA)
         assert_mistake(failure_of(Agent("s1", address, tls=Tls(ca_file=other_ca_file))), Mistake.WRONG_CA)
+
+
+def test_certificate_from_the_future_blames_the_clock(ca: trustme.CA, ca_file: Path) -> None:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    ca.issue_cert("127.0.0.1", not_before=datetime(2200, 1, 1, tzinfo=UTC)).configure_cert(context)
+    with tls_agent(context) as address:
+        failure = failure_of(Agent("s1", address, tls=Tls(ca_file=ca_file)))
+
+    assert_mistake(failure, Mistake.WRONG_CLOCK)
+    assert consul_failure(failure).remedy == Mistake.WRONG_CLOCK.remedy
 
 
 @pytest.mark.parametrize(
