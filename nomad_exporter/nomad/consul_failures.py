@@ -60,10 +60,7 @@ CONSUL_REMEDIES: Mapping[FailureReason, str] = {
         "Save its SecretID in a file, and set --consul.token-file to that file."
     ),
     FailureReason.REDIRECT: _CHECK_ADDRESS,
-    FailureReason.STATUS: (
-        "Check Consul's log. With the status 500, check that the Consul agent reaches its servers (consul members), "
-        "and that they have a leader. With 400 or 404, check --consul.address. With 429 or 503, raise Consul's limits."
-    ),
+    FailureReason.STATUS: "Check Consul's log, and the log of any gateway in front of Consul.",
     FailureReason.GATEWAY: (
         "Check Consul's process and log, then the log of the gateway in front of Consul and its route to Consul."
     ),
@@ -80,6 +77,17 @@ CONSUL_REMEDIES: Mapping[FailureReason, str] = {
     FailureReason.INTERNAL: FAILURE_REASONS[FailureReason.INTERNAL].remedy,
 }
 """What to do about each reason if the request went to Consul. Plain text, not Markdown."""
+
+_RAISE_LIMITS = "Check Consul's log, and raise the limit on requests or connections that Consul or its gateway has hit."
+
+_STATUS_REMEDIES: Mapping[int, str] = {
+    400: _CHECK_ADDRESS,
+    404: _CHECK_ADDRESS,
+    429: _RAISE_LIMITS,
+    500: "Check that the Consul agent reaches its servers (consul members), and that they have a leader.",
+    503: _RAISE_LIMITS,
+}
+"""The remedies for the unexpected statuses that have one usual cause."""
 
 _REWORDINGS: Mapping[str, str] = {
     r"^(agent|the server) ": "Consul ",
@@ -108,6 +116,7 @@ def consul_failure(failure: Failure) -> Failure:
 def _find_remedy(failure: Failure) -> str:
     if failure.mistake is Mistake.WRONG_CLOCK:
         return failure.mistake.remedy
-    if failure.reason is FailureReason.STATUS and failure.remedy:
-        return failure.remedy
-    return CONSUL_REMEDIES[failure.reason]
+    general_remedy = CONSUL_REMEDIES[failure.reason]
+    if failure.reason is FailureReason.STATUS:
+        return failure.remedy or _STATUS_REMEDIES.get(failure.status, general_remedy)
+    return general_remedy

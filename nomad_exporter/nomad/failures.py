@@ -274,11 +274,9 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
         "Then set the address of the agent itself.",
     ),
     FailureReason.STATUS: FailureRow(
-        "The agent returned an unexpected HTTP status. With 404, the address is wrong or Nomad is too old. With 500 "
-        "from a client, probably no server responds to that client.",
-        "Check the agent's log (journalctl -u nomad). With the status 404, check that the address leads to Nomad's "
-        "HTTP API. With 429, raise the gateway's rate limit. With 500 from autopilot, raise raft_protocol to 3, or "
-        "unset --poll.autopilot.",
+        "The agent returned an unexpected HTTP status. With 404, the address is wrong or Nomad is too old. With 429, "
+        "a gateway limits the rate of requests. With 500 from a client, probably no server responds to that client.",
+        "Check the agent's log (journalctl -u nomad), and the log of any gateway in front of the agent.",
     ),
     FailureReason.GATEWAY: FailureRow(
         "A gateway in front of the agent (a proxy or load balancer) returned 502, 503 or 504 without a response of "
@@ -313,6 +311,12 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
     ),
 }
 
+_STATUS_REMEDIES = {
+    404: "Check that the address leads to Nomad's HTTP API, and that any gateway passes on all paths below /v1/.",
+    429: "Raise the rate limit of the gateway in front of the agent, or set --poll.max-requests-per-second below it.",
+}
+"""The remedies for the unexpected statuses that have one usual cause."""
+
 
 def failure_remedy(failure: Failure | None) -> str:
     """Return what to do about a failed poll, or an empty text if there is no failure."""
@@ -322,4 +326,4 @@ def failure_remedy(failure: Failure | None) -> str:
         return failure.remedy
     if failure.mistake:
         return failure.mistake.remedy
-    return FAILURE_REASONS[failure.reason].remedy
+    return _STATUS_REMEDIES.get(failure.status, FAILURE_REASONS[failure.reason].remedy)

@@ -70,6 +70,11 @@ IDENTITY_REMEDY = (
 _NOT_A_SECRET_ID = b"uuid must be 36 characters"
 """What Nomad's error contains, in lower case, if it has looked up a token that is no UUID as a Secret ID."""
 
+_OLD_RAFT_PROTOCOL = b"must have raft_protocol set to 3"
+"""What autopilot's error contains if a server has an older Raft protocol."""
+
+_RAFT_PROTOCOL_REMEDY = "Raise raft_protocol to 3 on all servers, or unset --poll.autopilot."
+
 _SEARCHED_BYTES = 4096
 """How much of a body is searched for Nomad's errors."""
 
@@ -121,5 +126,6 @@ def classify_status(reply: Reply) -> Failure:
         f"HTTP {status}",
         status=status,
         has_foreign_body=has_foreign_body,
+        remedy=_RAFT_PROTOCOL_REMEDY if _OLD_RAFT_PROTOCOL in text else "",
         rpc_error=classify_rpc_error(text),
     )

@@ -16,7 +16,7 @@ from nomad_exporter.cluster.discovery.round import Ask, DiscoveryError
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import DOWN, Node
-from nomad_exporter.cluster.nodes.read.source import read_matching_nodes, read_nodes_index
+from nomad_exporter.cluster.nodes.read.source import PATH, read_matching_nodes, read_nodes_index
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources.node import NodeDetails, concerns_only_one_node, read_node_details
@@ -57,8 +57,7 @@ def read_clients(
 
     Raises DiscoveryError if the agent does not even say whether there is a leader.
     """
-    # This answer has the index of the list and says whether there is a leader, but it has no nodes.
-    head = ask(read_nodes_index)
+    head = _read_head(ask)
     if seed.seed.servers_only:
         return Inventory(has_leader=head.has_leader)
     try:
@@ -70,6 +69,15 @@ def read_clients(
         return Inventory(clients=cached, has_leader=head.has_leader, failure=failure)
     details, details_failure = _read_details(ask, clients)
     return Inventory(clients=replace(clients, details=details), has_leader=head.has_leader, failure=details_failure)
+
+
+def _read_head(ask: Ask) -> Nodes:
+    """Return the index of the list and whether there is a leader, without the nodes. Raises DiscoveryError."""
+    try:
+        return ask(read_nodes_index)
+    except DiscoveryError as error:
+        # The agent has just answered another path, so the user must know which path fails.
+        raise DiscoveryError(replace(error.failure, detail=f"{PATH}: {error.failure.detail}")) from None
 
 
 def _refresh_clients(

@@ -19,6 +19,7 @@ from nomad_exporter.cluster.nodes.judge.texts import (
 )
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.cluster.nodes.read.node import Node
+from nomad_exporter.cluster.nodes.read.source import PATH as NODES_PATH
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.output.reports.remedy import Remedy
@@ -232,7 +233,7 @@ def _gap_problem(region: RegionKey, gap: NodesGap) -> Problem:
     return Problem(
         kind=kind,
         region=region,
-        message=f"The exporter has no current list of nodes{in_brackets(failure)}.",
+        message=f"The exporter has no current list of nodes from {NODES_PATH}{in_brackets(failure)}.",
         remedy=Remedy(failure_remedy(failure) if failure else _WAIT_FOR_LIST),
         reason=failure.reason if failure else None,
     )

@@ -99,6 +99,8 @@ def test_wrong_token_files_speak_of_consul(tmp_path: Path) -> None:
             "--consul.address",
         ),
         (Reply(500, b"No cluster leader"), "status: Consul: HTTP 500", "have a leader"),
+        (Reply(404, b"Not found"), "status: Consul: HTTP 404", "port 8500"),
+        (Reply(429, b"rate limit exceeded"), "status: Consul: HTTP 429", "Consul or its gateway"),
         (Reply(502, b"<html>"), "gateway: HTTP 502, not from Consul", "gateway"),
     ],
 )

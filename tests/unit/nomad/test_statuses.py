@@ -6,8 +6,9 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, AgentSource, Reply, Source
+from nomad_exporter.nomad.statuses import classify_status
 from tests.support.answers import recorded
 from tests.support.recordings import situations
 from tools.catalogue import ALL_SOURCES, MAIN_REQUESTS
@@ -198,3 +199,18 @@ def test_recorded_error_under_another_status_is_a_response(status: int) -> None:
 
 def _reason(outcome: object) -> FailureReason | None:
     return outcome.reason if isinstance(outcome, Failure) else None
+
+
+ADVICE = {
+    "/v1/": Reply(404, b"Not Found"),
+    "rate limit": Reply(429, b"Too Many Requests"),
+    "autopilot": Reply(500, b"all servers must have raft_protocol set to 3 or higher to use this endpoint"),
+    "journalctl": Reply(500, b"No cluster leader"),
+}
+
+
+@pytest.mark.parametrize(("advice", "reply"), ADVICE.items(), ids=ADVICE)
+def test_unexpected_status_gets_only_its_own_advice(advice: str, reply: Reply) -> None:
+    remedy = failure_remedy(classify_status(reply))
+
+    assert [each for each in ADVICE if each in remedy] == [advice]

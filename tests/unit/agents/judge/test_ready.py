@@ -16,7 +16,7 @@ from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.nomad.agent import Address, Credentials, Registration, Secret
-from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
+from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import AgentSelf, Check, Role
 from nomad_exporter.nomad.rpc_errors import RpcError
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
@@ -114,7 +114,7 @@ def test_one_failed_health_poll_makes_agent_not_ready(
     cause = failure.detail if reason is VerdictReason.UNRESPONSIVE else f"{failure.reason}: {failure.detail}"
     assert verdict.message == f"Poll of /v1/agent/health failed ({cause})."
     is_poll_error = reason is VerdictReason.POLL_ERROR
-    assert str(verdict.remedy) == (FAILURE_REASONS[failure.reason] if is_poll_error else VERDICT_REASONS[reason]).remedy
+    assert str(verdict.remedy) == (failure_remedy(failure) if is_poll_error else VERDICT_REASONS[reason].remedy)
 
 
 @pytest.mark.parametrize(("later", "reason"), [(44.0, VerdictReason.OK), (44.1, VerdictReason.EXPORTER_STALLED)])

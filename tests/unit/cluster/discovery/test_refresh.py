@@ -121,6 +121,16 @@ def test_nonsense_removes_nobody(path, body):
     assert watcher.run(2).names == EVERYONE
 
 
+def test_failure_of_only_the_list_of_nodes_names_its_path():
+    watcher = Watcher().run()
+    watcher.tamper = lambda asked, reply: Reply(404, b"") if asked.startswith("/v1/nodes") else reply
+
+    page = watcher.run(8).get("/").body.decode()
+
+    assert "no current list of nodes from /v1/nodes (status: HTTP 404)" in page
+    assert ":4646: /v1/nodes: HTTP 404" in page
+
+
 @pytest.mark.ci
 def test_list_is_read_once_for_a_change_and_never_at_rest():
     watcher = Watcher()
