@@ -40,6 +40,7 @@ from tests.simulation.watched import WatchedCluster, WatchedExporter, listing, m
 from tests.support.clusters import leader
 from tests.support.rule_tests import for_tests
 from tests.support.sim_requests import MONITOR
+from tests.support.staleness import Markers
 from tools.rules import RULES
 
 pytestmark = [
@@ -96,6 +97,17 @@ def test_healthy_cluster_raises_nothing(site):
     scrapes = healthy(site, 30)
 
     assert alerts_of(scrapes) == alerts_of(scrapes + scrapes.labelled(instance="twin:9441")) == {}
+
+
+def test_old_claim_to_lead_that_a_restarted_prometheus_keeps_raises_nothing(watched, exporter):
+    exporter.stop(is_target=False)
+    with killed(leader(watched.cluster))(watched):
+        watched.watch(0.5)
+    successor = watched.start_exporter(LISTED.config)
+    watched.watch(8)
+    scrapes = (exporter.scrapes + successor.scrapes.labelled(instance="new:9441")).with_prometheus_restarts({START + 1})
+
+    assert scrapes.alerts(markers=Markers.NEVER) == {}
 
 
 def test_rolling_reboot_raises_nothing(watched, exporter):
