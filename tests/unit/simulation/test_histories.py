@@ -169,6 +169,25 @@ REGRESSIONS = {
     "new server at the address of a server that has left": History(
         steps=(Step("leave", "s2", wait=20), Step("replace_under_address", "s2", wait=60)),
     ),
+    "healthy server of another region at a listed address": History(
+        layout="beside server",
+        steps=(Step("isolate", "s1"), Step("seed_leads_to_other_region", wait=12)),
+    ),
+    "client with the name of a server that has left": History(
+        layout="two seeds",
+        steps=(Step("leave", "s1", wait=12), Step("restart_exporter"), Step("add_namesake_client", "s1", wait=1)),
+    ),
+    "moved leader that wins an election": History(
+        layout="beside server, client port",
+        clients=1,
+        has_acl=True,
+        chance=99,
+        steps=(Step("wait", wait=7), Step("members_gets_500", "s2", wait=26), Step("move", "s3")),
+    ),
+    "server that moves while no gossip can be read": History(
+        layout="server seed",
+        steps=(Step("leave", "s3"), Step("members_gets_500", "s1", wait=4), Step("move", "leader", wait=35)),
+    ),
 }
 """Histories that once broke an invariant."""
 
