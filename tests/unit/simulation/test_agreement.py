@@ -62,6 +62,10 @@ REGRESSIONS = {
     "checks that fail, and pass after a restore": History(
         clients=1, steps=(Step("wait", wait=70), Step("fail-checks", wait=70), Step("restore-snapshot"))
     ),
+    "run that hangs after its predecessors were collected": History(
+        steps=(Step("fail-runs", wait=2), Step("loop-runs", wait=130), Step("collect-garbage", wait=130))
+    ),
+    "checks that fail just after a crash": History(steps=(Step("crash-one"), Step("fail-checks"))),
     "loop whose failed allocations are collected": History(
         clients=1, steps=(Step("crash-loop", wait=20), Step("heal", wait=45), Step("collect-garbage"))
     ),
