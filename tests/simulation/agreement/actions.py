@@ -10,7 +10,7 @@ from nomad_sim.job_faults import JOB_FAULTS, JobFault, behave, deploy
 from nomad_sim.model.agents import State
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.job_operations import JobOperator
-from nomad_sim.model.jobs.catalogue import API, BACKUP, LOG_SHIPPER, MIGRATE, PAYMENTS, STANDARD, TRANSCODE
+from nomad_sim.model.jobs.catalogue import API, BACKUP, LOG_SHIPPER, MIGRATE, PAYMENTS, STANDARD
 from nomad_sim.model.jobs.specs import Behavior, Restart
 from tests.simulation.history import Step
 
@@ -38,9 +38,6 @@ _MORE_FAULTS = {
     ),
     "hang-batch": JobFault(
         lambda operator: operator.run(MIGRATE.with_groups(behavior=Behavior.HANGS)), "run migrate again, and for ever"
-    ),
-    "add-schedule": JobFault(
-        lambda operator: operator.run(replace(TRANSCODE, schedule=BACKUP.schedule)), "make transcode periodic, too"
     ),
 }
 

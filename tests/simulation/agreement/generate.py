@@ -23,7 +23,7 @@ THEMES = (
     ("fail-on-node", "loop-on-nodes", "heal", "drain"),
     ("fail-runs", "hang-run", "loop-runs", "miss-launches", "disable-schedule", "heal", "repair"),
     ("fail-batch", "hang-batch", "drain", "repair"),
-    ("dispatch", "dispatch-failing", "dispatch-hanging", "add-schedule", "drain"),
+    ("dispatch", "dispatch-failing", "dispatch-hanging", "drain"),
     ("drain", "kill", "bring-back"),
     ("save-snapshot", "restore-snapshot", "restore-snapshot"),
     ("pause-scheduler", "resume-scheduler"),

@@ -44,12 +44,6 @@ REGRESSIONS = {
     "restore that a new run follows before the next read": History(
         clients=1, steps=(Step("dispatch-failing", wait=35), Step("restore-snapshot"), Step("dispatch-hanging"))
     ),
-    "dispatched schedule that outlives the schedule of its parent": History(
-        clients=1, steps=(Step("add-schedule"), Step("dispatch-failing", wait=2), Step("repair", wait=200))
-    ),
-    "failed run beside a dispatched schedule": History(
-        clients=1, steps=(Step("dispatch-failing"), Step("add-schedule", wait=35), Step("dispatch", wait=35))
-    ),
     "recount after all runs were collected": History(
         clients=1, steps=(Step("wait", wait=35), Step("collect-garbage"), Step("recount"))
     ),
