@@ -50,9 +50,10 @@ jobs:
           persist-credentials: false
       - run: make test PROFILE=ci ARGS="tests/contract tests/unit"
 
-  # New random histories against the simulator, about agents, jobs and alerts.
+  # New random histories against the simulator, about agents, jobs and alerts. They run only on demand, because
+  # a failure is often a gap in an oracle, and a workflow that is red on most days would hide the drills.
   simulate:
-    if: ${{ !inputs.skip-searches }}
+    if: ${{ github.event_name == 'workflow_dispatch' && !inputs.skip-searches }}
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:

@@ -19,7 +19,7 @@ jobs:
   full:
     uses: ./.github/workflows/full.yml
     with:
-      skip-searches: true # They run daily. What they find by chance must not block a release.
+      skip-searches: true # What they find by chance must not block a release.
     permissions:
       contents: read
 

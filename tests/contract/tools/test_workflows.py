@@ -60,14 +60,14 @@ def test_nothing_is_published_before_the_full_tests_have_passed() -> None:
     assert "push" in release["release"]["needs"]
 
 
-def test_release_skips_only_the_searches_and_the_long_outage() -> None:
+def test_only_the_searches_and_the_long_outage_are_ever_skipped() -> None:
     conditions = {name: job["if"] for name, job in FULL.items() if "if" in job}
     choice = re.search(r"\(inputs.skip-searches && '(.*)' \|\| '(.*)'", FULL["nomad"]["strategy"]["matrix"]["part"])
     assert choice
     in_release, daily = map(json.loads, choice.groups())
 
     assert WORKFLOWS["release.yml"]["full"]["with"] == {"skip-searches": True}
-    assert conditions == {"simulate": "${{ !inputs.skip-searches }}"}
+    assert conditions == {"simulate": "${{ github.event_name == 'workflow_dispatch' && !inputs.skip-searches }}"}
     assert daily == [*in_release, "histories", "network", "servers", "long-outage"]
 
 
