@@ -150,8 +150,8 @@ TEXTS = {
         "Among them: away, lost, preemptible, spot. Before you restart",
     ),
     "NomadClientsUnreachable": (
-        "2 clients of default/global cannot be polled, although the servers receive heartbeats.",
-        "Among them: nat1, nat2. Do not restart",
+        "2 clients of default/global cannot be polled, although the servers list them as ready.",
+        "Among them: nat1, nat2. Check that their agents run",
     ),
     "NomadDriverUnhealthy": (
         "The task driver docker is unhealthy on docker1, docker2 in default/global.",
