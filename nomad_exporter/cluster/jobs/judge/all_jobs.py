@@ -13,7 +13,7 @@ from nomad_exporter.cluster.jobs.judge.patience import has_stayed_down
 from nomad_exporter.cluster.jobs.judge.patterns import is_selected, named_jobs
 from nomad_exporter.cluster.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs, severity_rank, tally_jobs, tally_namespaces
-from nomad_exporter.cluster.jobs.read.check_results import NO_CHECKS, JobChecks
+from nomad_exporter.cluster.jobs.read.check_results import NO_CHECKS, JobChecks, Provider
 from nomad_exporter.cluster.jobs.read.model import JobKey, Jobs
 
 
@@ -57,11 +57,7 @@ def judge_jobs(
             by_key[key] = old
         else:
             new = _judge_new(patterns, jobs, key, now, is_first_read=False)
-            if _may_hide_fault(old, new):
-                by_key[key] = _follow_hidden(old, new, now)
-            else:
-                old = old.last_seen or old  # If read-job is back, the fault goes on with its former age.
-                by_key[key] = _follow(old, await_checks(old, new, jobs.checks.monitored, now))
+            by_key[key] = _judge_next(old, new, jobs.checks.monitored, now)
     return _summarize(patterns, jobs, by_key, now)
 
 
@@ -139,12 +135,18 @@ def _follow(old: JudgedJob, new: JudgedJob) -> JudgedJob:
     )
 
 
-def _may_hide_fault(old: JudgedJob, new: JudgedJob) -> bool:
-    """Return whether the token has lost ``read-job`` since a job had a fault, or that may be why it looks better."""
-    if not old.needs_access_check or new.job.is_stopped or new.job.is_scaled_to_zero:
-        return False
+def _judge_next(old: JudgedJob, new: JudgedJob, monitored: frozenset[Provider], now: float) -> JudgedJob:
+    """Return ``new`` as the successor of ``old``. A fault stays as last seen if a loss of ``read-job`` may hide it."""
+    may_hide_fault = old.needs_access_check and not new.job.is_stopped and not new.job.is_scaled_to_zero
+    if may_hide_fault and not new.job.has_details:
+        return _follow_hidden(old, new, now)
+    if old.last_seen and not old.job.has_details:
+        old = old.last_seen  # read-job is back, so the fault goes on with its former age.
+    new = await_checks(old, new, monitored, now)
     looks_better = severity_rank(new) > severity_rank(old.last_seen or old)
-    return not new.job.has_details or (new.job.is_access_check_postponed and looks_better)
+    if may_hide_fault and new.job.is_access_check_postponed and looks_better:
+        return _follow_hidden(old, new, now)
+    return _follow(old, new)
 
 
 def _follow_hidden(old: JudgedJob, new: JudgedJob, now: float) -> JudgedJob:

@@ -27,6 +27,17 @@ def judge_in_turn(*reads):
     return judged
 
 
+def test_postponed_check_of_access_does_not_join_two_short_faults():
+    down = service(group(0, 2), has_details=True)
+    well = service(group(2, 2), has_details=True, is_access_check_postponed=True)
+
+    in_doubt = judge_in_turn(read(down), read(well)).by_key[KEY]
+    again = judge_in_turn(read(down), read(well), read(down)).by_key[KEY]
+
+    assert (in_doubt.verdict.condition, in_doubt.last_seen.job) == (Condition.UNKNOWN, down)
+    assert (again.since, again.last_seen) == (NOON + 60, None)
+
+
 def test_worst_jobs_come_first_and_every_condition_is_counted():
     judged = judge_in_turn(read(named("a", 1), named("b"), named("c", None), named("d", 0), named("e", 0)))
 
