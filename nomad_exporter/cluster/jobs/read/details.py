@@ -38,6 +38,8 @@ class RegionDetails:
 
     access: Mapping[str, NamespaceAccess] = field(default_factory=dict)
     """The access by namespace. A namespace is missing until it has been checked."""
+    turns: Sequence[str] = ()
+    """The namespaces in the order in which their access was last asked for."""
     postponed_checks: frozenset[str] = frozenset()
     """The namespaces with a fault whose access this read could not check."""
     deleted_namespaces: frozenset[str] = frozenset()
@@ -72,7 +74,8 @@ def read_details(
         namespaces = {job.key.namespace for job in jobs}
         return RegionDetails(access=dict.fromkeys(namespaces, NamespaceAccess(is_granted=False, checked=session.began)))
 
-    access = check_access(session, jobs, previous.access if previous.is_token_accepted else {})
+    earlier_access = previous.access if previous.is_token_accepted else {}
+    access, turns = check_access(session, jobs, earlier_access, previous.turns)
     granted = frozenset(namespace for namespace, known in access.items() if known.is_granted)
     deployments = _read_deployments(session, index, granted, previous.deployments)
     if isinstance(deployments, Failure):
@@ -80,6 +83,7 @@ def read_details(
     request = _placement_request(jobs, run_lists)
     details = RegionDetails(
         access=access,
+        turns=turns,
         postponed_checks=postponed_checks(session, access),
         deleted_namespaces=frozenset(namespace for namespace, known in access.items() if known.deleted_after),
         deployments=deployments,

@@ -294,6 +294,24 @@ def test_checks_of_access_take_turns_and_leave_room_for_jobs(server, monkeypatch
     assert min(checks.values()) > 1
 
 
+def test_check_of_access_that_fails_slowly_does_not_keep_the_others_waiting(server, monkeypatch):
+    send = server.send
+
+    def send_slowly(path, *arguments, **options):
+        if "deployments?namespace=broken" not in path:
+            return send(path, *arguments, **options)
+        server.now += 3.0
+        return ERROR
+
+    monkeypatch.setattr(server, "send", send_slowly)
+    server.put("cart", namespace="broken")
+    server.put("web")
+    server.read()
+    for _ in range(2):
+        job = server.read_job("web", faulty_namespaces=frozenset({"broken", "default"}))
+        assert (job.is_read, job.is_access_check_postponed) == (True, False)
+
+
 def test_failed_check_of_access_in_a_faulty_namespace_counts_as_postponed(server):
     faulty = frozenset({"default"})
     server.put("web")
