@@ -36,7 +36,7 @@ class DiscoveredAgent(NamedTuple):
     is_selected: bool = True
     """False for a client that the filter leaves to another exporter. The client still reserves its name."""
     drop_at: float = inf
-    """When a server that died and was removed from gossip leaves the roster."""
+    """When a server that died leaves the roster, once it counts as removed."""
     is_missing: bool = False
     """Whether the newest inventory lacks the agent."""
     name: str = ""

@@ -47,6 +47,9 @@ def kept_servers(
             # A server that leaves on purpose may stop responding now. But force-leave gives a dead server this status,
             # too. So the time before decides whether the server is dropped as soon as it has left.
             yield server._replace(is_alive=previous is None or previous.is_alive)
+        elif servers.has_lost_vote(member) and not servers.is_removed(member):
+            # A server that was found dead may have been replaced long ago, so it goes as soon as it is not missed.
+            yield server._replace(is_alive=False, drop_at=previous.drop_at if previous else now)
         elif not servers.is_removed(member):
             is_alive = member.status != "failed" and address not in presence.unresponsive
             yield server._replace(is_alive=is_alive)

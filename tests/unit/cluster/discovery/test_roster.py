@@ -127,8 +127,17 @@ def test_failed_server_without_a_vote(later, expected):
             [[FAILED, ONE_OF_TWO, NEW], [S1, ONE_OF_TWO], [FAILED, ONE_OF_TWO], LOST_SECONDS, [FAILED, ONE_OF_TWO]],
             "s t",
         ),
+        ([[FAILED, ONE_OF_TWO, NEW_FAILED], 60.0, [FAILED, ONE_OF_TWO, NEW]], "t u"),
     ],
-    ids=["stays", "found late", "replaced", "stays replaced", "replaced before the start", "returns and dies again"],
+    ids=[
+        "stays",
+        "found late",
+        "replaced",
+        "stays replaced",
+        "replaced before the start",
+        "returns and dies again",
+        "replaced before a start while its successor is away",
+    ],
 )
 def test_failed_server_without_a_vote_counts_while_the_region_is_short(steps, expected):
     assert " ".join(after(*steps, voters=[ONE_OF_TWO])) == expected
