@@ -297,6 +297,12 @@ class Agent:
         """Whether discovery has found the agent as a client."""
         return self.is_discovered and self.is_client
 
+    @property
+    def is_given_up_server(self) -> bool:
+        """Whether the agent is a server that has failed or left according to gossip."""
+        registration = self.registration
+        return registration is not None and registration.role is Role.SERVER and registration.is_given_up
+
 
 def name_in_region(name: str, region: str) -> str:
     """Return the name of an agent in a cluster of several regions. Gossip has the same form: ``s1.east``."""

@@ -26,7 +26,6 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
-from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, AgentSource
 
 LEADER_SECONDS = 1.0
@@ -200,7 +199,4 @@ def _is_unidentified(snapshot: Snapshot) -> bool:
 
 def _may_be_another_agent(snapshot: Snapshot) -> bool:
     """Return whether only ``health`` was answered for a server that has failed or left."""
-    registration = snapshot.agent.registration
-    if registration is None or registration.role is not Role.SERVER or not registration.is_given_up:
-        return False
-    return snapshot[HEALTH].answer is not None and snapshot[SELF].last is None
+    return snapshot.agent.is_given_up_server and snapshot[HEALTH].answer is not None and snapshot[SELF].last is None

@@ -282,6 +282,23 @@ def test_check_does_not_take_a_client_for_the_dead_voter_whose_address_it_has(wa
 
 
 @pytest.mark.ci
+def test_check_does_not_trust_an_agent_that_rejects_the_token_at_a_dead_voters_address(watcher, monkeypatch, capsys):
+    def get(own, path, *rest, **options):
+        if own.agent.address.host == "127.0.1.3" and path.startswith("/v1/agent/self"):
+            return Reply(403, b"Permission denied")
+        return watcher.wire(own.agent).get(path, *rest, **options)
+
+    for name in ("s2.global", "s3.global"):
+        watcher.cluster.kill(name)
+    watcher.run(2)
+    watcher.join("c3", "127.0.1.3")
+    monkeypatch.setattr("nomad_exporter.nomad.client.transport.Transport.get", get)
+
+    assert main("check", *FLAGS, "--timeout=20s", "live", "--agent=s3") == 3
+    assert "may be of another cluster" in capsys.readouterr().out
+
+
+@pytest.mark.ci
 @pytest.mark.parametrize(("status", "code_without_name"), [("left", 0), ("failed", 2)])
 def test_check_finds_a_server_without_a_vote_by_its_name(watcher, capsys, status, code_without_name):
     check = partial(main, "check", *FLAGS, "--timeout=20s")
