@@ -313,7 +313,7 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
 
 _STATUS_REMEDIES = {
     404: "Check that the address leads to Nomad's HTTP API, and that any gateway passes on all paths below /v1/.",
-    429: "Raise the rate limit of the gateway in front of the agent, or set --poll.max-requests-per-second below it.",
+    429: "Raise the rate limit of the gateway in front of the agent, or let the exporter bypass the gateway.",
 }
 """The remedies for the unexpected statuses that have one usual cause."""
 
