@@ -179,3 +179,29 @@ def test_slow_scrapes_are_no_lost_exporter(tmp_path):
     }
 
     assert "SUCCESS" in run_promtool(shipped_rules(RULES), test, tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("seconds_with_two_leaders", "is_held"),
+    [([*range(0, 106, 15), *range(600, 706, 15)], False), (range(585, 706, 15), True)],
+    ids=["old claims after two restarts", "two minutes at a stretch"],
+)
+def test_only_a_lasting_claim_of_two_leaders_is_held_while_exporters_are_away(
+    seconds_with_two_leaders, is_held, tmp_path
+):
+    [text] = shipped_rules(RULES)
+    rules = [rule for group in json.loads(text)["groups"] for rule in group["rules"]]
+    alert = [rule for rule in rules if rule.get("alert") == "NomadTwoLeaders"]
+    labels = '{job="nomad",nomad_cluster="prod"}'
+    claims = [str(second) if second in seconds_with_two_leaders else "stale" for second in range(0, 721, 15)]
+    query = {"expr": 'count(ALERTS{alertstate="firing"})', "eval_time": "20m"}
+    test = {
+        "interval": "15s",
+        "input_series": [
+            {"series": f"nomad_internal:two_leaders:timestamp{labels}", "values": " ".join(claims)},
+            {"series": f"nomad_internal:exporters_away:timestamp{labels}", "values": "_x48 660x32"},
+        ],
+        "promql_expr_test": [{**query, "exp_samples": [{"value": 1}] if is_held else []}],
+    }
+
+    assert "SUCCESS" in run_promtool([json.dumps({"groups": [{"name": "alert", "rules": alert}]})], test, tmp_path)
