@@ -603,8 +603,10 @@ def test_server_that_nomad_2_has_replaced_leaves_only_the_alert_that_pruning_end
     assert firing(exporter) == set()
 
 
-@pytest.mark.parametrize("servers", [pytest.param(3, marks=full), 5])
-def test_dead_server_that_nobody_replaces_on_nomad_2_keeps_an_alert(servers):
+@pytest.mark.parametrize(
+    ("servers", "is_still_polled", "alert"), [pytest.param(3, True, S3_IS_DEAD, marks=full), (5, False, S3_HAS_FAILED)]
+)
+def test_dead_server_that_nobody_replaces_on_nomad_2_keeps_an_alert(servers, is_still_polled, alert):
     with WatchedCluster(machines(servers, clients=0, bootstrap_expect=3)) as watched:
         exporter = watched.start_exporter(DISCOVERED.config)
         watched.watch(START)
@@ -614,8 +616,8 @@ def test_dead_server_that_nobody_replaces_on_nomad_2_keeps_an_alert(servers):
         restarted = watched.start_exporter(DISCOVERED.config, "e2:9441")
         watched.watch(12)
 
-        assert 'nomad_agent_up{agent="s3"' not in exporter.get_page("/metrics")
-        assert S3_HAS_FAILED in firing(exporter) & firing(restarted)
+        assert ('nomad_agent_up{agent="s3"' in exporter.get_page("/metrics")) == is_still_polled
+        assert alert in firing(exporter) & firing(restarted)
 
 
 @full
