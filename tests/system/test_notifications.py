@@ -130,7 +130,7 @@ def test_all_clear_names_the_job_that_was_repaired_last(alertmanager: Alertmanag
 def test_dead_client_is_the_title_and_comes_before_its_jobs(alertmanager: Alertmanager, slack: Slack) -> None:
     alertmanager.post([*(job_down(job, "clients", age=1) for job in "abc"), dead_client("c1")])
 
-    message = slack.wait_for("[WARNING] Client c1 is down (and 3 more)")
+    message = slack.wait_for("[WARNING] Client c1 is down (and 3 affected jobs)")
 
     assert message["fallback"] == message["title"]
     assert not message.get("title_link")
@@ -161,6 +161,14 @@ TITLES = {
     "[ENDING] Job shop/web in eu: “job down” is no longer reported": [over(job_down("web", "job", nomad_cluster="eu"))],
     "[WARNING] Job shop/big is down": [job_down("big", "capacity")],
     "[WARNING] Client c2 is down (and 2 more)": [dead_client("c1"), dead_client("c2", 1), dead_client("c3")],
+    "[WARNING] Partly over. Still open: Client c2 is down (and 1 more, and 1 affected job)": [
+        dead_client("c1"),
+        dead_client("c2", 1),
+        job_down("web", "clients"),
+        job_down("web", "clients", alertname="NomadPeriodicJobFailed"),
+        over(job_down("repaired", "clients")),
+    ],
+    "[WARNING] Job shop/b is down (and 1 more)": [job_down("a", "clients"), job_down("b", "clients", age=1)],
     "[WARNING] Job shop/web is down (and 1 more)": [job_down("web", "job"), OF_TELEMETRY],
     "[CRITICAL berlin] Job shop/web is down": [job_down("web", "clients", severity="critical", cluster="berlin")],
     "[WARNING] Server s1.eu does not respond: no other server may stop": [
@@ -175,7 +183,7 @@ TITLES = {
         over(job_down("worse", "job", alertname="NomadJobDegraded")),
         job_down("worse", "job"),
     ],
-    "[ENDING] Client c1 in prod/eu: “node down” is no longer reported (and 1 more)": [
+    "[ENDING] Client c1 in prod/eu: “node down” is no longer reported (and 1 affected job)": [
         over(dead_client("c1")),
         over(job_down("web", "clients")),
     ],
@@ -200,7 +208,7 @@ def test_title_names_the_problem(alertmanager: Alertmanager, slack: Slack, title
 def test_ended_alert_neither_reassures_nor_repeats_its_summary(alertmanager: Alertmanager, slack: Slack) -> None:
     client, job = dead_client("c1"), job_down("web", "clients")
     alertmanager.post([client, job])
-    slack.wait_for("[WARNING] Client c1 is down (and 1 more)")
+    slack.wait_for("[WARNING] Client c1 is down (and 1 affected job)")
 
     alertmanager.post([ended(client)])
     partly = slack.wait_for("[WARNING] Partly over. Still open: Job shop/web is down")
