@@ -100,7 +100,8 @@ def ended(firing: Alert) -> Alert:
 
 def over(firing: Alert) -> Alert:
     """Return an alert that still fires, although its problem has ended."""
-    return annotated(firing, summary=" Ended: it is down.")
+    summary = firing["annotations"]["summary"]
+    return annotated(firing, summary=f" Ended: {summary[:1].lower()}{summary[1:]}")
 
 
 def annotated(firing: Alert, **annotations: str) -> Alert:
@@ -158,7 +159,11 @@ TITLES = {
     "[WARNING] 2 jobs of eu find no client with free resources": [
         job_down(job, "capacity", nomad_cluster="eu") for job in "ab"
     ],
-    "[ENDING] Job shop/web in eu: “job down” is no longer reported": [over(job_down("web", "job", nomad_cluster="eu"))],
+    "[ENDING] “job shop/web is down in eu” is no longer reported": [over(job_down("web", "job", nomad_cluster="eu"))],
+    "[ENDING] “server s1 does not respond in prod/eu” is no longer reported": [
+        over(alert("NomadAgentNotLive", "s1 does not respond.", agent="s1", member="s1.eu", nomad_fault="servers"))
+    ],
+    "[ENDING] “job a&b&c&d…” is no longer reported": [over(alert("NomadJobDown", "Job a&b&c&d&e is down."))],
     "[WARNING] Job shop/big is down": [job_down("big", "capacity")],
     "[WARNING] Client c2 is down (and 2 more)": [dead_client("c1"), dead_client("c2", 1), dead_client("c3")],
     "[WARNING] Partly over. Still open: Client c2 is down (and 1 more, and 1 affected job)": [
@@ -183,13 +188,13 @@ TITLES = {
         over(job_down("worse", "job", alertname="NomadJobDegraded")),
         job_down("worse", "job"),
     ],
-    "[ENDING] Client c1 in prod/eu: “node down” is no longer reported (and 1 affected job)": [
+    "[ENDING] “client c1 is down in prod/eu” is no longer reported (and 1 affected job)": [
         over(dead_client("c1")),
         over(job_down("web", "clients")),
     ],
-    "[ENDING] Cluster prod/eu: “quorum lost” is no longer reported": [
-        over(alert("NomadNoLeader", "", age=1, nomad_fault="servers", job="other")),
-        over(alert("NomadQuorumLost", "", nomad_fault="servers")),
+    "[ENDING] “cluster prod/eu has no quorum” is no longer reported": [
+        over(alert("NomadNoLeader", "Cluster prod/eu has no leader.", age=1, nomad_fault="servers", job="other")),
+        over(alert("NomadQuorumLost", "Cluster prod/eu has no quorum.", nomad_fault="servers")),
     ],
     f"[WARNING] Job web is down in prod: {'x' * 60}": [
         alert("NomadJobDown", f"Job default/web is down in prod/global: {'x' * 60}.")
@@ -219,10 +224,19 @@ def test_ended_alert_neither_reassures_nor_repeats_its_summary(alertmanager: Ale
     assert wholly["text"].splitlines() == [
         "Job shop/web in prod/eu: “job down” is no longer reported.",
         "Status: http://e/?region=eu&cluster=prod&namespace=shop&job=web",
-        "",
-        "An alert ends when its fault is no longer seen, when another alert replaces it, or after three hours without "
-        "any exporter. An alert about a lost exporter or its agent ends after a day.",
     ]
+
+
+def test_all_clear_about_an_exporter_says_that_it_may_be_missing(alertmanager: Alertmanager, slack: Slack) -> None:
+    down = alert("NomadExporterDown", "No exporter.", job="nomad", nomad_cluster="", nomad_region="")
+    alertmanager.post([down])
+    warning = slack.wait_for("[WARNING] No exporter")
+
+    alertmanager.post([ended(down)])
+    all_clear = slack.wait_for("[ENDED] Scrape job nomad: “exporter down” is no longer reported")
+
+    assert "after a day" not in warning["text"]
+    assert "This alert also ends after a day, even if the exporter is still missing." in all_clear["text"]
 
 
 WEB = job_down("web", "job")
@@ -245,20 +259,22 @@ def test_first_link_is_about_the_subject_of_the_title(alertmanager: Alertmanager
     eventually_equal(lambda: [re.search(r"http\S+", message["text"])[0] for message in slack.messages[-1:]], [link])
 
 
+@pytest.mark.parametrize("end", [ended, lambda job: ended(over(job))], ids=["named", "quoted"])
 @pytest.mark.parametrize("filler", ["y", "&", "é"])
-def test_text_is_bounded_and_counts_what_it_leaves_out(alertmanager: Alertmanager, slack: Slack, filler: str) -> None:
+def test_text_is_bounded_and_counts_what_it_leaves_out(alertmanager, slack, filler, end) -> None:
     texts = dict.fromkeys(["summary", "description", "runbook_url"], filler * 5000)
     jobs = [annotated(job_down(f"{number}{filler * 200}", "capacity"), **texts) for number in range(100)]
     alertmanager.post(jobs)
     text = slack.wait_for("[WARNING] 100 jobs of prod/eu find no client with free resources")["text"]
-    alertmanager.post([ended(job) for job in jobs[:50]])
+    alertmanager.post([end(job) for job in jobs[:50]])
     eventually(lambda: "Still open: 50 jobs" in slack.messages[-1]["title"])
-    alertmanager.post([ended(job) for job in jobs[50:]])
+    alertmanager.post([end(job) for job in jobs[50:]])
     eventually(lambda: slack.messages[-1]["title"].startswith("[ENDED]"))
 
     assert text.endswith(f"Alertmanager lists {100 - text.count('NomadJobDown')} more.\n")
     assert max(len(html.escape(message["text"])) for message in slack.messages) < 3500
     assert max(len(message["title"]) for message in slack.messages) <= 256
+    assert " is no longer reported" in slack.messages[-1]["title"]
 
 
 def test_name_of_a_job_stays_text(alertmanager: Alertmanager, slack: Slack) -> None:
@@ -269,6 +285,8 @@ def test_name_of_a_job_stays_text(alertmanager: Alertmanager, slack: Slack) -> N
     slack.wait_for(f"[WARNING] Job {shown} is down")
     alertmanager.post([ended(job)])
     slack.wait_for(f"[ENDED] Job {shown} in prod/eu: “job down” is no longer reported")
+    alertmanager.post([over(job)])
+    slack.wait_for(f"[ENDING] “job {shown} is down in prod/eu” is no longer reported")
 
     for message in slack.messages:
         assert "<" not in message["text"] + message["fallback"]
