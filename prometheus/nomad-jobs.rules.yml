@@ -32,7 +32,7 @@ groups:
             {{ . | first | label "summary" }}
             {{- else -}}
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
             had this problem when it was last seen, and no repair has been seen since.
             {{- end }}
           description: &remedy >-
@@ -200,8 +200,8 @@ groups:
         annotations:
           summary: >-
             The jobs of {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not read,
-            so their state is unknown.
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
+            are not read, so their state is unknown.
           description: >-
             A job that is down raises no NomadJobDown.
             First look: `curl -s localhost:9441/health/jobs` on the exporter's machine, which names the remedy.
@@ -226,7 +226,8 @@ groups:
             No alert about a job can fire until you load nomad.rules.yml.
             {{- else -}}
             Facts about jobs of {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not read
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
+            are not read
             {{- with printf `nomad_cluster_jobs_incomplete{job=%q, nomad_cluster=%q, nomad_region=%q}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}:
             {{ . | first | label "reason" }}{{ end }}.

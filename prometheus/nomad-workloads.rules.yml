@@ -124,8 +124,8 @@ groups:
           summary: >-
             Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
             {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} restarted
-            {{ $value }} times in an hour.
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
+            restarted {{ $value }} times in an hour.
           description: >-
             Find the cause in the task's events, even if Nomad shows the job as running.
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
@@ -187,7 +187,7 @@ groups:
           summary: >-
             Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
             {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
             was killed for lack of memory in the last hour.
             Kills so far: at least {{ $value }}.
           description: >-
@@ -362,7 +362,7 @@ groups:
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
             has allocations that wait for a client: {{ $value }}.
           description: >-
             {{ $job := printf `{nomad_cluster=%q, nomad_region=%q, namespace=%q, exported_job=~%q}`
@@ -395,7 +395,7 @@ groups:
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
             has allocations that are placed and do not start: {{ $value }}.
           description: >-
             A task may wait for a template, an image, a volume or its next restart.
@@ -427,7 +427,7 @@ groups:
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
             has not recovered from failed allocations: {{ $value }} in the last day.
           description: >-
             It is unknown whether Nomad will replace the failed allocations.
@@ -453,7 +453,7 @@ groups:
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
             lost allocations with their client: {{ $value }} in 15 minutes.
           description: >-
             If the client is only cut off, the allocations may still run there, beside any replacements.
@@ -483,7 +483,7 @@ groups:
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
             has allocations on disconnected clients, and not all have a replacement. Unknown allocations: {{ $value }}.
           description: >-
             Nomad does not know whether the allocations still run.
@@ -505,8 +505,8 @@ groups:
         annotations:
           summary: >-
             Evaluations of {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} wait for
-            a scheduler: {{ $value }}.
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
+            wait for a scheduler: {{ $value }}.
           description: >-
             New jobs and replacements may be placed late. A restart of the leader does not shorten the queue.
             First look: `nomad eval list -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
@@ -538,8 +538,8 @@ groups:
         annotations:
           summary: >-
             Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has
-            {{ $value | humanizePercentage }} of its memory left.
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
+            has {{ $value | humanizePercentage }} of its memory left.
           description: >-
             The kernel may kill tasks. Make the client ineligible until you have freed some memory.
             First look: `nomad node status -self -stats` on the client.
@@ -563,8 +563,8 @@ groups:
         annotations:
           summary: >-
             Disk {{ $labels.disk }} of client {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} is
-            {{ $value | printf "%.0f" }}% full.
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
+            is {{ $value | printf "%.0f" }}% full.
           description: >-
             Free some space or inodes before tasks fail.
             If this disk holds the allocations, Nomad may already be deleting the logs of failed tasks.
@@ -596,8 +596,8 @@ groups:
         annotations:
           summary: >-
             Server {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} has a slow disk:
-            a write to its Raft log takes {{ $value | printf "%.0f" }} ms on average.
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
+            has a slow disk: a write to its Raft log takes {{ $value | printf "%.0f" }} ms on average.
           description: >-
             Changes in the region may be delayed. Find out what keeps the disk busy.
             First look: `iostat -x 5 3` on the server.
@@ -619,8 +619,8 @@ groups:
         annotations:
           summary: >-
             Agent {{ $labels.agent }} of {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} uses
-            {{ $value | humanizePercentage }} of its limit of open files.
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
+            uses {{ $value | humanizePercentage }} of its limit of open files.
           description: >-
             At the limit, an agent accepts no new connections, and a client cannot start tasks. Raise the limit.
             First look: `sudo lsof -nP -p "$(systemctl show -p MainPID --value nomad)"` on the agent's machine.
@@ -764,7 +764,7 @@ groups:
         annotations:
           summary: >-
             Prometheus cannot scrape {{ $value }} of the running agents of {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}.
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}.
           description: >-
             Alerts that need their telemetry cannot fire.
             First look: the error of each target in Prometheus, under Status.
@@ -784,7 +784,7 @@ groups:
         annotations:
           summary: >-
             The telemetry of the leader of {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }}
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
             lacks series about jobs.
           description: >-
             The alerts about allocations need these series. First look: the `telemetry` block of the servers.
@@ -805,8 +805,8 @@ groups:
         annotations:
           summary: >-
             The telemetry of the leader of {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} lacks
-            series about evaluations.
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
+            lacks series about evaluations.
           description: >-
             NomadEvaluationsWaiting cannot fire. First look: the `telemetry` block of the servers.
             Its filters must allow nomad.nomad.broker.
@@ -826,8 +826,8 @@ groups:
         annotations:
           summary: >-
             Clients of {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} whose telemetry
-            lacks series about their machine: {{ $value }}.
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
+            whose telemetry lacks series about their machine: {{ $value }}.
           description: >-
             NomadNodeMemoryLow and NomadNodeDiskLow need these series. First look: the `telemetry` block of the clients.
             It needs `publish_node_metrics = true`, and its filters must allow nomad.client.
@@ -847,7 +847,8 @@ groups:
         annotations:
           summary: >-
             The servers or the clients of {{ $labels.nomad_cluster }}{{
-            if ne $labels.nomad_cluster $labels.nomad_region }}/{{ $labels.nomad_region }}{{ end }} are not scraped with
+            if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "") }}/{{ $labels.nomad_region }}{{ end }}
+            are not scraped with
             the labels that the rules need, and some of Nomad's telemetry arrives without these labels.
           description: >-
             Alerts that need this telemetry cannot fire. First look: the scrape job of Nomad's telemetry,

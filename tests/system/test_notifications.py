@@ -160,6 +160,9 @@ TITLES = {
         job_down(job, "capacity", nomad_cluster="eu") for job in "ab"
     ],
     "[ENDING] “job shop/web is down in eu” is no longer reported": [over(job_down("web", "job", nomad_cluster="eu"))],
+    "[ENDING] “job shop/web is down in prod” is no longer reported": [
+        over(job_down("web", "job", nomad_region="unknown"))
+    ],
     "[ENDING] “server s1 does not respond in prod/eu” is no longer reported": [
         over(alert("NomadAgentNotLive", "s1 does not respond.", agent="s1", member="s1.eu", nomad_fault="servers"))
     ],

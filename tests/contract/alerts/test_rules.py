@@ -77,8 +77,12 @@ def test_deprecated_groups_come_last(file) -> None:
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
-def test_no_text_joins_cluster_and_region_without_comparing_them(file) -> None:
-    assert "nomad_cluster }}/" not in file.read_text()
+def test_all_texts_leave_out_a_region_that_is_unknown_or_named_like_its_cluster(file) -> None:
+    conditions = re.findall(r"([^{]*)\}\}/\{\{ \$labels.nomad_region", file.read_text())
+
+    assert {each.strip() for each in conditions} == {
+        'if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "")'
+    }
 
 
 @pytest.mark.parametrize("file", sorted(RULES.parent.glob("*.yml")), ids=lambda file: file.name)

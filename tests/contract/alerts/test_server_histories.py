@@ -425,6 +425,14 @@ def test_page_about_a_seed_that_never_responded_ends_when_it_responds(watched):
     assert 5 <= span.last < 9
 
 
+def test_page_about_a_seed_that_never_responded_names_no_region_and_suspects_the_seed():
+    [(labels, texts)] = observe(DISCOVERED, 4, killed(S1), start=0).texts(["NomadDiscoveryFailing"], 4)
+
+    assert labels["nomad_region"] == "unknown"
+    assert texts["summary"] == "The exporter has discovered no agent of default, so the cluster is not monitored."
+    assert "may be down although the cluster works" in texts["description"]
+
+
 def test_seed_that_never_responded_pages_unless_a_partner_polls_servers():
     setups = machines(servers=1, clients=1)
     scrapes = observe(DISCOVERED, 4, killed(S1), start=0)

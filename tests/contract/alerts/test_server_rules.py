@@ -430,3 +430,8 @@ def test_any_region_stays_text_in_a_command():
 @pytest.mark.parametrize(("region", "name"), [("default", "default"), ("west", "default/west")])
 def test_summary_has_one_name_if_cluster_and_region_are_equal(region, name):
     assert name in re.findall(r"[\w/]+", texts_in_region(region)["summary"])
+
+
+@pytest.mark.ci
+def test_command_names_no_unknown_region():
+    assert "`nomad node status -verbose`" in texts_in_region("unknown")["description"]
