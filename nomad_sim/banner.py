@@ -69,8 +69,9 @@ def _count(number: int, noun: str) -> str:
 
 
 def _prometheus_rows(url: str, pace: float) -> tuple[tuple[str, str], ...]:
-    graph = f"{url}/graph?g0.expr=nomad_agent_raft_state&g0.tab=1"
-    return ("Prometheus", graph), ("alerts", f"{url}/alerts ({speed(pace):g} times as fast as in production)")
+    # Debian's Prometheus has its pages below /classic/, so only the root and the API are the same in every build.
+    alerts = f"{url}/api/v1/alerts ({speed(pace):g} times as fast as in production)"
+    return ("Prometheus", f"{url}/"), ("alerts", alerts)
 
 
 def _exporter_rows(url: str, agent: str) -> tuple[tuple[str, str], ...]:

@@ -34,8 +34,11 @@ def leader(demo: Demo) -> str:
     return name
 
 
-def test_prometheus_url_of_banner_works(demo: Demo) -> None:
-    assert demo.get(demo.banner_value("Prometheus")).status_code == 200
+@pytest.mark.parametrize("row", ["Prometheus", "alerts"])
+def test_prometheus_urls_of_banner_work(demo: Demo, row: str) -> None:
+    url, *_ = demo.banner_value(row).split()
+
+    assert demo.get(url).status_code == 200
 
 
 def test_killed_leader_is_down_and_a_new_leader_is_elected(demo: Demo) -> None:

@@ -503,7 +503,7 @@ def test_alerts_and_dashboards_link_to_the_ingress() -> None:
     for (name, _), rule in alerts(found["PrometheusRule"]["spec"]).items():
         link = rule["annotations"]["runbook_url"]
         if name == "NomadExporterDown":
-            assert link.endswith(runbooks + "#NomadExporterDown{{ else }}{{ $externalURL }}/targets{{ end }}")
+            assert link.endswith(runbooks + "#NomadExporterDown{{ end }}")
         else:
             assert link == f"{runbooks}#{name}"
     assert found["dashboards"] == render({**EVERYTHING, "prometheusRule": {"runbooks": runbooks}})["dashboards"]

@@ -31,7 +31,7 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
     {{- if $rule.alert }}
       {{- /* Notifications also derive their link to the status page from this annotation. */}}
       {{- if $rule.annotations.exporter_url }}
-        {{- /* The alert about a missing exporter keeps its other link for the time when no exporter serves the runbooks. */}}
+        {{- /* The alert about a missing exporter keeps its lookup, because it has no link if no exporter is left. */}}
         {{- $_ := set $rule.annotations "runbook_url" (replace $pod $base $rule.annotations.runbook_url) }}
         {{- $_ := set $rule.annotations "exporter_url" (replace $pod $base $rule.annotations.exporter_url) }}
       {{- else if $linkUrl }}

@@ -112,6 +112,6 @@ def _link_runbooks(rules: str, endpoint: Endpoint) -> str:
     link = f"{endpoint.scheme}://{EXPORTER_IN_LINKS}{endpoint.route_prefix}"
     if endpoint.external_url:
         link = endpoint.external_url
-        # The alert about a missing exporter keeps its lookup, because it links to Prometheus if no exporter is left.
+        # The alert about a missing exporter keeps its lookup, because it has no link if no exporter is left.
         rules = _LOOKUP_IN_LINKS.sub(link, rules)
     return rules.replace(f"http://{EXPORTER_IN_LINKS}", link)

@@ -252,6 +252,12 @@ def test_page_gives_the_silence_for_a_change_that_looks_like_a_loss(cluster):
     assert command[-3:] == ["alertname=NomadExporterDown", 'job="it\'s nomad"', f'nomad_cluster="{cluster}"']
 
 
+def test_page_has_no_link_while_no_exporter_serves_the_runbooks():
+    [(_, texts)] = exporter().until(START).texts(["NomadExporterDown"], END)
+
+    assert not texts.get("runbook_url")
+
+
 # Exporters that cannot alert.
 
 

@@ -41,7 +41,7 @@ def test_banner_shows_commands_for_incidents_and_checks() -> None:
 
 def test_banner_shows_running_programs_only() -> None:
     assert "metrics" not in banner(OPTIONS, {}, {"demo": URLS["demo"]})
-    assert "http://127.0.0.1:9090/graph" in banner(OPTIONS, {}, {**URLS, "prometheus": "http://127.0.0.1:9090"})
+    assert "http://127.0.0.1:9090/\n" in banner(OPTIONS, {}, {**URLS, "prometheus": "http://127.0.0.1:9090"})
 
 
 def test_summary_counts_agents_and_regions() -> None:
