@@ -174,8 +174,8 @@ def test_limit_from_the_start_pages_after_a_while_and_the_status_page_says_so(wa
 
     assert alerts_of(exporter.scrapes)["NomadAllPollsFailing critical"].first == 4
     assert pages(on_unknown_agent.scrapes) == set(), "the agent may be a single client"
-    assert "alerts as critical" not in early
-    assert "The state of 3 agents is unknown (alerts as critical)" in late
+    assert "pages on-call" not in early
+    assert "The state of 3 agents is unknown (pages on-call)" in late
 
 
 @full

@@ -56,7 +56,7 @@ def fail(*_):
 
 
 def assert_unknown(recorded, message):
-    assert "The exporter cannot tell what is wrong (alerts as critical)\n    default (for" in recorded.text("/")
+    assert "The exporter cannot tell what is wrong (pages on-call)\n    default (for" in recorded.text("/")
     assert message in recorded.text("/")
     assert not recorded.text("/?agent=c0").startswith("Status: ok")
     assert 'kind="problems_unknown"' in recorded.text("/metrics")
@@ -68,6 +68,7 @@ STARTING = "Status: unknown: The exporter is starting\n"
 def test_exporter_is_starting_before_its_first_step_unless_that_step_is_late():
     recorded = Recorded()
     assert recorded.text("/").startswith(STARTING)
+    assert "  unknown: The exporter is starting\n" in recorded.text("/")
     assert "restart" not in (recorded.text("/") + recorded.text("/health/problems")).lower()
     assert 'kind="problems_unknown"' in recorded.text("/metrics")
 

@@ -48,7 +48,7 @@ def test_job_that_is_down_has_finding_age_cause_and_remedy() -> None:
         "Status: critical: Job shop/payments is down",
         "",
         "Problems:",
-        "  critical: Job shop/payments is down (alerts as warning)",
+        "  critical: Job shop/payments is down (does not page)",
         f"    shop/payments (for 4m): 0 of 2 running; {GIVEN_UP}.",
         "      nomad job status -region=global -namespace=shop payments",
         f"    Remedy: {remedy.own_advice}",
@@ -57,7 +57,7 @@ def test_job_that_is_down_has_finding_age_cause_and_remedy() -> None:
         "Jobs of default/global: 1 job in the namespace shop: 1 down",
     ]
     row = f"shop/payments for 4m · 0 of 2 running; {GIVEN_UP}. {remedy.command}"
-    assert f"✖ Job shop/payments is down alerts as warning {row} What to do: {remedy.own_advice}" in html_text(region)
+    assert f"✖ Job shop/payments is down does not page {row} What to do: {remedy.own_advice}" in html_text(region)
     assert f"<code>{remedy.command}</code>" in page_of(region, accept="text/html")
 
 

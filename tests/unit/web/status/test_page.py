@@ -102,7 +102,7 @@ def test_dead_agent_has_reason_and_remedy() -> None:
     page = page_of(mixed())
 
     row = f"s1 for 0s · {verdict.message}"
-    assert f"▲ s1 does not respond alerts as warning {row} What to do: {verdict.remedy}" in text_of(page)
+    assert f"▲ s1 does not respond {row} What to do: {verdict.remedy}" in text_of(page)
     assert '<a href="runbooks#NomadAgentNotLive">Runbook</a>' in page
     assert '<a href="reasons#unresponsive">What this means</a>' in page
     assert rows_of(page, "Machines")[0][:2] == ["s1", "▲ not responding"]

@@ -70,8 +70,8 @@ def test_effect_is_indented_below_its_cause() -> None:
     lines = render_text(overview, MachineFacts({}, {}), [], NOW, endpoints={}, base_url="").body.decode().splitlines()
 
     cause, effect = (line for line in lines[1:] if "warning: " in line)
-    assert cause == f"  warning: {overview.problems.groups[0].title} (alerts as warning)"
-    assert effect == f"      as a result, warning: {overview.problems.groups[1].title} (alerts as warning)"
+    assert cause == f"  warning: {overview.problems.groups[0].title}"
+    assert effect == f"      as a result, warning: {overview.problems.groups[1].title}"
 
 
 def test_link_to_the_runbook_begins_with_the_base_url() -> None:

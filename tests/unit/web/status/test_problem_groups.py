@@ -82,7 +82,7 @@ def test_page_promises_no_alert_for_a_problem_that_raises_none():
     ]
 
     groups = arrange(problems, NOW, has_several_regions=False).groups
-    assert [group.alerting for group in groups] == ["alerts as warning", "alerts as critical", "muted", "no alert", ""]
+    assert [group.alerting for group in groups] == ["", "pages on-call", "muted", "no alert", ""]
 
 
 @pytest.mark.parametrize("kind", [Kind.CLIENT_SILENT, Kind.SERVERS_CONFLICT])
@@ -93,7 +93,7 @@ def test_critical_state_promises_a_page_only_if_its_alert_is_critical(kind):
     [quiet] = arrange([problem], NOW, has_several_regions=False).groups
     [paging] = arrange([problem], NOW, has_several_regions=False, paging={problem.key}).groups
 
-    assert (quiet.alerting, paging.alerting) == ("alerts as warning", "alerts as critical")
+    assert (quiet.alerting, paging.alerting) == ("does not page", "pages on-call")
 
 
 def test_effect_does_not_repeat_the_remedy_of_its_cause():
