@@ -58,6 +58,6 @@ def _count_jobs(known: JudgedJobs | JobsGap, numbers: Mapping[JobStatus, int]) -
     if isinstance(known, JobsGap):
         return _GAPS.get(known.reason, known.reason.replace("_", " "))
     if not known.by_key:
-        return "no job in any namespace that the exporter may list"
+        return "No jobs found. With ACLs, check what the jobs token may list"
     parts = list_numbers({status.text: numbers.get(status, 0) for status in JobStatus})
     return f"{format_count(len(known.by_key), 'job')} in {name_namespaces(sorted(known.jobs.namespaces))}: {parts}"

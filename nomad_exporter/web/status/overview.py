@@ -30,7 +30,7 @@ from nomad_exporter.web.status.tiles import Tile, build_tiles
 MAX_ROWS = 15
 """How many jobs get a row, and how many clients. Every server has a row."""
 
-_JUST_CHANGED = "Something has just gone wrong, and the list of problems does not have it yet"
+_JUST_CHANGED = "Something has just changed"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -126,7 +126,7 @@ def test_tile_does_not_present_unknown_jobs_as_broken() -> None:
 
 
 def test_empty_list_does_not_claim_that_there_are_no_jobs() -> None:
-    assert lines_of(read()) == ["Jobs of default/global: no job in any namespace that the exporter may list"]
+    assert lines_of(read()) == ["Jobs of default/global: No jobs found. With ACLs, check what the jobs token may list"]
 
 
 @pytest.mark.parametrize(
