@@ -23,7 +23,8 @@ _UNSEEN = f"{_PLANNED} - count by ({CLUSTER}) (group by ({CLUSTER}, agent) ({wit
 _SERVERS_TILE = text_tile(
     "Servers ready",
     "The monitored servers that can do their work. Unseen are the other voters that a region has or expects. "
-    "The tile is also orange if a voter has failed or is missing. Click for Raft and Serf.",
+    "The tile is also orange if a voter has failed or is missing, and red if no server is ready. "
+    "Click for Raft and Serf.",
     {**share_words(_SERVERS), "other voters": number_word("part", f"sum({_UNSEEN})", "($1 unseen)")},
     {
         Color.GOOD: {"a server is ready": f"({_SERVERS}) == 1 and on () nomad_cluster_voters"},
@@ -34,6 +35,7 @@ _SERVERS_TILE = text_tile(
             "a voter has failed": f'min by ({CLUSTER}) (nomad_cluster_voters{{health="unhealthy"}}) > 0',
             **clusters.MISSING_VOTERS,
         },
+        Color.BAD: {"no server is ready": f"max({_SERVERS}) == 0"},
     },
     link=tile_link("Show the servers", "server"),
     needs=needs.SERVER,

@@ -43,6 +43,8 @@ def everything(instance):
 FOLLOWER = server("s1") | cluster("unknown", 1, healthy=0, unknown=3) | node("c1")
 FOLLOWER[f"nomad_cluster_nodes{{{EAST}}}"] = 1
 
+NO_READY_SERVER = server("s1", ready=0) | server("s2", ready=0) | server("s3", ready=0)
+
 
 def test_pair_shows_the_size_of_a_healthy_cluster(expect):
     results = {
@@ -62,6 +64,8 @@ def test_pair_shows_the_size_of_a_healthy_cluster(expect):
     ("fault", "tile", "shown"),
     [
         (server("s2", ready=0), "Servers ready", tile_text("2 of 3", Color.WARNING)),
+        (agent("s1", 0, "server") | agent("s2", 0, "server"), "Servers ready", tile_text("1 of 3", Color.WARNING)),
+        (NO_READY_SERVER, "Servers ready", tile_text("0 of 3", Color.BAD)),
         (agent("new", 0, role=""), "Servers ready", tile_text("3 of 4", Color.WARNING)),
         (agent("c2", 0), "Clients ready", tile_text("1 of 2", Color.WARNING)),
         (node("c3", "lost"), "Clients ready", tile_text("2 of 3", Color.WARNING)),

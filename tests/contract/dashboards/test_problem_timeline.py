@@ -91,12 +91,24 @@ def test_short_problem_of_a_removed_job_is_named(board: str, tmp_path: Path) -> 
     expect(series, {"shop/web in prod/east": DOWN}, tmp_path, board)
 
 
+def lost(name: str) -> Series:
+    condition = {selector("nomad_node_condition", **EAST, agent=name, condition="lost"): 1}
+    return condition | problem("node_lost", "clients", agent=name)
+
+
+CLIENTS_AND_OTHERS = {"All clients": PROBLEM, "Other problems": PROBLEM}
+
+
 @pytest.mark.parametrize(
     ("fault", "shown"),
     [
         ({}, {}),
         (problem("driver_unhealthy", "drivers", agent="c1"), {"Other problems": PROBLEM}),
         (problem("client_silent", "clients", agent="c1"), {"Other problems": PROBLEM}),
+        (lost("c1") | problem("client_silent", "clients", agent="c1"), {"All clients": PROBLEM}),
+        (lost("c1") | problem("agent_not_ready", "clients", agent="c1"), {"All clients": PROBLEM}),
+        (lost("c1") | problem("client_silent", "clients", agent="c2"), CLIENTS_AND_OTHERS),
+        (lost("c1") | problem("certificate_expiring", "servers", agent="c1"), CLIENTS_AND_OTHERS),
         (problem("driver_unhealthy", "drivers", agent="c1", cause="ended"), {}),
         ({selector("nomad_job_state", **EAST, condition="down"): 1}, {"All jobs": PROBLEM}),
     ],

@@ -218,7 +218,14 @@ def _jobs(count: int) -> _Lines:
 
 _OF_EXPORTERS = present('nomad_job=""', 'nomad_fault="monitoring"')
 
-_OTHER_PROBLEMS = present('nomad_job=""', f'kind!~"{clusters.KINDS}|{_DOWN_NODES}"')
+
+def _other_problems() -> str:
+    """Return the problems that no summary shows. That a lost client is silent or not ready is no further problem."""
+    problems = _in_step(present('nomad_job=""', f'kind!~"{clusters.KINDS}|{_DOWN_NODES}"'))
+    symptoms = _in_step(of_kinds(Kind.CLIENT_SILENT, Kind.AGENT_NOT_READY))
+    lost = _in_step(clusters.LOST_NODES)
+    return f"{problems} unless ({symptoms} and on ({AGENT}) {lost})"
+
 
 # Panels
 
@@ -237,7 +244,7 @@ def summary_strip() -> Builder[Panel]:
         # If no server is monitored, these lines are grey, so that the strip is never empty.
         "All clients": f"{_CLIENTS} or vector({_UNKNOWN})",
         "All jobs": f"{_JOBS} or vector({_UNKNOWN})",
-        "Other problems": f"{_PROBLEM} * group({_in_step(_OTHER_PROBLEMS)})",
+        "Other problems": f"{_PROBLEM} * group({_other_problems()})",
     }
     return timeline(
         "Servers, clients and jobs over time",

@@ -93,10 +93,10 @@ def tasks_table(scraped: str = "", recorded: str = "") -> Builder[Panel]:
         "use most memory. A task stays here for a minute after it has ended.",
         [
             *_task_columns("namespace"),
-            Value("Memory", by_task(_memory), units.BytesIEC),
-            Value("Memory %", share, units.PercentUnit),
-            Value("Limit %", by_task(_share_of_limit), units.PercentUnit, _LIMIT_STEPS),
             Value("CPU", cpu, units.Hertz),
+            Value("Memory", by_task(_memory), units.BytesIEC),
+            Value("Limit %", by_task(_share_of_limit), units.PercentUnit, _LIMIT_STEPS),
+            Value("Memory %", share, units.PercentUnit),
             Value("Throttled", by_task(_throttled_share), units.PercentUnit),
         ],
         sort=["Limit %", "Memory"],
