@@ -117,6 +117,15 @@ def test_strip_is_only_green_if_the_time_was_quiet(fault: Series, shown: dict[st
     expect(during(measured()) | during(fault, 33, 33), summaries(OK) | shown, tmp_path, title=STRIP)
 
 
+@pytest.mark.parametrize(("lost_at", "shown"), [(41, {}), (50, {"Other problems": PROBLEM})])
+def test_silence_is_another_problem_unless_a_loss_follows_at_once(lost_at, shown, tmp_path):
+    silent = during(problem("client_silent", "clients", agent="c1"), END, 50)
+    series = during(measured()) | silent | during(lost("c1"), lost_at, 50)
+    results = {f'{{line="{name}"}}': state for name, state in (summaries(OK) | shown).items()}
+
+    assert_results(series, {f"sum by (line) ({lines('Fleet', STRIP)})": results}, tmp_path, LAST_STEP, TIMES, 50)
+
+
 def test_problem_is_not_drawn_after_its_end(tmp_path: Path) -> None:
     expect(during(of_job("web", "job_down", "job", start=NEW), 22, 26), {}, tmp_path)
 

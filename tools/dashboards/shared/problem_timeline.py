@@ -222,8 +222,9 @@ _OF_EXPORTERS = present('nomad_job=""', 'nomad_fault="monitoring"')
 def _other_problems() -> str:
     """Return the problems that no summary shows. That a lost client is silent or not ready is no further problem."""
     problems = _in_step(present('nomad_job=""', f'kind!~"{clusters.KINDS}|{_DOWN_NODES}"'))
-    symptoms = _in_step(of_kinds(Kind.CLIENT_SILENT, Kind.AGENT_NOT_READY))
-    lost = _in_step(clusters.LOST_NODES)
+    symptoms = _in_step(present(f'kind=~"{OF_AGENTS}"', JOINED))
+    # A client falls silent before Nomad calls it lost, so a loss counts for two minutes in both directions.
+    lost = f"max_over_time(max_over_time({clusters.LOST_NODES}[4m] offset -2m)[{STEP}:1m] {AHEAD})"
     return f"{problems} unless ({symptoms} and on ({AGENT}) {lost})"
 
 
