@@ -128,6 +128,7 @@ groups:
             restarted {{ $value }} times in an hour.
           description: >-
             Find the cause in the task's events, even if Nomad shows the job as running.
+            Intended restarts count too, as for a changed template.
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
             -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
             {{- with printf `topk(1, nomad:task_restarting:count{nomad_cluster=%q,

@@ -40,8 +40,8 @@ _REPLACE_EXPIRED_CA = Remedy(
 )
 
 _RENEW_CLIENT_CERTIFICATE = Remedy(
-    "Agents that verify the certificate reject all polls after the expiry. Replace the files of the certificate and "
-    "its key. No restart is needed."
+    "Agents that verify the certificate reject all polls after the expiry. Overwrite the files of the certificate "
+    "and its key with cp, which keeps their permissions. No restart is needed."
 )
 
 _RENEW_WEB_CERTIFICATE = Remedy(

@@ -54,7 +54,8 @@ _CUT_OFF_ADVICE = (
 )
 
 _REFUSED_ADVICE = (
-    "If the error is Permission denied, restart the client, which stops the tasks that the servers do not know."
+    "If the error is Permission denied, restart the client, which stops the tasks that the servers do not know. "
+    "If it has an introduction token, follow the runbook of NomadNodeDown."
 )
 
 _DRIVER_ADVICE = (
