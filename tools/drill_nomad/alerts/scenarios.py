@@ -161,7 +161,7 @@ PREEMPTION = Scenario(
 def _stranded(count: int) -> AlertIncident:
     """Return the incident in which a client dies, and so many jobs can run nowhere else."""
     # The pager and the team get only the alert about their job, so that job is their subject.
-    subject = "[Cc]lient doomed|stranded-critical|stranded-team"
+    subject = "(?i)client doomed|stranded-critical|stranded-team"
     return AlertIncident(
         "stranded",
         replace(_told_about_many("stranded", count, "doomed"), subject=subject, cause="doomed"),
