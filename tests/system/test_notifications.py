@@ -131,7 +131,7 @@ def test_all_clear_names_the_job_that_was_repaired_last(alertmanager: Alertmanag
 def test_dead_client_is_the_title_and_comes_before_its_jobs(alertmanager: Alertmanager, slack: Slack) -> None:
     alertmanager.post([*(job_down(job, "clients", age=1) for job in "abc"), dead_client("c1")])
 
-    message = slack.wait_for("[WARNING] Client c1 is down (and 3 affected jobs)")
+    message = slack.wait_for("[WARNING] Client c1 is down (and 3 jobs)")
 
     assert message["fallback"] == message["title"]
     assert not message.get("title_link")
@@ -166,10 +166,13 @@ TITLES = {
     "[ENDING] “server s1 does not respond in prod/eu” is no longer reported": [
         over(alert("NomadAgentNotLive", "s1 does not respond.", agent="s1", member="s1.eu", nomad_fault="servers"))
     ],
+    "[ENDING] “work waits for the scheduler of prod/eu” is no longer reported": [
+        over(alert("NomadSchedulingStalled", "Work waits for the scheduler of prod/eu, again and again."))
+    ],
     "[ENDING] “job a&b&c&d…” is no longer reported": [over(alert("NomadJobDown", "Job a&b&c&d&e is down."))],
     "[WARNING] Job shop/big is down": [job_down("big", "capacity")],
     "[WARNING] Client c2 is down (and 2 more)": [dead_client("c1"), dead_client("c2", 1), dead_client("c3")],
-    "[WARNING] Partly over. Still open: Client c2 is down (and 1 more, and 1 affected job)": [
+    "[WARNING] Partly over. Still open: Client c2 is down (and 1 more, and 1 job)": [
         dead_client("c1"),
         dead_client("c2", 1),
         job_down("web", "clients"),
@@ -191,7 +194,7 @@ TITLES = {
         over(job_down("worse", "job", alertname="NomadJobDegraded")),
         job_down("worse", "job"),
     ],
-    "[ENDING] “client c1 is down in prod/eu” is no longer reported (and 1 affected job)": [
+    "[ENDING] “client c1 is down in prod/eu” is no longer reported (and 1 job)": [
         over(dead_client("c1")),
         over(job_down("web", "clients")),
     ],
@@ -216,7 +219,7 @@ def test_title_names_the_problem(alertmanager: Alertmanager, slack: Slack, title
 def test_ended_alert_neither_reassures_nor_repeats_its_summary(alertmanager: Alertmanager, slack: Slack) -> None:
     client, job = dead_client("c1"), job_down("web", "clients")
     alertmanager.post([client, job])
-    slack.wait_for("[WARNING] Client c1 is down (and 1 affected job)")
+    slack.wait_for("[WARNING] Client c1 is down (and 1 job)")
 
     alertmanager.post([ended(client)])
     partly = slack.wait_for("[WARNING] Partly over. Still open: Job shop/web is down")
@@ -227,6 +230,20 @@ def test_ended_alert_neither_reassures_nor_repeats_its_summary(alertmanager: Ale
     assert wholly["text"].splitlines() == [
         "Job shop/web in prod/eu: “job down” is no longer reported.",
         "Status: http://e/?region=eu&cluster=prod&namespace=shop&job=web",
+    ]
+
+
+def test_all_clear_quotes_each_summary_once(alertmanager: Alertmanager, slack: Slack) -> None:
+    jobs = [job_down(job, "clients", alertname=name) for job in "ab" for name in ("NomadJobDown", "NomadJobDegraded")]
+    alertmanager.post([over(each) for each in (dead_client("c1"), *jobs)])
+
+    message = slack.wait_for("[ENDING] “client c1 is down in prod/eu” is no longer reported (and 2 jobs)")
+
+    assert sorted(message["text"].splitlines()) == [
+        "Status: http://e/?region=eu&cluster=prod&agent=c1",
+        "“client c1 is down in prod/eu” is no longer reported.",
+        "“job shop/a is down in prod/eu” is no longer reported.",
+        "“job shop/b is down in prod/eu” is no longer reported.",
     ]
 
 
