@@ -131,7 +131,7 @@ def test_all_clear_names_the_job_that_was_repaired_last(alertmanager: Alertmanag
 def test_dead_client_is_the_title_and_comes_before_its_jobs(alertmanager: Alertmanager, slack: Slack) -> None:
     alertmanager.post([*(job_down(job, "clients", age=1) for job in "abc"), dead_client("c1")])
 
-    message = slack.wait_for("[WARNING] Client c1 is down (and 3 jobs)")
+    message = slack.wait_for("[WARNING] Client c1 is down (and alerts for 3 jobs)")
 
     assert message["fallback"] == message["title"]
     assert not message.get("title_link")
@@ -172,7 +172,7 @@ TITLES = {
     "[ENDING] “job a&b&c&d…” is no longer reported": [over(alert("NomadJobDown", "Job a&b&c&d&e is down."))],
     "[WARNING] Job shop/big is down": [job_down("big", "capacity")],
     "[WARNING] Client c2 is down (and 2 more)": [dead_client("c1"), dead_client("c2", 1), dead_client("c3")],
-    "[WARNING] Partly over. Still open: Client c2 is down (and 1 more, and 1 job)": [
+    "[WARNING] Partly over. Still open: Client c2 is down (and 1 more, and alerts for 1 job)": [
         dead_client("c1"),
         dead_client("c2", 1),
         job_down("web", "clients"),
@@ -194,7 +194,7 @@ TITLES = {
         over(job_down("worse", "job", alertname="NomadJobDegraded")),
         job_down("worse", "job"),
     ],
-    "[ENDING] “client c1 is down in prod/eu” is no longer reported (and 1 job)": [
+    "[ENDING] “client c1 is down in prod/eu” is no longer reported (and alerts for 1 job)": [
         over(dead_client("c1")),
         over(job_down("web", "clients")),
     ],
@@ -219,7 +219,7 @@ def test_title_names_the_problem(alertmanager: Alertmanager, slack: Slack, title
 def test_ended_alert_neither_reassures_nor_repeats_its_summary(alertmanager: Alertmanager, slack: Slack) -> None:
     client, job = dead_client("c1"), job_down("web", "clients")
     alertmanager.post([client, job])
-    slack.wait_for("[WARNING] Client c1 is down (and 1 job)")
+    slack.wait_for("[WARNING] Client c1 is down (and alerts for 1 job)")
 
     alertmanager.post([ended(client)])
     partly = slack.wait_for("[WARNING] Partly over. Still open: Job shop/web is down")
@@ -233,18 +233,16 @@ def test_ended_alert_neither_reassures_nor_repeats_its_summary(alertmanager: Ale
     ]
 
 
-def test_all_clear_quotes_each_summary_once(alertmanager: Alertmanager, slack: Slack) -> None:
-    jobs = [job_down(job, "clients", alertname=name) for job in "ab" for name in ("NomadJobDown", "NomadJobDegraded")]
+def test_all_clear_quotes_and_counts_each_job_once(alertmanager: Alertmanager, slack: Slack) -> None:
+    names = ("NomadJobDown", "NomadJobDegraded")
+    jobs = [job_down(f"job-{number}", "clients", alertname=name) for number in range(20) for name in names]
     alertmanager.post([over(each) for each in (dead_client("c1"), *jobs)])
 
-    message = slack.wait_for("[ENDING] “client c1 is down in prod/eu” is no longer reported (and 2 jobs)")
+    message = slack.wait_for("[ENDING] “client c1 is down in prod/eu” is no longer reported (and alerts for 20 jobs)")
 
-    assert sorted(message["text"].splitlines()) == [
-        "Status: http://e/?region=eu&cluster=prod&agent=c1",
-        "“client c1 is down in prod/eu” is no longer reported.",
-        "“job shop/a is down in prod/eu” is no longer reported.",
-        "“job shop/b is down in prod/eu” is no longer reported.",
-    ]
+    listed = re.findall(r"^“job shop/(.+) is down in prod/eu” is no longer reported\.$", message["text"], re.MULTILINE)
+    assert len(set(listed)) == len(listed) == 14
+    assert "\nThe same holds for 6 more.\n" in message["text"]
 
 
 def test_all_clear_about_an_exporter_says_that_it_may_be_missing(alertmanager: Alertmanager, slack: Slack) -> None:
