@@ -29,6 +29,7 @@ _log = logs.get_logger(__name__)
 
 def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None) -> int:
     """Poll and serve until SIGTERM or SIGINT, then return the exit code. Raise ConfigError if a port cannot be used."""
+    gc.freeze()  # The modules stay until the end, so no collection needs to look at them.
     gc.set_threshold(*GC_THRESHOLDS)
     release_large_blocks()
     log = logs.set_up(config.log_level, config.log_format)

@@ -24,6 +24,7 @@ from nomad_exporter.config.model import Config
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.http_server.listen import Listen, listen
 from nomad_exporter.nomad.agent import Address
+from tests.support.agents import refusing
 from tests.support.exporter import environment, run, running
 from tests.support.sentences import (
     HAS_PLACEHOLDER,
@@ -757,6 +758,17 @@ def test_help_imports_no_other_command_and_nothing_heavy(flags: list[str]) -> No
         "prometheus_client",
     }
     assert ("nomad_exporter.cli.check.command" in ended.stderr.split()) == ("check" in flags)
+
+
+@pytest.mark.ci
+@pytest.mark.slow
+def test_check_answers_before_any_garbage_collection() -> None:
+    script = "import gc; from nomad_exporter import cli; gc.callbacks.append(lambda *_: print('collects')); cli.main()"
+    with refusing() as address:
+        command = [sys.executable, "-c", script, "check", "live", f"--nomad.address={address}"]
+        ended = subprocess.run(command, env=environment(), capture_output=True, text=True)
+
+    assert ended.stdout.startswith("CRITICAL ")
 
 
 @pytest.mark.ci
