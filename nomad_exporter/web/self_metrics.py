@@ -1,6 +1,6 @@
 """The exporter's own metrics: its build, configuration, schedule and process.
 
-This is the only module that imports prometheus_client.
+This is the only module that imports prometheus_client. The library collects these metrics, and our code renders them.
 """
 
 from __future__ import annotations
