@@ -17,6 +17,9 @@ from nomad_sim.sockets import Address, ListenError, listen
 PORT_STEP = 10
 """The distance between the HTTP ports of two agents; the RPC and Serf ports follow the HTTP port, as in Nomad."""
 
+CLUSTER = "demo"
+"""The exporter's name of the cluster, which all regions share."""
+
 SPARE_AGENTS = 3
 """The number of later agents for which free ports are found, too."""
 

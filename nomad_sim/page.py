@@ -130,7 +130,7 @@ class View:
 
     def job_query(self, job: JobRow) -> str:
         """Return the query with which the exporter's probe selects a job of the first region."""
-        return urlencode({"cluster": self.agents[0].setup.region, "namespace": job.key.namespace, "job": job.key.id})
+        return urlencode({"region": self.agents[0].setup.region, "namespace": job.key.namespace, "job": job.key.id})
 
     def exporter_name(self, agent: Agent) -> str:
         """Return the exporter's name of an agent."""

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from nomad_sim import alerts
 from nomad_sim.go import join_host_port
-from nomad_sim.layout import exporter_name
+from nomad_sim.layout import CLUSTER, exporter_name
 from nomad_sim.options import Options
 from nomad_sim.setup import Setup
 
@@ -145,7 +145,7 @@ def _exporter_config(options: Options, setups: Sequence[Setup], credentials: Cre
         {
             "name": exporter_name(setup, options.regions > 1),
             "address": setup.url,
-            "cluster": setup.region,
+            "cluster": CLUSTER,
             "role": "server" if setup.server else "client",
             "region": setup.region,
         }

@@ -32,9 +32,9 @@ def page(url: str) -> dict[str, float]:
     return {series: float(value) for series, value in pairs}
 
 
-def series(family: str, agent: str, cluster: str = "global") -> str:
+def series(family: str, agent: str) -> str:
     """Return the series of an agent in a family without other labels."""
-    return f'nomad_agent_{family}{{agent="{agent}",nomad_cluster="{cluster}"}}'
+    return f'nomad_agent_{family}{{agent="{agent}",nomad_cluster="demo"}}'
 
 
 def is_listening(port: int) -> bool:
@@ -160,9 +160,8 @@ def test_every_version_is_monitored_with_acls_and_mtls(version: str) -> None:
     with running_demo(*arguments) as demo:
         samples = page(demo.exporter)
 
-    regions = {"s1.east": "east", "s1.west": "west", "c1": "east", "c2": "west"}
-    assert [samples[series("up", name, region)] for name, region in regions.items()] == [1] * 4
-    assert samples[series("known_regions", "s1.east", "east")] == 2
+    assert [samples[series("up", name)] for name in ("s1.east", "s1.west", "c1", "c2")] == [1] * 4
+    assert samples[series("known_regions", "s1.east")] == 2
 
 
 def test_faults_are_refused_in_wrong_state() -> None:

@@ -68,7 +68,7 @@ def test_alertmanager_pages_once(lost_quorum, alertmanager):
 
 def test_status_page_names_the_dead_servers_and_is_accessible(lost_quorum, demo):
     url = f"{demo.exporter}/?refresh=off"
-    news = "✖ Cluster global has no quorum that the exporter can see"
+    news = "✖ Cluster demo/global has no quorum that the exporter can see"
     with browser() as chromium:
         for width, scheme in ((WIDE, "light"), (NARROW, "dark")):
             with opened(chromium, url, width, scheme) as page:

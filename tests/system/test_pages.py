@@ -203,7 +203,7 @@ def test_control_page_has_the_headline_and_the_repair_on_the_first_screen(demo: 
     with opened(chromium, f"{demo.control}/?refresh=off", NARROW) as page:
         [repair] = boxes(page.page.get_by_role("button", name="Repair everything"))
 
-        assert page.page.get_by_role("heading", name="critical Cluster global").count() == 1
+        assert page.page.get_by_role("heading", name="critical Cluster demo/global").count() == 1
         assert repair["bottom"] <= 640
 
 

@@ -106,7 +106,7 @@ def test_browser_gets_jobs_with_buttons_and_links_to_their_verdicts() -> None:
         page = (await harness.ask("GET", "/?tab=jobs", accept=BROWSER)).text
 
         assert 'action="/jobs/crash-all?tab=jobs"' in page
-        assert "/health/jobs?cluster=global&amp;namespace=shop&amp;job=payments" in page
+        assert "/health/jobs?region=global&amp;namespace=shop&amp;job=payments" in page
         assert "transcode/dispatch-" not in page
 
     run_with_harness(scenario)
