@@ -93,6 +93,15 @@ def test_nomad_reads_the_job(tmp_path, driver, keys):
     assert 'allow: ["10.0.0.0/16"]' in task["Templates"][0]["EmbeddedTmpl"]
 
 
+def test_settings_of_getting_started_need_no_change_without_acls_and_tls():
+    [block] = re.findall(r"```ini\n(.+?)```", GETTING_STARTED, re.DOTALL)
+    settings = dict(re.findall(r"^(\w+)=(.*)", block, re.MULTILINE))
+
+    ended = run("--config.check", env=settings)
+
+    assert (ended.returncode, ended.stderr) == (0, "")
+
+
 def install_as_in_getting_started(folder, kind):
     """Do steps 4 and 5 below ``folder`` with the receivers of one kind, and return the stand-in for /etc/prometheus."""
     target = folder / "prometheus"
