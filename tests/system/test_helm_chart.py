@@ -844,7 +844,7 @@ def test_notes_lead_to_a_script_in_the_package(tmp_path: Path) -> None:
 
 def test_command_of_the_projects_readme_gets_the_exporter_scraped_and_its_rules_loaded():
     [flags] = re.findall(r"^helm install \S+ \S+ (.*?)```", (ROOT / "README.md").read_text(), re.DOTALL | re.MULTILINE)
-    words = shlex.split(flags.replace("\\\n", "").replace("$NOMAD_ADDR", "http://10.0.0.1:4646"))
+    words = shlex.split(flags.replace("\\\n", ""))
 
     rendered = manifests(template("helm4", {}, *words).stdout)
 
