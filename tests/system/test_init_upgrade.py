@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -19,7 +20,8 @@ from tests.support.web_files import write_credentials
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
-COMMITS = {"0.5.0": "5315d286", "0.6.0": "83cb4362", "0.7.0": "4350208d", "0.8.0": "68d4511e", "0.9.0": "9c725854"}
+SINCE_INIT = (ROOT / "CHANGELOG.md").read_text().partition("\n## 0.4.0\n")[0]
+COMMITS = dict(re.findall(r"^## (.+)\n\nCommit `(\w+)`", SINCE_INIT, re.MULTILINE))
 ALERTMANAGER = Path("setup/alertmanager/alertmanager.yml")
 EXTERNAL_URL = "--web.external-url=https://ops.example.org/nomad"
 

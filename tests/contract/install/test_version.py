@@ -11,7 +11,8 @@ from nomad_exporter import __version__
 from tools.version import CHART_FILE, set_versions
 
 ROOT = Path(__file__).parents[3]
-RELEASES = re.findall(r"^## (.*)$", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
+CHANGELOG = (ROOT / "CHANGELOG.md").read_text()
+RELEASES = re.findall(r"^## (.*)$", CHANGELOG, re.MULTILINE)
 """The headings of the changelog, from the newest to the oldest."""
 
 
@@ -30,6 +31,10 @@ def test_new_version_changes_only_the_two_versions_of_the_chart() -> None:
 
 def test_changelog_begins_with_this_version() -> None:
     assert RELEASES[0] == __version__
+
+
+def test_every_earlier_release_names_its_commit() -> None:
+    assert re.findall(r"^## (.+)\n\nCommit `[0-9a-f]{8}`", CHANGELOG, re.MULTILINE) == RELEASES[1:]
 
 
 def test_upgrade_of_the_chart_is_tested_from_every_earlier_release() -> None:
