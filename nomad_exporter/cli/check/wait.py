@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import time
 from collections.abc import Callable
 from typing import Protocol, TypeVar
@@ -22,6 +23,9 @@ UNKNOWN_SECONDS = 30.0
 UNKNOWN can pass by itself. A server with an empty disk rejects a valid token until it has replicated the tokens, and a
 certificate may be renewed while its agent restarts.
 """
+
+_USUAL_GC_THRESHOLD = 700
+"""The default of Python 3.11. The entry point sets a far higher threshold, which suits only a single attempt."""
 
 
 class _HasState(Protocol):
@@ -48,6 +52,7 @@ def ask(
     def limited_attempt(seconds: float) -> _R:
         return attempt(min(seconds, attempt_seconds))
 
+    gc.set_threshold(_USUAL_GC_THRESHOLD)
     return wait(limited_attempt, system_clock.now, time.sleep, wait_seconds, is_final=is_final)
 
 

@@ -762,13 +762,14 @@ def test_help_imports_no_other_command_and_nothing_heavy(flags: list[str]) -> No
 
 @pytest.mark.ci
 @pytest.mark.slow
-def test_check_answers_before_any_garbage_collection() -> None:
+@pytest.mark.parametrize(("flags", "first_word"), [([], "CRITICAL"), (["--wait=1s"], "collects")])
+def test_check_collects_garbage_before_its_answer_only_if_it_waits(flags: list[str], first_word: str) -> None:
     script = "import gc; from nomad_exporter import cli; gc.callbacks.append(lambda *_: print('collects')); cli.main()"
     with refusing() as address:
-        command = [sys.executable, "-c", script, "check", "live", f"--nomad.address={address}"]
+        command = [sys.executable, "-c", script, "check", "live", f"--nomad.address={address}", *flags]
         ended = subprocess.run(command, env=environment(), capture_output=True, text=True)
 
-    assert ended.stdout.startswith("CRITICAL ")
+    assert ended.stdout.split()[0] == first_word
 
 
 @pytest.mark.ci
