@@ -52,31 +52,27 @@ _ANSWER_BYTES = 128 * KIB
 class ConnectionLimit:
     """What is known about the connection limit of one agent. ``clock`` returns monotonic seconds.
 
-    ``is_handshake_cut_off`` takes a deadline, and looks for that sign of the limit on a new connection.
-
-    If other agents have used up the ``budget``, requests are not retried. Once ``is_handshake_cut_off`` has returned
-    False, it is then not called again until the agent responds or the budget has room.
+    If other agents have used up the ``budget``, requests are not retried. Once a look for a cut-off handshake was in
+    vain, it is then not repeated until the agent responds or the budget has room.
     """
 
     def __init__(
-        self,
-        clock: Callable[[], float],
-        pause: Callable[[float], None],
-        is_handshake_cut_off: Callable[[float], bool],
-        budget: RetryBudget | None = None,
+        self, clock: Callable[[], float], pause: Callable[[float], None], budget: RetryBudget | None = None
     ) -> None:
         self._clock = clock
         self._pause = pause
-        self._is_handshake_cut_off = is_handshake_cut_off
         self._budget = budget
         self._reported_at = -math.inf
         self._cut_off_at = -math.inf
         self._has_looked_in_vain = False
         self._can_retry = True
 
-    def send(self, request: Callable[[], Reply], deadline: float) -> Reply | Failure:
+    def send(
+        self, request: Callable[[], Reply], is_handshake_cut_off: Callable[[float], bool], deadline: float
+    ) -> Reply | Failure:
         """Return the reply to ``request``, or the failure if the limit explains why its connection was closed.
 
+        ``is_handshake_cut_off`` takes a deadline, and looks for that sign of the limit on a new connection.
         Raises Dropped if retries show no sign of the limit. After that, nothing is retried until the agent responds.
         """
         began = self._clock()
@@ -89,7 +85,7 @@ class ConnectionLimit:
                 if self._has_looked_in_vain and self._budget and not self._budget.has_room_for(self, self._clock()):
                     raise
                 # Look even while an earlier sign still counts, because most attempts get no answer if others compete.
-                if self._is_handshake_cut_off(deadline):
+                if is_handshake_cut_off(deadline):
                     self._record_sign_of_life()
                     self._cut_off_at = self._clock()
                 now = self._clock()

@@ -1,4 +1,4 @@
-"""No page and no poll leaves cycles of references, which would fill the memory: full garbage collections are rare."""
+"""No page, poll or removed agent leaves cycles of references, which only a rare full garbage collection frees."""
 
 from __future__ import annotations
 
@@ -15,12 +15,14 @@ import uvloop
 from nomad_exporter.http_server.asgi import request_response
 from nomad_exporter.http_server.http import text
 from nomad_exporter.http_server.protocol import Connection, ConnectionGroup, ConnectionLimits
-from nomad_exporter.nomad.agent import Address, Credentials, Scheme, Tls
+from nomad_exporter.nomad.agent import Address, Agent, Credentials, Scheme, Tls
+from nomad_exporter.nomad.client.network import Network
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.web.routes import ROUTES
 from tests.support.agents import RecordedAgent, Script, free_port, scripted, sending
 from tests.support.pages import NOW, fleet, get, handle, site_of
-from tests.support.transports import CREDENTIALS, LOOPBACK, SERVER, transport
+from tests.support.transports import CREDENTIALS, LOOPBACK, SERVER, fresh_credentials, transport
 
 REPETITIONS = 20
 """How often a poll is repeated: each must leave less than one object."""
@@ -65,6 +67,19 @@ def poll(address: Address, credentials: Credentials = CREDENTIALS, tls: Tls = Tl
 def test_answer_leaves_nothing() -> None:
     with RecordedAgent(SERVER) as agent:
         assert poll(agent.address) < REPETITIONS
+
+
+def test_removed_agent_leaves_nothing() -> None:
+    agent = Agent("c1", Address("http", LOOPBACK, free_port()))
+    files = fresh_credentials()
+    network = Network()
+
+    def poll_and_remove() -> None:
+        wire = Transport(agent, files, network)
+        wire.get(SELF.path, 0.05)
+        wire.close()
+
+    assert garbage_of(lambda: [poll_and_remove() for _ in range(REPETITIONS)]) < REPETITIONS
 
 
 @pytest.mark.ci

@@ -19,7 +19,7 @@ class Caller:
     def __init__(self, budget=None):
         self.now = 0.0
         self.is_handshake_cut_off = False
-        self._limit = ConnectionLimit(lambda: self.now, self.pass_time, lambda _: self.is_handshake_cut_off, budget)
+        self._limit = ConnectionLimit(lambda: self.now, self.pass_time, budget)
 
     def pass_time(self, seconds):
         self.now += seconds
@@ -34,7 +34,7 @@ class Caller:
                 return outcome
             raise outcome
 
-        return self._limit.send(attempt, self.now + timeout)
+        return self._limit.send(attempt, lambda _: self.is_handshake_cut_off, self.now + timeout)
 
 
 def test_429_explains_closed_connections_for_a_while():
