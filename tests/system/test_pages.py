@@ -29,17 +29,21 @@ pytestmark = pytest.mark.slow
 LAPTOP_HEIGHT = 660
 """The pixels that a browser has for a page on a small laptop."""
 
+OUTAGE = "Status: critical: Cluster demo/global has no quorum"
+
 MARKUP = "<img src=x onerror=alert(1)>"
 
 
 @pytest.fixture(scope="module")
 def demo() -> Iterator[Demo]:
-    """Run a cluster that has lost its quorum."""
+    """Run a cluster that has lost its quorum after the exporter had seen its voters, nodes and jobs."""
     with running_demo("--pace", "10") as started:
-        # An exporter that has never seen the voters can report only that there is no leader.
+        # What the exporter has not read before the outage, it cannot show during it.
         eventually(lambda: started.get(f"{started.exporter}/health/quorum").ok)
+        eventually(lambda: started.get(f"{started.exporter}/health/jobs").ok)
+        eventually(lambda: started.get(f"{started.exporter}/").text.startswith("Status: ok"))
         eventually(lambda: started.run_incident("quorum-lost/1").ok)  # Refused during an election.
-        eventually(lambda: "quorum_lost" in started.get(f"{started.exporter}/").text)
+        eventually(lambda: started.get(f"{started.exporter}/").text.startswith(OUTAGE))
         yield started
 
 
@@ -199,7 +203,6 @@ def test_control_page_is_accessible_fits_and_asks_for_nothing(
 
 
 def test_control_page_has_the_headline_and_the_repair_on_the_first_screen(demo: Demo, chromium: Browser) -> None:
-    eventually(lambda: demo.get(f"{demo.exporter}/").text.startswith("Status: critical"))
     with opened(chromium, f"{demo.control}/?refresh=off", NARROW) as page:
         [repair] = boxes(page.page.get_by_role("button", name="Repair everything"))
 
