@@ -23,6 +23,12 @@ CLUSTER = "demo"
 SPARE_AGENTS = 3
 """The number of later agents for which free ports are found, too."""
 
+BLOCK_STEP = 100
+"""The distance between the first ports of two demos with free ports. It has room for ten agents, spares included.
+
+The port of a killed agent looks free. The first port of a block is the control page's, which keeps other demos away.
+"""
+
 FREE_PORTS = range(20000, 32700)
 MAX_TRIES = 50
 
@@ -111,8 +117,9 @@ def _free_block(options: Options) -> int:
     """Return the first port of a free block for the whole demo, below the ports that the system assigns itself."""
     check_port_free(options.host, 0)
     offsets = (0, 1, 2, *(3 + PORT_STEP * number for number in range(options.agents + SPARE_AGENTS)))
+    blocks = range(FREE_PORTS.start, FREE_PORTS.stop - offsets[-1], BLOCK_STEP)
     for _ in range(MAX_TRIES):
-        block = FREE_PORTS.start + secrets.randbelow(len(FREE_PORTS) - offsets[-1])
+        block = secrets.choice(blocks)
         with suppress(ListenError):
             for offset in offsets:
                 check_port_free(options.host, block + offset)

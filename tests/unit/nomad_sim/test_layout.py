@@ -89,6 +89,14 @@ def test_lack_of_free_ports_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None
             resolve_ports(Options(servers=1, clients=0, port=0))
 
 
+def test_ports_of_the_killed_agents_of_another_demo_are_not_taken(monkeypatch: pytest.MonkeyPatch) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as control_page_of_other_demo:
+        port = control_page_of_other_demo.getsockname()[1]
+        monkeypatch.setattr(layout, "FREE_PORTS", range(port, port + 100))
+        with pytest.raises(ListenError, match="cannot find 7 free ports"):
+            resolve_ports(Options(servers=1, clients=0, port=0))
+
+
 def test_each_agent_has_certificate_of_its_role_and_region(tmp_path: Path) -> None:
     files = CertificateFiles(tmp_path)
     agents = setups(Options(port=20000, verify_https_client=True, servers=1, clients=1), files)
