@@ -24,9 +24,10 @@ SPARE_AGENTS = 3
 """The number of later agents for which free ports are found, too."""
 
 BLOCK_STEP = 100
-"""The distance between the first ports of two demos with free ports. It has room for ten agents, spares included.
+"""A block of free ports begins at a multiple of this number, which leaves room for ten agents, spares included.
 
-The port of a killed agent looks free. The first port of a block is the control page's, which keeps other demos away.
+The port of a killed agent looks free, so another demo could take it. But the control page keeps listening on the first
+port of its block, so other demos skip the whole block.
 """
 
 FREE_PORTS = range(20000, 32700)

@@ -38,7 +38,7 @@ MARKUP = "<img src=x onerror=alert(1)>"
 def demo() -> Iterator[Demo]:
     """Run a cluster that has lost its quorum after the exporter had seen its voters, nodes and jobs."""
     with running_demo("--pace", "10") as started:
-        # What the exporter has not read before the outage, it cannot show during it.
+        # During the outage, the exporter can show only what it has read before.
         eventually(lambda: started.get(f"{started.exporter}/health/quorum").ok)
         eventually(lambda: started.get(f"{started.exporter}/health/jobs").ok)
         eventually(lambda: started.get(f"{started.exporter}/").text.startswith("Status: ok"))

@@ -52,8 +52,8 @@ _ANSWER_BYTES = 128 * KIB
 class ConnectionLimit:
     """What is known about the connection limit of one agent. ``clock`` returns monotonic seconds.
 
-    If other agents have used up the ``budget``, requests are not retried. Once a look for a cut-off handshake was in
-    vain, it is then not repeated until the agent responds or the budget has room.
+    If other agents have used up the ``budget``, requests are not retried. If a check has already found no cut-off
+    handshake, that check is also skipped until the agent responds or the budget has room.
     """
 
     def __init__(
