@@ -23,11 +23,12 @@ CLUSTER = "demo"
 SPARE_AGENTS = 3
 """The number of later agents for which free ports are found, too."""
 
-BLOCK_STEP = 100
-"""A block of free ports begins at a multiple of this number, which leaves room for ten agents, spares included.
+BLOCK_STEP = 101
+"""The distance between two blocks of free ports, which leaves room for ten agents, spares included.
 
-The port of a killed agent looks free, so another demo could take it. But the control page keeps listening on the first
-port of its block, so other demos skip the whole block.
+The port of a killed agent looks free, so another demo could take it. But a control page on a free port keeps listening
+on the first port of the block, so other demos skip the whole block. The distance is not a multiple of PORT_STEP, so
+that two large demos can use the gaps between each other's ports.
 """
 
 FREE_PORTS = range(20000, 32700)

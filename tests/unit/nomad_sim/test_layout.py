@@ -10,7 +10,7 @@ import pytest
 from nomad_sim import layout
 from nomad_sim.certificates import CertificateFiles
 from nomad_sim.layout import check_port_free, exporter_name, new_server_setup, region_names, resolve_ports, setups
-from nomad_sim.options import Options
+from nomad_sim.options import MAX_AGENTS, Options
 from nomad_sim.sockets import ListenError, PortInUse
 
 
@@ -95,6 +95,20 @@ def test_ports_of_the_killed_agents_of_another_demo_are_not_taken(monkeypatch: p
         monkeypatch.setattr(layout, "FREE_PORTS", range(port, port + 100))
         with pytest.raises(ListenError, match="cannot find 7 free ports"):
             resolve_ports(Options(servers=1, clients=0, port=0))
+
+
+def test_two_demos_of_the_largest_size_find_free_ports(monkeypatch: pytest.MonkeyPatch) -> None:
+    largest = Options(servers=1, clients=MAX_AGENTS - 1, port=0)
+    used = set()
+
+    def check(host: str, port: int) -> None:
+        if port in used:
+            raise ListenError(f"port {port} is in use")
+
+    monkeypatch.setattr(layout, "check_port_free", check)
+    used.update(agent.http for agent in setups(resolve_ports(largest), None))
+
+    assert used.isdisjoint(agent.http for agent in setups(resolve_ports(largest), None))
 
 
 def test_each_agent_has_certificate_of_its_role_and_region(tmp_path: Path) -> None:
