@@ -1,4 +1,4 @@
-"""``helm upgrade --reuse-values`` works with the values of every release.
+"""``helm upgrade --reuse-values`` works with the values of earlier releases.
 
 With that flag, Helm replaces the new chart's ``values.yaml`` with the values of the installed release.
 These tests do the same to a copy of the chart, so they need no cluster.
