@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 
-from nomad_sim.api import health, monitor, pool, pprof, region, servers, telemetry
+from nomad_sim.api import health, monitor, pool, pprof, region, servers, telemetry, token
 from nomad_sim.api.acl import (
     AGENT_READ,
     AGENT_WRITE,
@@ -102,6 +102,7 @@ ROUTES: Mapping[str, tuple[Route, ...]] = {
     "/v1/agent/join": (Route(_join, WRITE, "server"),),
     "/v1/agent/force-leave": (Route(_with_cluster(pool.force_leave), WRITE, "server", AGENT_WRITE, SELF_DENIALS),),
     "/v1/agent/monitor": (Route(_with_acl(monitor.monitor), ANY),),
+    "/v1/acl/token/self": (Route(_with_acl(token.describe_own_token)),),
     "/v1/status/leader": (Route(_with_world(region.status_leader)),),
     "/v1/status/peers": (Route(_with_world(region.status_peers)),),
     "/v1/regions": (Route(_with_world(region.list_regions)),),
