@@ -187,6 +187,11 @@ class Credentials:
     jobs_token_file: Path | None = None
     """The file of the jobs token, which the exporter sends only to servers, and only to read jobs and their checks."""
 
+    @property
+    def has_token(self) -> bool:
+        """Whether there is an agent token or a jobs token."""
+        return bool(self.token or self.token_file or self.jobs_token_file)
+
 
 @dataclass(frozen=True, slots=True)
 class Proxy:

@@ -57,21 +57,26 @@ EXCESS_TEXTS: Mapping[Excess, ExcessText] = {
 def request_excess(token: Secret, version: str, send: Send, seconds: float) -> Excess | Failure | None:
     """Find the excess of the ``token`` that ``send`` sends to an agent of this ``version``. Return None if it has none.
 
-    This takes up to two requests, each with the timeout ``seconds``. An answer that proves nothing is a failure.
+    This takes up to two requests, each with the timeout ``seconds``. Neither needs a leader. An answer that proves
+    nothing is a failure.
     """
-    reply = send(JOBS_PATH, seconds, 64 * KIB)
-    if isinstance(reply, Failure):
-        return reply
-    if reply.status == 403:
-        return None
-    if reply.status != 200 or not reply.body.startswith(b"["):
-        return Failure(FailureReason.STATUS, f"HTTP {reply.status} without a list of jobs")
+    # A server that does not know a new token yet denies the list, too. So first prove that the server knows the token.
+    # The other order would not prove that, because a client turns to another server after a denial.
     if not is_identity(token):
         is_management = request_is_management(send, seconds)
         if isinstance(is_management, Failure):
             return is_management
         if is_management:
             return Excess.MANAGEMENT
-    if major_and_minor(version) < _DENIES_LIST_SINCE:
+    reply = send(JOBS_PATH, seconds, 64 * KIB)
+    if isinstance(reply, Failure):
+        return reply
+    # A proxy that blocks this path also responds with 403.
+    if reply.status == 403 and b"Permission denied" in reply.body:
+        return None
+    if reply.status != 200 or not reply.body.startswith(b"["):
+        return Failure(FailureReason.STATUS, f"HTTP {reply.status} without a list of jobs")
+    known_version = major_and_minor(version)
+    if known_version and known_version < _DENIES_LIST_SINCE:
         return None
     return Excess.LIST_JOBS

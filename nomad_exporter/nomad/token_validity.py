@@ -80,11 +80,13 @@ def request_validity(send: Send, seconds: float) -> Validity | Failure | None:
 
 
 def request_is_management(send: Send, seconds: float) -> bool | Failure:
-    """Request whether the token that ``send`` sends is known to be a management token."""
+    """Request whether the token that ``send`` sends is a management token. An unknown token is a failure."""
     token = _request_token(send, seconds)
     if isinstance(token, Failure):
         return token
-    return token is not None and token.type == "management"
+    if token is None:
+        return Failure(FailureReason.STATUS, "no description of the token")
+    return token.type == "management"
 
 
 def _request_token(send: Send, seconds: float) -> _Token | Failure | None:

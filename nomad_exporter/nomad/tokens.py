@@ -29,7 +29,7 @@ EXCESS_SECONDS = 60.0
 """The time until a token with an excess is checked again, so that the warning ends soon after the policy is fixed."""
 
 NO_EXCESS_SECONDS = 24 * 3600.0
-"""The time until a token without an excess is checked again. It is long, as a client logs a denial as an error."""
+"""The time until a token without an excess is checked again. It is long, as the agent logs a denial as an error."""
 
 MAX_TOKENS = 10_000
 """The maximum number of cached tokens. Beyond that number, the oldest token is dropped."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from contextlib import nullcontext
 from dataclasses import replace
 from ipaddress import ip_network
@@ -18,7 +19,7 @@ from nomad_exporter.cluster.discovery.refresh import refresh
 from nomad_exporter.cluster.discovery.round import RoundContext
 from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.cluster.nodes.subject import NODES
-from nomad_exporter.nomad.agent import Address, Agent, RegionKey
+from nomad_exporter.nomad.agent import Address, Agent, RegionKey, Secret
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import enabled_sources
@@ -26,6 +27,7 @@ from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.situation.situation import whole_situation
 from nomad_exporter.problems.traits import Severity
+from nomad_sim.api.acl import Acl
 from nomad_sim.api.routes import NomadApi
 from tests.support.clusters import calm_cluster, client_setups, pass_time, with_fewer_messages
 from tests.support.model_poller import ModelTransport
@@ -42,12 +44,18 @@ def seed(host="127.0.1.1", *, allow=(), filter="", servers_only=False, scheme="h
 
 
 class Watcher:
-    """Discovers and polls a cluster. ``requests`` has host and path of each; ``tamper`` may replace a reply."""
+    """Discovers and polls a cluster.
 
-    def __init__(self, *seeds, cluster=None, listed=()):
+    ``requests`` has the host and the path of each request, and ``tokens`` has the tokens that each host has received.
+    ``tamper`` may replace a reply.
+    """
+
+    def __init__(self, *seeds, cluster=None, listed=(), acl=None):
         self.cluster = with_fewer_messages(cluster or calm_cluster(clients=2))
         self.listed = listed
+        self.acl = acl or Acl()
         self.requests = []
+        self.tokens = defaultdict(set)
         self.discovery = self.shown = with_seeds(None, seeds or (seed(),))
         self.store, self.tamper = Store(listed, render_agent), lambda path, reply: reply
         self.reader = region_reader(self.store, lambda agent: self.wire(agent), self.now)
@@ -56,16 +64,19 @@ class Watcher:
         return Instant(self.cluster.world.now, self.cluster.world.now)
 
     def wire(self, agent):
+        file = agent.credentials.token_file
+        token = Secret(file.read_text()) if file else agent.credentials.token
+
         def send(path, seconds, body_limit, *, accepts_gzip=False, with_jobs_token=False):
             self.requests.append((agent.address.host, path))
+            self.tokens[agent.address.host].add(token)
             for name, each in self.cluster.world.agents.items():
                 if each.is_running and each.accepts_connections and each.setup.url == str(agent.address):
-                    return self.tamper(
-                        path, ModelTransport(NomadApi(self.cluster), name).get(path, seconds, body_limit)
-                    )
+                    transport = ModelTransport(NomadApi(self.cluster, self.acl), name, token)
+                    return self.tamper(path, transport.get(path, seconds, body_limit))
             return Failure(FailureReason.REFUSED, "connection refused")
 
-        return SimpleNamespace(get=send, certificates=Certificates(), closures=0, token=None)
+        return SimpleNamespace(get=send, certificates=Certificates(), closures=0, token=token)
 
     def run(self, rounds=1):
         """Pass an interval, poll, discover, and poll the new fleet; return this watcher."""

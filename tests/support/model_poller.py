@@ -10,7 +10,7 @@ from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.agent import Agent, Secret
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES, Reply, enabled_sources
@@ -37,11 +37,11 @@ class ModelTransport:
 
     certificates = Certificates()
     closures = 0
-    token = None
     jobs_token = None
 
-    def __init__(self, api: NomadApi, name: str) -> None:
+    def __init__(self, api: NomadApi, name: str, token: Secret | None = None) -> None:
         self._api, self._name = api, name
+        self.token = token
 
     def get(
         self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
@@ -49,7 +49,7 @@ class ModelTransport:
         """Return the agent's immediate response to GET ``path``, or the failure."""
         if self._api.cluster.world.agents[self._name].state is State.DEAD:
             return Failure(FailureReason.REFUSED, "connection refused")
-        reply = send(self._api, self._name, f"GET {path}")
+        reply = send(self._api, self._name, f"GET {path}", self.token.reveal() if self.token else "")
         if isinstance(reply, ApiResponse):
             headers = {name.lower().encode(): value.encode() for name, value in reply.headers.items()}
             return Reply(reply.status, reply.body, headers)

@@ -43,7 +43,8 @@ def run_check(
         agents = agents_to_poll(question, names, search.agents)
         fleet = collect.poll_agents(agents, search.agents, sources, seconds_left, warn_once)
         result = reports.check(question, fleet, names, clock.now(), thresholds, search.agents, nodes=search.nodes)
-        return replace(result, notes=list(note_lines(search.nodes, names, fleet)))
+        all_agents = [*result.agents, *search.report_unasked_clients()]
+        return replace(result, agents=all_agents, notes=list(note_lines(search.nodes, names, fleet)))
 
     result = ask(attempt, attempt_seconds, wait_seconds)
     print_warnings(search.warnings)

@@ -211,9 +211,7 @@ def _export_settings(cluster: Cluster, suggested: Mapping[str, Path]) -> Iterato
 def _start_exporter(clusters: Sequence[Cluster], flags: Sequence[str], *, is_listed_in_file: bool) -> Iterator[str]:
     if not is_listed_in_file and not any(cluster.seeds for cluster in clusters):
         yield "# These settings monitor only one agent. To monitor all agents and jobs, run init with --nomad.discover."
-    if any(cluster.may_have_acls for cluster in clusters):
-        yield "# The empty NOMAD_TOKEN keeps your management token away from the exporter."
-    yield _in_background(shlex.join(["NOMAD_TOKEN=", "nomad-exporter", *flags]), "exporter.log")
+    yield _in_background(shlex.join(["nomad-exporter", *flags]), "exporter.log")
 
 
 def _run_job(directory: Path, job: ExporterJob | NoJob) -> Iterator[str]:

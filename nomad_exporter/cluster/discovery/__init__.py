@@ -17,7 +17,7 @@ requests, all under one deadline. ``refresh.py`` is the round itself, which take
 
 1. ``seeds.py`` asks each seed for its region, its ports and its servers.
 2. ``identity.py`` checks that each seed still leads to the known cluster.
-3. ``client_search.py`` reads the clients of each region.
+3. ``client_token.py`` tests the token that clients are to receive. ``client_search.py`` reads the clients.
 4. ``server_search.py`` finds the servers. Together with the clients, they form the ``Inventory`` of ``inventory.py``.
    ``renames.py`` leaves out the old names of renamed servers.
    ``seed_addresses.py`` adds which of these agents answer only at the address of a seed.

@@ -14,7 +14,7 @@ from nomad_exporter.cluster.discovery.discovered_agent import Roster
 from nomad_exporter.cluster.discovery.presence import Presence
 from nomad_exporter.cluster.discovery.round import RoundContext
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
-from nomad_exporter.cluster.discovery.trust import Refusal
+from nomad_exporter.cluster.discovery.trust import Grant, Refusal
 from nomad_exporter.nomad.agent import Address, advertised_address
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Role
@@ -53,7 +53,7 @@ def find_moves(before: Roster, after: Roster, presence: Presence, now: Instant) 
 
 
 def check_former_addresses(
-    addresses: Iterable[FormerAddress], roster: Roster, seed: SeedInfo, context: RoundContext
+    addresses: Iterable[FormerAddress], roster: Roster, seed: SeedInfo, grant: Grant, context: RoundContext
 ) -> tuple[FormerAddress, ...]:
     """Ask the first of the ``addresses``, and return those that have or may have a clone, in the order to ask next.
 
@@ -67,15 +67,15 @@ def check_former_addresses(
         if client is None or client.address in (None, former.address):
             continue
         if len(asked) < MAX_ASKED and context.clock().since(began) < context.timeout:
-            asked.append(_ask(former, seed, context))
+            asked.append(_ask(former, seed, grant, context))
         else:
             waiting.append(former)
     return *waiting, *filter(None, asked)
 
 
-def _ask(former: FormerAddress, seed: SeedInfo, context: RoundContext) -> FormerAddress | None:
+def _ask(former: FormerAddress, seed: SeedInfo, grant: Grant, context: RoundContext) -> FormerAddress | None:
     """Request ``self`` at a former address, and return what is then known of it. Return None if it has no clone."""
-    agent = seed.admit(Role.CLIENT, former.address)
+    agent = seed.admit(Role.CLIENT, former.address, grant)
     if isinstance(agent, Refusal):
         return None
     answer = context.identify(agent)

@@ -11,7 +11,7 @@ from nomad_exporter.cluster.discovery.clones import FormerAddress
 from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent, Roster
 from nomad_exporter.cluster.discovery.inventory import Clients, Inventory
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
-from nomad_exporter.cluster.discovery.trust import Refusal, Seed, admit_at_seed
+from nomad_exporter.cluster.discovery.trust import Grant, Refusal, Seed, admit_at_seed
 from nomad_exporter.cluster.nodes.read.model import OWN_NAMES, NodeNames
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Address, Agent, name_in_region
 from nomad_exporter.nomad.failures import Failure
@@ -45,6 +45,11 @@ class Region:
     def server_ids(self) -> frozenset[str]:
         """The Raft IDs of the known servers, which are the identity of the region."""
         return frozenset(server.registration.id for server in self.servers if server.registration.id)
+
+    @property
+    def client_grant(self) -> Grant:
+        """The token that the clients receive, or why they are not contacted."""
+        return self.inventory.client_token.grant
 
     @property
     def clones(self) -> list[FormerAddress]:
@@ -240,6 +245,8 @@ def _has_same_rules(discovery: Discovery, before: Discovery, region: str) -> boo
     new_seeds = discovery.seeds_of(region)
     if not old_seeds or old_seeds[0].rules != new_seeds[0].rules:
         return False
+    if before.regions[region].client_grant != discovery.regions[region].client_grant:
+        return False
     # The names of agents include the region only if there are several regions.
     had_several_regions = len(before.regions) > 1
     has_several_regions = len(discovery.regions) > 1
@@ -256,7 +263,7 @@ def _admit(discovery: Discovery, seed: SeedInfo, agent: DiscoveredAgent) -> Agen
         if seen := discovery.regions[seed.region].inventory.direct_chains.get(agent.registration.id):
             admission = replace(admission, direct_chain=seen.chain)
     else:
-        admission = seed.admit(agent.role, agent.address)
+        admission = seed.admit(agent.role, agent.address, discovery.regions[seed.region].client_grant)
     if isinstance(admission, Refusal):
         return admission
     return replace(

@@ -129,7 +129,7 @@ def _distinct_clients(
         # A node with the name of a server and another host is probably that server under another address. Leave the
         # node out until the first poll of the server has shown the server's node ID.
         server_host = hosts_of_unpolled_servers.get(client.own_name)
-        if server_host is not None and isinstance(admission, Agent) and admission.address.host != server_host:
+        if server_host is not None and client.address and client.address.host != server_host:
             continue
         admissions[client] = admission
     return admissions

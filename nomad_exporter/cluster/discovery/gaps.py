@@ -13,7 +13,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.cluster.discovery.clones import FormerAddress
 from nomad_exporter.cluster.discovery.cluster import Discovery, Region
 from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent
-from nomad_exporter.cluster.discovery.trust import Refusal, refusal_remedy
+from nomad_exporter.cluster.discovery.trust import TOKEN_REFUSALS, Refusal, refusal_remedy
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.mistakes import in_users_words
@@ -97,18 +97,32 @@ def _find_refused_region(question: Question, discovery: Discovery) -> Verdict | 
     return Verdict(question, VerdictReason.NOT_DISCOVERED, message, remedy)
 
 
+def find_token_gaps(question: Question, discoveries: Iterable[Discovery]) -> Iterator[tuple[str, Verdict]]:
+    """Yield the name and the verdict ``not_discovered`` of each client that is refused because of the token.
+
+    These refusals apply to all clients, so a yes about all agents would otherwise rest on the servers alone.
+    """
+    for discovery in discoveries:
+        # Most probes need no pass over all clients.
+        if not any(region.client_grant in TOKEN_REFUSALS for region in discovery.regions.values()):
+            continue
+        for agent, refusal in discovery.refused_agents:
+            if refusal in TOKEN_REFUSALS:
+                yield agent.name, _refusal_verdict(question, discovery, agent, refusal)
+
+
 def _find_refused_agent(question: Question, discovery: Discovery, names: Collection[str]) -> Verdict | None:
     """Return the verdict ``not_discovered`` if discovery refuses to contact one of the agents in ``names``."""
-    for region_name, region in discovery.regions.items():
-        for agent, admission in region.admissions.items():
-            if not isinstance(admission, Refusal):
-                continue
-            name = discovery.agent_name(agent.name, region_name)
-            if name in names:
-                message = f"The agent {name} of {discovery.cluster} is refused."
-                remedy = in_users_words(refusal_remedy(admission, agent.address), discovery.seeds[0].agent.origins)
-                return Verdict(question, VerdictReason.NOT_DISCOVERED, message, Remedy(remedy))
+    for agent, refusal in discovery.refused_agents:
+        if agent.name in names:
+            return _refusal_verdict(question, discovery, agent, refusal)
     return None
+
+
+def _refusal_verdict(question: Question, discovery: Discovery, agent: DiscoveredAgent, refusal: Refusal) -> Verdict:
+    message = f"The agent {agent.name} of {discovery.cluster} is refused ({refusal})."
+    remedy = in_users_words(refusal_remedy(refusal, agent.address), discovery.seeds[0].agent.origins)
+    return Verdict(question, VerdictReason.NOT_DISCOVERED, message, Remedy(remedy))
 
 
 def _find_clone(question: Question, discovery: Discovery, names: Collection[str]) -> Verdict | None:

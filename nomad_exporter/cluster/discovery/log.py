@@ -8,14 +8,20 @@ from typing import Any, NamedTuple
 
 from nomad_exporter.base import logs
 from nomad_exporter.base.text import name_agents
-from nomad_exporter.cluster.discovery.cluster import Discovery
+from nomad_exporter.cluster.discovery.cluster import Discovery, Region
 from nomad_exporter.cluster.discovery.gaps import NO_SEED_REMEDY, find_shared_ids, group_refused_agents
 from nomad_exporter.cluster.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_credentials
+from nomad_exporter.cluster.discovery.trust import Refusal, refusal_remedy
 from nomad_exporter.nomad.failures import failure_remedy
 
 _REBUILT_REMEDY = (
     "None if the cluster was rebuilt. Otherwise all verdicts are now about the wrong cluster: correct the address of "
     "the seed, then restart the exporter."
+)
+
+_UNTESTED_REMEDY = (
+    "Clients keep the last token that has passed, if there is one, so do not delete an old token yet. "
+    f"{refusal_remedy(Refusal.TOKEN_UNTESTED, None)}"
 )
 
 _log = logs.get_logger(__name__)
@@ -34,7 +40,7 @@ def log_discoveries(before: Iterable[Discovery], after: Iterable[Discovery]) -> 
     old_by_cluster = {discovery.cluster: discovery for discovery in before}
     for new in after:
         old = old_by_cluster.get(new.cluster, Discovery(new.seeds))
-        for find_lines in (_failure_lines, _seed_lines, _agent_lines, _plain_http_lines, _refusal_lines, _clone_lines):
+        for find_lines in _LINE_FINDERS:
             for line in find_lines(old, new):
                 _log.log(line.level, line.message, nomad_cluster=new.cluster, **line.fields)
 
@@ -83,6 +89,16 @@ def _plain_http_lines(old: Discovery, new: Discovery) -> Iterator[_Line]:
         yield _Line(logging.WARNING, "token or password is sent to discovered agents over plain HTTP", fields)
 
 
+def _token_lines(old: Discovery, new: Discovery) -> Iterator[_Line]:
+    """Yield a line for each region in which the test of the token begins to fail."""
+    for name, region in new.regions.items():
+        failure = region.inventory.client_token.failure
+        old_failure = old.regions.get(name, Region()).inventory.client_token.failure
+        if failure and not old_failure:
+            fields = {"nomad_region": name, "detail": failure.detail, "remedy": _UNTESTED_REMEDY}
+            yield _Line(logging.WARNING, "cannot test the token for clients", fields)
+
+
 def _refusal_lines(old: Discovery, new: Discovery) -> Iterator[_Line]:
     """Yield a line for each reason for which agents are newly refused."""
     refused_before = {(agent.name, refusal) for agent, refusal in old.refused_agents}
@@ -101,3 +117,14 @@ def _clone_lines(old: Discovery, new: Discovery) -> Iterator[_Line]:
         if gap and any(clone.node_id not in known_ids for clone in region.clones):
             fields = {"nomad_region": name, "detail": gap.message, "remedy": gap.remedy.advice}
             yield _Line(logging.WARNING, "machines share a node ID", fields)
+
+
+_LINE_FINDERS = (
+    _failure_lines,
+    _seed_lines,
+    _agent_lines,
+    _plain_http_lines,
+    _token_lines,
+    _refusal_lines,
+    _clone_lines,
+)

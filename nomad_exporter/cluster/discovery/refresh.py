@@ -8,6 +8,7 @@ from functools import partial
 from typing import NamedTuple
 
 from nomad_exporter.cluster.discovery.client_search import read_clients
+from nomad_exporter.cluster.discovery.client_token import ClientToken, review_token
 from nomad_exporter.cluster.discovery.clones import check_former_addresses, find_moves
 from nomad_exporter.cluster.discovery.cluster import Discovery, Region, region_names, with_admissions, without_selection
 from nomad_exporter.cluster.discovery.identity import OTHER_CLUSTER, SeedAnswers, ask_seeds, known_servers
@@ -64,7 +65,8 @@ def _still_valid_region(before: Discovery, name: str, answers: SeedAnswers) -> R
         region = without_selection(region)
     if name in answers.rebuilt_regions:
         # The indexes of a new cluster start again, so they say nothing about the cached list of nodes.
-        return replace(region, inventory=replace(region.inventory, clients=Clients()))
+        # A token can have other rights there, too.
+        return replace(region, inventory=replace(region.inventory, clients=Clients(), client_token=ClientToken()))
     return region
 
 
@@ -86,7 +88,8 @@ def _next_region(before: Discovery, name: str, region: Region, answers: SeedAnsw
     former_addresses = region.former_addresses
     if inventory.clients.may_have_moved(region.inventory.clients):
         former_addresses = (*find_moves(region.roster, roster, presence, now), *former_addresses)
-    former_addresses = check_former_addresses(former_addresses, roster, first_seed, context)
+    grant = inventory.client_token.grant
+    former_addresses = check_former_addresses(former_addresses, roster, first_seed, grant, context)
     return Region(inventory, roster, last_success, former_addresses=former_addresses)
 
 
@@ -113,7 +116,7 @@ def _read_inventory(
 
     candidates = _agents_to_ask(before, name, answers, context)
     try:
-        report = _best_report(candidates, seeds[0], region.inventory.clients, known_ids, context)
+        report = _best_report(candidates, seeds[0], region.inventory, known_ids, context)
     except DiscoveryError:
         if not answering_seeds:
             # The user has configured the seed, so its failure says more than the failure of a discovered server.
@@ -151,14 +154,16 @@ def _agents_to_ask(before: Discovery, name: str, answers: SeedAnswers, context: 
 
 
 def _best_report(
-    candidates: Sequence[Agent], seed: SeedInfo, cached: Clients, known_ids: frozenset[str], context: RoundContext
+    candidates: Sequence[Agent], seed: SeedInfo, previous: Inventory, known_ids: frozenset[str], context: RoundContext
 ) -> _AgentReport:
     """Ask the candidates in turn, and return the first report whose inventory is current.
 
     If no inventory is current, return the first report. Raises DiscoveryError if no candidate answers.
     """
-    first_report = None
+    report = None
     failures = []
+    cached = previous.clients
+    client_token = previous.client_token
     stored_nodes = _stored_nodes(seed.region, known_ids, context)
     for agent in candidates:
         # A candidate that hangs must leave time for the candidates after it.
@@ -169,6 +174,8 @@ def _best_report(
                 ask: Ask = partial(agent_context.ask, wire)
                 gossip = [member for member in ask(MEMBERS.poll).members if member.region == seed.region]
                 _require_known_cluster(gossip, known_ids)
+                if wire.token and _can_test_token(agent, seed):
+                    client_token = review_token(client_token, wire.token, agent, seed.answer, agent_context)
                 inventory = read_clients(ask, seed, gossip, cached, stored_nodes)
         except DiscoveryError as error:
             failures.append(error.failure.at(agent.address))
@@ -176,15 +183,23 @@ def _best_report(
         # If the list of nodes is too long, every other server would send the same list.
         is_too_large = inventory.failure is not None and inventory.failure.reason is FailureReason.TOO_LARGE
         if inventory.is_current or is_too_large:
-            return _AgentReport(gossip, inventory)
-        if first_report is None:
-            first_report = _AgentReport(gossip, inventory)
+            report = _AgentReport(gossip, inventory)
+            break
+        if report is None:
+            report = _AgentReport(gossip, inventory)
             cached = inventory.clients  # The next candidate need not send again what this candidate has sent.
-    if first_report:
-        return first_report
+    if report:
+        return report._replace(inventory=replace(report.inventory, client_token=client_token))
     if failures:
         raise DiscoveryError(failures[0])
     raise DiscoveryError(_NO_SERVERS)
+
+
+def _can_test_token(agent: Agent, seed: SeedInfo) -> bool:
+    """Return whether clients are wanted, and ``agent`` receives the seed's token. A listed server may have its own."""
+    if seed.seed.servers_only:
+        return False
+    return agent.is_discovered or agent.credentials == seed.seed.agent.credentials
 
 
 def _require_known_cluster(gossip: Sequence[Member], known_ids: frozenset[str]) -> None:

@@ -125,7 +125,7 @@ class SeedAddressSearch:
         short_name = registration.name.removesuffix(f".{seed.region}")
         if self.context.listed_agents.find(registration, short_name, address):
             return None
-        discovered = self.seeds[0].admit(registration.role, address)
+        discovered = self.seeds[0].admit(registration.role, address, self.inventory.client_token.grant)
         if isinstance(discovered, Refusal):
             # If the allowed networks exclude the very IP address of the seed, the refusal stands.
             does_refusal_stand = address == seed.address and seed.address.ip is not None

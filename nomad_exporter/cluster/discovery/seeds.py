@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.identity import Identity
 from nomad_exporter.cluster.discovery.round import DiscoveryError, RoundContext
-from nomad_exporter.cluster.discovery.trust import Refusal, Seed, admit, certificate_name
+from nomad_exporter.cluster.discovery.trust import Grant, Refusal, Seed, admit, certificate_name
 from nomad_exporter.nomad.agent import Address, Agent, advertised_address
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import Mistake
@@ -75,9 +75,9 @@ class SeedInfo(NamedTuple):
         is_client = self.answer.member is None
         return is_client or bool(self.answer.configuration)
 
-    def admit(self, role: Role, address: Address | None) -> Agent | Refusal:
+    def admit(self, role: Role, address: Address | None, grant: Grant = Refusal.TOKEN_UNTESTED) -> Agent | Refusal:
         """Return the agent of the seed's region at a discovered address, or why it must not be contacted."""
-        return admit(self.seed, self.advertised, self.region, role, address)
+        return admit(self.seed, self.advertised, self.region, role, address, grant)
 
 
 def server_identifiers(servers: Iterable[Member | RaftServer]) -> frozenset[str]:

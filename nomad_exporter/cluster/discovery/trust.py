@@ -2,7 +2,7 @@
 
 Whoever reaches the RPC port or the gossip port of a server can register any address under any name. So an address
 receives a credential only if its certificate has a fixed name, if the configuration allows its network, or if it is the
-address of a seed.
+address of a seed. A client also receives no token but the one that ``client_token.py`` has tested.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from dataclasses import KW_ONLY, dataclass, replace
 from enum import StrEnum
 from ipaddress import IPv4Network, IPv6Network
 
-from nomad_exporter.nomad.agent import Address, Agent, Credentials
-from nomad_exporter.nomad.mistakes import LIST_THE_AGENT
+from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
+from nomad_exporter.nomad.mistakes import LIST_THE_AGENT, RUN_INIT
 from nomad_exporter.nomad.models import Role
 
 
@@ -42,7 +42,15 @@ class Refusal(StrEnum):
     NO_TLS = "no_tls"
     NOT_ALLOWED = "not_allowed"
     LOCAL_ADDRESS = "local_address"
+    TOKEN_EXCESS = "token_excess"  # noqa: S105  # No password.
+    TOKEN_UNTESTED = "token_untested"  # noqa: S105  # No password.
 
+
+Grant = Secret | Refusal | None
+"""The token that discovered clients receive, or why they are not contacted. None if they need no token."""
+
+TOKEN_REFUSALS = (Refusal.TOKEN_EXCESS, Refusal.TOKEN_UNTESTED)
+"""The refusals that are about the exporter's token, and so apply to all clients alike."""
 
 _REFUSAL_REMEDIES: Mapping[Refusal, str] = {
     Refusal.NO_ADDRESS: "No usable address of its own is known; check advertise.http in its configuration.",
@@ -51,6 +59,15 @@ _REFUSAL_REMEDIES: Mapping[Refusal, str] = {
     Refusal.LOCAL_ADDRESS: (
         "It advertises a loopback, link-local or multicast address; check its advertise.http. If the exporter "
         "reaches the agent there, add the addresses of all agents to --nomad.discover-allow (allow in --config.file)."
+    ),
+    Refusal.TOKEN_EXCESS: (
+        "The exporter's token is a management token or may list jobs, so discovered clients do not receive it. Put a "
+        "token that only reads agents and nodes into --nomad.token-file (token_file in --config.file). Jobs use a "
+        f"second token, in --nomad.jobs-token-file (jobs_token_file in --config.file). {RUN_INIT}"
+    ),
+    Refusal.TOKEN_UNTESTED: (
+        "Clients receive the token only after a test of its rights, and Nomad has not answered that test. If this "
+        "lasts, check that no proxy in front of the seed blocks /v1/acl/token/self or /v1/jobs."
     ),
 }
 
@@ -76,11 +93,13 @@ def needs_allow(seed: Seed, address: Address) -> bool:
     return has_credentials and not is_verified
 
 
-def admit(seed: Seed, advertised: Address, region: str, role: Role, address: Address | None) -> Agent | Refusal:
+def admit(
+    seed: Seed, advertised: Address, region: str, role: Role, address: Address | None, grant: Grant
+) -> Agent | Refusal:
     """Return the agent at a discovered ``address`` with the settings of the seed, or the reason to refuse it.
 
     ``advertised`` is the address that the agent behind the seed advertises. Behind a load balancer, it differs from
-    the configured address of the seed.
+    the configured address of the seed. ``grant`` matters only for a client.
     """
     if address is None:
         return Refusal.NO_ADDRESS
@@ -88,7 +107,15 @@ def admit(seed: Seed, advertised: Address, region: str, role: Role, address: Add
     if refusal:
         return refusal
     tls = replace(seed.agent.tls, server_name=required_server_name(seed, role, region))
-    return replace(_inherit(seed, region, role), address=address, tls=tls)
+    agent = replace(_inherit(seed, region, role), address=address, tls=tls)
+    if address == seed.agent.address:
+        return agent
+    credentials = agent.credentials
+    if role is Role.CLIENT and credentials.has_token:
+        if isinstance(grant, Refusal):
+            return grant
+        credentials = replace(credentials, token=grant, token_file=None)
+    return replace(agent, credentials=credentials)
 
 
 def admit_at_seed(first_seed: Seed, region: str, role: Role, own_seed: Seed) -> Agent:

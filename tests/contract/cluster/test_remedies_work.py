@@ -26,7 +26,7 @@ from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.situation.situation import whole_situation
 from nomad_exporter.problems.traits import Severity
-from nomad_sim.api.acl import JOB_READING, MONITORING, Acl
+from nomad_sim.api.acl import JOB_READING, MANAGEMENT, MONITORING, Acl
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.timing import Timing
@@ -36,7 +36,7 @@ from tests.support.clusters import client_setups, server_setups
 from tests.support.commands import load_by_command
 from tests.support.pages import get, handle
 from tests.support.sim_cluster import SimCluster, running_loop
-from tests.support.sim_requests import JOB_READER, MONITOR, UNKNOWN_TOKEN
+from tests.support.sim_requests import JOB_READER, MANAGER, MONITOR, UNKNOWN_TOKEN
 from tests.support.waiting import eventually, eventually_equal
 
 pytestmark = [pytest.mark.ci, pytest.mark.slow]
@@ -212,6 +212,12 @@ CASES = [
         setting(NOMAD_TOKEN=MONITOR),
     ),
     Case(
+        "management token",
+        ACLS_AND_TLS.set(NOMAD_TOKEN=MANAGER),
+        ("is a management token", "into --nomad.token-file", "in --nomad.jobs-token-file"),
+        setting(**TOKENS),
+    ),
+    Case(
         "no token file",
         ACLS.set(token_file=None, NOMAD_EXPORTER_NOMAD_TOKEN_FILE="missing"),
         ("Correct the path in NOMAD_EXPORTER_NOMAD_TOKEN_FILE, or",),
@@ -351,7 +357,7 @@ def serving(world, port):
         setups.append(replace(setup, host=machine.advertises, http=port, acl=world.has_acls, tls=tls))
     cluster = Cluster(setups, Timing(), 1, time.time() - 30)
     with running_loop() as loop:
-        api = NomadApi(cluster, Acl({MONITOR: MONITORING, JOB_READER: JOB_READING}))
+        api = NomadApi(cluster, Acl({MONITOR: MONITORING, JOB_READER: JOB_READING, MANAGER: MANAGEMENT}))
         SimCluster(api, loop, lambda setup: Address(getattr(world, setup.name).listens, port))
         yield
 

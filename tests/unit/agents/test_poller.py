@@ -483,7 +483,7 @@ def harness_with_token(agent: Replies, *, has_acls: bool = True) -> tuple[Harnes
     replies = agent | {
         SELF.path: Reply(200, json.dumps(agent_self).encode()),
         JOBS_PATH: Reply(200, b"[]"),
-        TOKEN_PATH: Reply(404, b""),
+        TOKEN_PATH: Reply(200, b'{"CreateTime": "2026-12-21T00:00:00Z", "Type": "client"}'),
     }
     harness = Harness(replies)
     harness.wire.token = Secret("usual")

@@ -534,7 +534,7 @@ def test_help_names_documentation(name: str, capsys: pytest.CaptureFixture[str])
 def test_help_begins_with_three_examples_that_can_be_parsed(name: str) -> None:
     selected = COMMANDS[name].load() if name else command()
     _, examples, *_ = str(selected.help).split("\n\n")
-    lines = re.findall(r"^  (?:NOMAD_TOKEN= )?nomad-exporter (.*)", examples, re.MULTILINE)
+    lines = re.findall(r"^  nomad-exporter (.*)", examples, re.MULTILINE)
 
     assert len(lines) == 3
     for line in lines:

@@ -1,4 +1,4 @@
-"""A token has an excess only if Nomad's answers prove it."""
+"""A token passes, or has an excess, only if Nomad's answers prove it."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ MANAGEMENT = Reply(200, b'{"CreateTime": "2026-12-21T00:00:00Z", "Type": "manage
     [
         ("2.0.5", DENIED, CLIENT, None),
         ("2.0.5", LISTED, CLIENT, Excess.LIST_JOBS),
-        ("2.0.5", LISTED, Reply(404, b""), Excess.LIST_JOBS),
+        ("2.0.5", DENIED, MANAGEMENT, Excess.MANAGEMENT),
         ("2.0.5", LISTED, MANAGEMENT, Excess.MANAGEMENT),
         ("1.4.0", LISTED, CLIENT, Excess.LIST_JOBS),
         ("1.2.16", LISTED, CLIENT, None),
         ("1.2.16", LISTED, MANAGEMENT, Excess.MANAGEMENT),
-        ("", LISTED, CLIENT, None),
+        ("", LISTED, CLIENT, Excess.LIST_JOBS),
     ],
 )
 def test_answers_show_the_excess(version: str, jobs: Reply, description: Reply, excess: Excess | None) -> None:
@@ -40,12 +40,29 @@ def test_answers_show_the_excess(version: str, jobs: Reply, description: Reply, 
 
 @pytest.mark.parametrize(
     ("jobs", "description"),
-    [(REFUSED, CLIENT), (NO_LEADER, CLIENT), (Reply(200, b"<html>"), CLIENT), (LISTED, REFUSED), (LISTED, NO_LEADER)],
+    [
+        (REFUSED, CLIENT),
+        (NO_LEADER, CLIENT),
+        (Reply(200, b"<html>"), CLIENT),
+        (LISTED, REFUSED),
+        (LISTED, NO_LEADER),
+        pytest.param(Reply(403, b"<html>Forbidden"), CLIENT, id="proxy blocks the list"),
+        pytest.param(DENIED, DENIED, id="Nomad 1.11 does not know the token yet"),
+        pytest.param(DENIED, Reply(404, b"ACL token not found"), id="Nomad 1.6 does not know the token yet"),
+    ],
 )
 def test_answer_that_proves_nothing_is_a_failure(jobs: Reply | Failure, description: Reply | Failure) -> None:
     wire = FakeWire({JOBS_PATH: jobs, PATH: description})
 
     assert isinstance(request_excess(TOKEN, "2.0.5", wire.get, 1.0), Failure)
+
+
+def test_denial_comes_last_because_a_client_then_turns_to_another_server() -> None:
+    wire = FakeWire({JOBS_PATH: DENIED, PATH: CLIENT})
+
+    request_excess(TOKEN, "2.0.5", wire.get, 1.0)
+
+    assert wire.paths == [PATH, JOBS_PATH]
 
 
 def test_workload_identity_is_not_asked_for_its_type() -> None:

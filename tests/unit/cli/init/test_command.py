@@ -659,7 +659,7 @@ export NOMAD_EXPORTER_NOMAD_TOKEN_FILE="$PWD/nomad-token"
 export NOMAD_EXPORTER_NOMAD_JOBS_TOKEN_FILE="$PWD/nomad-jobs-token"
 """
 ALLOW_NETWORK = "export NOMAD_EXPORTER_NOMAD_DISCOVER_ALLOW=10.0.0.0/16"
-START_EXPORTER = "NOMAD_TOKEN= nomad-exporter --nomad.cluster production --nomad.discover > exporter.log 2>&1 &"
+START_EXPORTER = "nomad-exporter --nomad.cluster production --nomad.discover > exporter.log 2>&1 &"
 START_PROMETHEUS = """\
 promtool check config setup/prometheus/prometheus.yml
 prometheus --config.file=setup/prometheus/prometheus.yml --storage.tsdb.path=setup/prometheus/data \
@@ -810,7 +810,7 @@ def test_cluster_without_acls_starts_with_the_exporter_and_its_flags(init, nomad
 
     output = init("--force", *flags, "--exporter-address=a:1")
 
-    assert commands(output)[0] == ["NOMAD_TOKEN=", "nomad-exporter", *flags, *IN_BACKGROUND]
+    assert commands(output)[0] == ["nomad-exporter", *flags, *IN_BACKGROUND]
 
 
 def test_each_cluster_gets_another_token_file(init, nomad):
@@ -846,7 +846,7 @@ def test_cluster_with_acls_gets_two_tokens_of_its_own(init, nomad, monkeypatch):
         ["export", f"NOMAD_EXPORTER_NOMAD_JOBS_TOKEN_FILE={Path.cwd()}/nomad-jobs-token"],
         ["export", "NOMAD_EXPORTER_NOMAD_DISCOVER_ALLOW=10.0.0.0/16"],
     ]
-    assert start == ["NOMAD_TOKEN=", "nomad-exporter", "--nomad.discover", *IN_BACKGROUND]
+    assert start == ["nomad-exporter", "--nomad.discover", *IN_BACKGROUND]
     assert "The cluster default has ACLs" in output.out
 
 

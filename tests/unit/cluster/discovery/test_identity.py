@@ -41,7 +41,13 @@ def redirect(watcher, host, target, port=4646):
     own_wire = Watcher.wire.__get__(watcher)
     other_wire = Watcher.wire.__get__(other)
     there = Agent("there", Address("http", target_host, port))
-    watcher.wire = lambda agent: other_wire(there) if agent.address.host == host else own_wire(agent)
+
+    def wire(agent):
+        if agent.address.host == host:
+            return other_wire(replace(there, credentials=agent.credentials))
+        return own_wire(agent)
+
+    watcher.wire = wire
 
 
 def other_cluster(**setup):

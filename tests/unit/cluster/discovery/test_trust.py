@@ -22,7 +22,7 @@ OURS, THEIRS = "127.0.1.0/24", "127.0.66.6"
 def outcome(url, role=Role.CLIENT, **settings):
     """Return what a seed at 10.0.0.1 makes of an advertised address."""
     asked = seed("10.0.0.1", **settings)
-    return admit(asked, asked.agent.address, "east", role, advertised_address(*url.split("://")))
+    return admit(asked, asked.agent.address, "east", role, advertised_address(*url.split("://")), TOKEN.token)
 
 
 @pytest.mark.parametrize(
@@ -30,7 +30,7 @@ def outcome(url, role=Role.CLIENT, **settings):
 )
 @pytest.mark.parametrize("scheme", ["http", "https"])
 def test_credential_without_verified_tls_stays_in_the_allowed_network(credentials, scheme):
-    settings = {"credentials": credentials, "scheme": scheme, "tls": Tls(skip_verify=True)}
+    settings = {"role": Role.SERVER, "credentials": credentials, "scheme": scheme, "tls": Tls(skip_verify=True)}
 
     assert outcome(f"{scheme}://10.0.0.9:4646", **settings) is Refusal.NOT_ALLOWED
     assert outcome(f"{scheme}://10.0.0.9:4646", allow=["10.0.0.0/24"], **settings).credentials == credentials
@@ -72,7 +72,7 @@ def test_node_cannot_switch_tls_off():
 def test_tls_of_a_load_balancer_does_not_count_for_the_agents_behind_it():
     balancer, plain = seed("nomad.example.org", scheme="https", credentials=TOKEN), Address("http", "10.0.0.1", 4646)
 
-    assert admit(balancer, plain, "east", Role.SERVER, plain) is Refusal.NOT_ALLOWED
+    assert admit(balancer, plain, "east", Role.SERVER, plain, None) is Refusal.NOT_ALLOWED
 
 
 @pytest.mark.parametrize(
@@ -162,12 +162,12 @@ def test_client_that_a_reload_excludes_is_not_contacted_whatever_fails(rules, ou
 
 @pytest.mark.ci
 @pytest.mark.parametrize("outage", OUTAGES)
-def test_new_token_replaces_the_old_token_whatever_fails(outage):
+def test_new_token_replaces_the_old_token_of_the_servers_whatever_fails(outage):
     watcher = Watcher(seed(credentials=Credentials(Secret("old")), allow=[OURS])).run()
     outage(watcher)
     watcher.run().reload(seed(credentials=TOKEN, allow=[OURS])).run()
 
-    assert [agent.credentials for agent in watcher.discovery.agents] == [TOKEN] * 5
+    assert [agent.credentials for agent in watcher.discovery.agents if not agent.is_client] == [TOKEN] * 3
 
 
 def test_client_that_a_new_filter_selects_is_polled_without_a_gap():

@@ -1,0 +1,212 @@
+"""A discovered client receives only a token that has passed the test of excess rights."""
+
+from dataclasses import replace
+
+import pytest
+
+from nomad_exporter.cli import entry
+from nomad_exporter.cluster.discovery import client_token
+from nomad_exporter.cluster.discovery.log import log_discoveries
+from nomad_exporter.cluster.discovery.trust import Refusal
+from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
+from nomad_exporter.nomad.client.transport import Transport
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.token_excess import JOBS_PATH
+from nomad_sim.api.acl import JOB_READING, MANAGEMENT, MONITORING, Acl
+from tests.support.clusters import client_setups, elected_cluster, server_setups
+from tests.support.discovery import Watcher, seed
+
+HARMLESS, RENEWED, MANAGER, JOB_READER = map(Secret, ("harmless", "renewed", "manager", "job reader"))
+RIGHTS = {HARMLESS: MONITORING, RENEWED: MONITORING, MANAGER: MANAGEMENT, JOB_READER: MONITORING | JOB_READING}
+SEED, CLIENT, OTHER_CLIENT = "127.0.1.1", "127.0.1.101", "127.0.1.102"
+SERVERS, EVERYBODY = "s1 s2 s3", "s1 s2 s3 c1 c2"
+
+
+@pytest.fixture
+def file(tmp_path):
+    return tmp_path / "token"
+
+
+@pytest.fixture
+def watch(file):
+    """Return a function from the first content of the token file to a watcher of a cluster with ACLs."""
+
+    def watch(token, host=SEED, *, without_acls=(), listed=(), **rules):
+        file.write_text(token.reveal())
+        servers = server_setups()
+        setups = [replace(each, acl=each.name not in without_acls) for each in (*servers, *client_setups(2, servers))]
+        acl = Acl({token.reveal(): rights for token, rights in RIGHTS.items()})
+        asked = seed(host, credentials=Credentials(token_file=file), allow=["127.0.1.0/24"], **rules)
+        return Watcher(asked, cluster=elected_cluster(*setups), acl=acl, listed=listed)
+
+    return watch
+
+
+def refusals(watcher):
+    return {agent.name: refusal for agent, refusal in watcher.shown.refused_agents}
+
+
+def block_test(watcher):
+    watcher.tamper = lambda path, reply: Reply(403, b"Forbidden") if path == JOBS_PATH else reply
+
+
+def unblock_test(watcher):
+    watcher.tamper = lambda path, reply: reply
+
+
+def count_tests(watcher):
+    return watcher.requests.count((SEED, JOBS_PATH))
+
+
+@pytest.mark.parametrize("token", [MANAGER, JOB_READER], ids=["management", "list-jobs"])
+def test_token_with_an_excess_reaches_no_client_until_it_is_replaced(watch, file, token):
+    watcher = watch(token).run()
+
+    assert watcher.names == SERVERS
+    assert refusals(watcher) == {"c1": Refusal.TOKEN_EXCESS, "c2": Refusal.TOKEN_EXCESS}
+    assert [problem.kind.name for problem in watcher.faults()] == ["AGENTS_REFUSED"]
+
+    file.write_text(HARMLESS.reveal())
+
+    assert watcher.run().names == EVERYBODY
+    assert watcher.tokens[CLIENT] == {HARMLESS}
+
+
+def test_token_with_an_excess_reaches_no_client_after_a_rotation(watch, file):
+    watcher = watch(HARMLESS).run()
+    file.write_text(MANAGER.reveal())
+
+    assert watcher.run().names == SERVERS
+    assert watcher.tokens[CLIENT] == {HARMLESS}
+
+
+@pytest.mark.ci
+def test_token_that_cannot_be_tested_reaches_no_client(watch):
+    watcher = watch(HARMLESS)
+    block_test(watcher)
+
+    assert refusals(watcher.run())["c1"] is Refusal.TOKEN_UNTESTED
+    assert CLIENT not in watcher.tokens
+
+
+@pytest.mark.ci
+def test_clients_keep_the_last_token_while_a_new_one_cannot_be_tested(watch, file, caplog):
+    watcher = watch(HARMLESS).run()
+    file.write_text(RENEWED.reveal())
+    block_test(watcher)
+    for _ in range(2):
+        log_discoveries([watcher.shown], [watcher.run().shown])
+
+    assert watcher.names == EVERYBODY
+    assert watcher.tokens[CLIENT] == {HARMLESS}
+    assert caplog.messages == ["cannot test the token for clients"]
+
+    unblock_test(watcher)
+
+    assert RENEWED in watcher.run().tokens[CLIENT]
+
+
+@pytest.mark.ci
+def test_reload_sends_no_untested_token(watch):
+    watcher = watch(HARMLESS).run()
+    watcher.reload(seed(credentials=Credentials(MANAGER), allow=["127.0.1.0/24"]))
+
+    assert {agent.credentials for agent in watcher.discovery.agents if agent.is_client} == {Credentials(HARMLESS)}
+
+
+@pytest.mark.ci
+def test_token_that_changes_during_the_test_is_not_mistaken_for_the_tested_one(watch, file):
+    def rotate(path, reply):
+        if path == "/v1/agent/members" and watcher.requests.count((SEED, path)) == 2:
+            file.write_text(HARMLESS.reveal())
+        return reply
+
+    watcher = watch(MANAGER)
+    watcher.tamper = rotate
+
+    assert watcher.run().names == SERVERS
+    assert file.read_text() == HARMLESS.reveal()
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("dead", [["s2.global", "s3.global"], ["s1.global"]], ids=["no leader", "no seed"])
+def test_new_token_is_tested_in_an_outage(watch, file, dead):
+    watcher = watch(HARMLESS).run()
+    for name in dead:
+        watcher.cluster.kill(name)
+    file.write_text(RENEWED.reveal())
+
+    assert RENEWED in watcher.run().tokens[CLIENT]
+
+
+@pytest.mark.ci
+def test_own_token_of_a_listed_server_reaches_no_client(watch):
+    listed = Agent("s2", Address("http", "127.0.1.2", 4646), Credentials(RENEWED))
+    watcher = watch(HARMLESS, listed=[listed]).run()
+    for name in ("s1.global", "s3.global"):
+        watcher.cluster.kill(name)
+
+    assert watcher.run().tokens[CLIENT] == {HARMLESS}
+
+
+@pytest.mark.ci
+def test_widened_policy_is_noticed_when_the_test_is_due_again(watch, monkeypatch):
+    monkeypatch.setattr(client_token, "NO_EXCESS_SECONDS", 50.0)
+    watcher = watch(HARMLESS).run()
+    watcher.acl = Acl({HARMLESS.reveal(): RIGHTS[JOB_READER]})
+
+    assert (watcher.run().names, count_tests(watcher)) == (EVERYBODY, 1)
+    assert (watcher.run().names, count_tests(watcher)) == (SERVERS, 2)
+
+
+@pytest.mark.ci
+def test_clients_without_acls_are_polled_without_the_token(watch):
+    watcher = watch(MANAGER, without_acls=EVERYBODY.split()).run()
+
+    assert watcher.names == EVERYBODY
+    assert watcher.tokens[CLIENT] == {None}
+
+
+@pytest.mark.ci
+def test_clients_with_acls_get_the_token_although_the_seed_has_no_acls(watch):
+    watcher = watch(HARMLESS, CLIENT, without_acls=["c1"])
+    # Real servers deny what such a client forwards. The simulator leaves that check to the client.
+    watcher.tamper = lambda path, reply: Reply(403, b"Permission denied") if path == JOBS_PATH else reply
+
+    assert watcher.run().tokens[OTHER_CLIENT] == {HARMLESS}
+
+
+@pytest.mark.ci
+def test_client_that_is_the_seed_stays_monitored(watch):
+    watcher = watch(MANAGER, CLIENT).run()
+
+    assert watcher.names == f"{SERVERS} c1"
+    assert OTHER_CLIENT not in watcher.tokens
+
+
+@pytest.mark.ci
+def test_token_is_not_tested_if_no_client_is_wanted(watch):
+    assert count_tests(watch(HARMLESS, servers_only=True).run()) == 0
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("arguments", "code", "states"),
+    [
+        (["ready"], 3, ["UNKNOWN c1", "UNKNOWN c2", "OK s1", "OK s2", "OK s3"]),
+        (["live", "--agent=c1"], 3, ["UNKNOWN discovery"]),
+        (["ready", "--agent=s1"], 0, ["OK s1"]),
+        (["quorum", "--agent=s1"], 0, ["OK s1"]),
+    ],
+)
+def test_check_says_nothing_good_about_clients_that_it_may_not_ask(watch, monkeypatch, capsys, arguments, code, states):
+    watcher = watch(MANAGER).run()
+    monkeypatch.setattr(Transport, "get", lambda own, *rest, **options: watcher.wire(own.agent).get(*rest, **options))
+    monkeypatch.setattr(Transport, "token", property(lambda own: watcher.wire(own.agent).token))
+    monkeypatch.setenv("NOMAD_TOKEN", MANAGER.reveal())
+    flags = [f"--nomad.address=http://{SEED}:4646", "--nomad.discover", "--nomad.discover-allow=127.0.1.0/24"]
+
+    assert entry.command().main(["check", *arguments, *flags, "--timeout=20s"], standalone_mode=False) == code
+    reports = [line for line in capsys.readouterr().out.splitlines() if not line.startswith(" ")]
+    assert [" ".join(line.split()[:2]) for line in reports] == states
+    assert CLIENT not in watcher.tokens
