@@ -181,7 +181,7 @@ def build_seed(settings: Settings, agent: Agent) -> Seed:
         raise ConfigError("filter", "cannot be used with {}", "servers_only")
     # The address of a Unix socket does not show whether the cluster has TLS, so discovery decides for such a seed.
     if not seed.allow and agent.address.scheme != "unix" and needs_allow(seed, agent.address):
-        problem = "has no verified TLS, so anybody who registers an agent would receive the token or password"
+        problem = "has no verified TLS, so anybody who registers an agent would receive the token"
         remedy = f"set {{}} to the network of your agents, such as {_example_network(agent.address)}"
         if agent.address.scheme == "http":
             remedy = f"use https:// if your agents have TLS, or else {remedy}"

@@ -117,6 +117,11 @@ class Mistake(Enum):
         "must be the path of",
         "Correct the path in the setting that the message names, or create that file. The next poll reads a new file.",
     )
+    PASSWORD_REJECTED = MistakeRow(
+        "a proxy in front of the agent requires another password",
+        "Check the user and the password in NOMAD_HTTP_AUTH (http_auth in --config.file). Only a configured address "
+        f"receives them, so if a discovered agent has such a proxy, {LIST_THE_AGENT}",
+    )
     NO_TOKEN = MistakeRow(
         "permission denied, and no token is set",
         "Set --nomad.token-file (token_file in --config.file) to a file with the Secret ID of an ACL token that may "

@@ -100,6 +100,10 @@ def classify_status(reply: Reply) -> Failure:
     has_foreign_body = not (is_about_token or text.startswith(NOMAD_ERRORS))
     is_denied = status in (401, 403)
 
+    if status == 401 and reply.headers.get(b"www-authenticate", b"").lower().startswith(b"basic"):
+        mistake = Mistake.PASSWORD_REJECTED
+        detail = f"HTTP 401: {mistake.value.message}"
+        return Failure(FailureReason.UNAUTHORIZED, detail, has_foreign_body=has_foreign_body, mistake=mistake)
     if is_denied and not reply.has_sent_token:
         detail = f"HTTP {status}: permission denied, and no token is set"
         return Failure(FailureReason.UNAUTHORIZED, detail, has_foreign_body=has_foreign_body, mistake=Mistake.NO_TOKEN)

@@ -20,7 +20,7 @@ from nomad_exporter.cli.check.nodes import ListedNodes, explain_unpolled, list_n
 from nomad_exporter.cluster.discovery.cluster import Discovery, by_cluster, with_seeds
 from nomad_exporter.cluster.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.cluster.discovery.gaps import find_failures, find_gap, find_refusals, find_token_gaps
-from nomad_exporter.cluster.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_credentials
+from nomad_exporter.cluster.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_token
 from nomad_exporter.cluster.discovery.refresh import refresh
 from nomad_exporter.cluster.discovery.round import RoundContext
 from nomad_exporter.cluster.discovery.trust import Seed
@@ -205,9 +205,7 @@ class Search:
         for discovery in self._distinct:
             if not (discovery.failure and is_gap_reported):
                 lines += map(str, [*find_failures(discovery), *find_refusals(discovery)])
-            exposed += agents_with_exposed_credentials(discovery)
+            exposed += agents_with_exposed_token(discovery)
         if exposed:
-            lines.append(
-                f"The token or password is sent to {format_list(exposed)} over plain HTTP. {PLAIN_HTTP_REMEDY}"
-            )
+            lines.append(f"The token is sent to {format_list(exposed)} over plain HTTP. {PLAIN_HTTP_REMEDY}")
         return lines

@@ -30,7 +30,7 @@ After a round, ``fleet.py`` merges the discovered agents with the listed agents,
 ``node_names.py`` gives each node in the metrics the name of its agent.
 
 The other modules report the result: ``gaps.py`` to probes and to people, ``log.py`` to the log, and ``targets.py`` to
-Prometheus. ``plain_http.py`` finds the agents that receive credentials unencrypted.
+Prometheus. ``plain_http.py`` finds the agents that receive a token unencrypted.
 
 A round fetches the list of nodes itself only if the store of regions has no recent list from a known server, as at the
 start. It requests ``/v1/node/ID`` for each node that is lost or has another port than the seed, and before Nomad 1.3

@@ -10,7 +10,7 @@ from nomad_exporter.base import logs
 from nomad_exporter.base.text import name_agents
 from nomad_exporter.cluster.discovery.cluster import Discovery, Region
 from nomad_exporter.cluster.discovery.gaps import NO_SEED_REMEDY, find_shared_ids, group_refused_agents
-from nomad_exporter.cluster.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_credentials
+from nomad_exporter.cluster.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_token
 from nomad_exporter.cluster.discovery.trust import Refusal, refusal_remedy
 from nomad_exporter.nomad.failures import failure_remedy
 
@@ -82,11 +82,11 @@ def _agent_lines(old: Discovery, new: Discovery) -> Iterator[_Line]:
 
 
 def _plain_http_lines(old: Discovery, new: Discovery) -> Iterator[_Line]:
-    """Yield a line when the first agents receive credentials over plain HTTP."""
-    exposed = agents_with_exposed_credentials(new)
-    if exposed and not agents_with_exposed_credentials(old):
+    """Yield a line when the first agents receive a token over plain HTTP."""
+    exposed = agents_with_exposed_token(new)
+    if exposed and not agents_with_exposed_token(old):
         fields = {**name_agents(sorted(exposed)), "remedy": PLAIN_HTTP_REMEDY}
-        yield _Line(logging.WARNING, "token or password is sent to discovered agents over plain HTTP", fields)
+        yield _Line(logging.WARNING, "token is sent to discovered agents over plain HTTP", fields)
 
 
 def _token_lines(old: Discovery, new: Discovery) -> Iterator[_Line]:

@@ -1,15 +1,14 @@
-"""The warning that credentials travel to discovered agents over plain HTTP."""
+"""The warning that a token travels to discovered agents over plain HTTP."""
 
 from __future__ import annotations
 
 from nomad_exporter.cluster.discovery.cluster import Discovery
-from nomad_exporter.nomad.agent import Credentials
 
-PLAIN_HTTP_REMEDY = "Enable tls.http on the agents. Until then, everybody on the network path can read the credentials."
+PLAIN_HTTP_REMEDY = "Enable tls.http on the agents. Until then, everybody on the network path can read the token."
 
 
-def agents_with_exposed_credentials(discovery: Discovery) -> list[str]:
-    """Return the names of the agents that receive credentials over plain HTTP although the seed looks safe.
+def agents_with_exposed_token(discovery: Discovery) -> list[str]:
+    """Return the names of the agents that receive a token over plain HTTP although the seed looks safe.
 
     A seed looks safe if it is an https load balancer, or an agent on this machine. For any other seed with plain HTTP,
     the configuration has already warned.
@@ -19,7 +18,7 @@ def agents_with_exposed_credentials(discovery: Discovery) -> list[str]:
     has_only_local_seeds = all(address.is_local for address in seed_addresses)
     names = []
     for agent in discovery.agents:
-        if agent.address.scheme != "http" or agent.credentials == Credentials():
+        if agent.address.scheme != "http" or not agent.credentials.has_token:
             continue
         if has_https_seed or (has_only_local_seeds and not agent.address.is_local):
             names.append(agent.name)

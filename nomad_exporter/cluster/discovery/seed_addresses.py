@@ -157,5 +157,7 @@ class SeedAddressSearch:
 
 
 def _is_same_way(first: Agent, second: Agent) -> bool:
-    """Return whether two agents are asked at the same address, and with the same TLS settings if these matter."""
-    return first.address == second.address and (first.address.scheme != "https" or first.tls == second.tls)
+    """Return whether two agents are asked at the same address, with the same password and TLS settings."""
+    if first.address != second.address or first.credentials.basic_auth != second.credentials.basic_auth:
+        return False
+    return first.address.scheme != "https" or first.tls == second.tls

@@ -1,8 +1,9 @@
 """Trust: which discovered addresses are contacted, and with which settings.
 
 Whoever reaches the RPC port or the gossip port of a server can register any address under any name. So an address
-receives a credential only if its certificate has a fixed name, if the configuration allows its network, or if it is the
-address of a seed. A client also receives no token but the one that ``client_token.py`` has tested.
+receives a token only if its certificate has a fixed name, if the configuration allows its network, or if it is the
+address of a seed. A client receives only the token that ``client_token.py`` has tested. The password belongs to the
+proxy in front of a seed, and goes to no other address.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from dataclasses import KW_ONLY, dataclass, replace
 from enum import StrEnum
 from ipaddress import IPv4Network, IPv6Network
 
-from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
+from nomad_exporter.nomad.agent import Address, Agent, Secret
 from nomad_exporter.nomad.mistakes import LIST_THE_AGENT, RUN_INIT
 from nomad_exporter.nomad.models import Role
 
@@ -86,11 +87,10 @@ A name such as ``server.global.nomad`` fits only one role, and ``localhost`` fit
 def needs_allow(seed: Seed, address: Address) -> bool:
     """Return whether ``address`` may be contacted only if it is in one of the networks of ``Seed.allow``.
 
-    That is the case if a credential would be sent without any proof of who receives it.
+    That is the case if a token would be sent without any proof of who receives it.
     """
-    has_credentials = seed.agent.credentials != Credentials()
     is_verified = address.scheme == "https" and not seed.agent.tls.skip_verify
-    return has_credentials and not is_verified
+    return seed.agent.credentials.has_token and not is_verified
 
 
 def admit(
@@ -110,7 +110,7 @@ def admit(
     agent = replace(_inherit(seed, region, role), address=address, tls=tls)
     if address == seed.agent.address:
         return agent
-    credentials = agent.credentials
+    credentials = replace(agent.credentials, basic_auth=None)
     if role is Role.CLIENT and credentials.has_token:
         if isinstance(grant, Refusal):
             return grant

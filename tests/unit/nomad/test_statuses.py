@@ -32,6 +32,16 @@ def test_recorded_token_rejection_is_unauthorized(name: str, source: AgentSource
     assert source.read(recorded(name, source.path)) == Failure(FailureReason.UNAUTHORIZED, detail)
 
 
+@pytest.mark.parametrize("has_sent_token", [True, False])
+def test_proxy_that_asks_for_a_password_is_not_blamed_on_the_token(has_sent_token: bool) -> None:
+    reply = Reply(401, b"<html>", {b"www-authenticate": b'Basic realm="nomad"'}, has_sent_token=has_sent_token)
+
+    failure = classify_status(reply)
+
+    assert failure.reason is FailureReason.UNAUTHORIZED
+    assert "if a discovered agent has such a proxy, list the agent" in failure_remedy(failure)
+
+
 def test_client_without_servers_is_a_status_failure() -> None:
     failure = MEMBERS.read(recorded("2.0.5/acl-servers-killed/c1-client", MEMBERS.path))
 

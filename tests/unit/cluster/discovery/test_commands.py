@@ -65,7 +65,7 @@ def watcher(monkeypatch):
             "discover: [{address: 'https://a:1', skip_verify: true, token: t}]",
             "discover[0].address: has no verified TLS",
         ),
-        ([], "discover: [{address: 'http://user:password@a:1'}]", "set allow to"),
+        ([], "discover: [{address: 'http://a:1', token: t}]", "set allow to"),
         ([], "discover: [{cluster: a}]", NO_ADDRESS),
         (["--nomad.discover-allow=10.0.0.0/8"], "discover: [{address: 'http://a:1'}]", "set allow in its entries"),
         ([], "discover: [{address: 'https://a:1', token: a}, {address: 'https://b:1'}]", "must have the token"),

@@ -444,7 +444,7 @@ def test_token_over_plain_http_behind_an_https_seed_is_a_warning():
     watcher = Watcher(seed(BALANCER, scheme="https", credentials=Credentials(Secret("t")), allow=["127.0.1.0/24"]))
     redirect(watcher, BALANCER, "127.0.1.1")
 
-    assert logged(watcher) == ["agents found", "token or password is sent to discovered agents over plain HTTP"]
+    assert logged(watcher) == ["agents found", "token is sent to discovered agents over plain HTTP"]
     assert logged(watcher) == []
 
 

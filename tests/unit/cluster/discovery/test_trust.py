@@ -16,6 +16,7 @@ from tests.support.clusters import server_setups
 from tests.support.discovery import Watcher, seed
 
 TOKEN = Credentials(Secret("secret"))
+PASSWORD = Credentials(basic_auth=Secret("a:b"))
 OURS, THEIRS = "127.0.1.0/24", "127.0.66.6"
 
 
@@ -25,17 +26,35 @@ def outcome(url, role=Role.CLIENT, **settings):
     return admit(asked, asked.agent.address, "east", role, advertised_address(*url.split("://")), TOKEN.token)
 
 
-@pytest.mark.parametrize(
-    "credentials", [TOKEN, Credentials(token_file=Path("t")), Credentials(basic_auth=Secret("a:b"))]
-)
+@pytest.mark.parametrize("credentials", [TOKEN, Credentials(token_file=Path("t"))])
 @pytest.mark.parametrize("scheme", ["http", "https"])
-def test_credential_without_verified_tls_stays_in_the_allowed_network(credentials, scheme):
+def test_token_without_verified_tls_stays_in_the_allowed_network(credentials, scheme):
     settings = {"role": Role.SERVER, "credentials": credentials, "scheme": scheme, "tls": Tls(skip_verify=True)}
 
     assert outcome(f"{scheme}://10.0.0.9:4646", **settings) is Refusal.NOT_ALLOWED
     assert outcome(f"{scheme}://10.0.0.9:4646", allow=["10.0.0.0/24"], **settings).credentials == credentials
     for host in ("10.0.1.9", "10.0.0.9.example.org", "[::ffff:10.0.1.9]", "[2001:db8::1]"):
         assert outcome(f"{scheme}://{host}:4646", allow=["10.0.0.0/24"], **settings) is Refusal.NOT_ALLOWED
+
+
+@pytest.mark.parametrize("role", Role)
+def test_password_goes_only_to_the_address_of_the_seed(role):
+    assert outcome("http://10.0.0.9:4646", role, credentials=PASSWORD).credentials == Credentials()
+    assert outcome("http://10.0.0.1:4646", role, credentials=PASSWORD).credentials == PASSWORD
+
+
+@pytest.mark.ci
+def test_second_seed_behind_a_proxy_is_polled_with_the_password():
+    def wire(agent):
+        result = Watcher.wire(watcher, agent)
+        if agent.address.host == "127.0.1.2" and agent.credentials != PASSWORD:
+            result.get = lambda *_, **__: Reply(401, b"")
+        return result
+
+    watcher = Watcher(seed(credentials=PASSWORD), seed("127.0.1.2", credentials=PASSWORD))
+    watcher.wire = wire
+
+    assert [agent.name for agent in watcher.run().discovery.agents if agent.credentials == PASSWORD] == ["s1", "s2"]
 
 
 def test_only_servers_inherit_the_jobs_token():
