@@ -27,6 +27,9 @@ from nomad_exporter.nomad.agent import Agent
 MAX_AGENTS = 20_000
 """The maximum number of agents in a configuration file."""
 
+_RESTRICTIONS = ("allow", "filter", "servers_only")
+"""The settings that limit which agents discovery contacts."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Monitored:
@@ -135,10 +138,12 @@ def _build_monitored(
     # A variable that holds only white space gives an empty list, and an empty list would allow every network.
     if raw.origin("allow") and not settings.allow:
         raise ConfigError("allow", "must list at least one network")
-    # If the file lists seeds, the other flags about agents are ignored with a warning. Ignoring --nomad.discover-allow
-    # is not safe, because the user would believe that the token is sent only to these networks.
-    if file.seeds and settings.allow:
-        raise ConfigError("allow", "does not apply to the configuration file; set allow in its entries of discover")
+    # If the file lists seeds, the other flags about agents are ignored with a warning. Ignoring a restriction is not
+    # safe, because the user would believe that fewer agents receive the token.
+    for field in _RESTRICTIONS:
+        if file.seeds and getattr(settings, field):
+            problem = f"does not apply to the configuration file; remove it, and set {field} in its entries of discover"
+            raise ConfigError(field, problem)
     if file.has_agents_or_seeds:
         return _monitor_listed(raw, file, settings, host_name)
     if settings.discover:

@@ -68,6 +68,8 @@ def watcher(monkeypatch):
         ([], "discover: [{address: 'http://a:1', token: t}]", "set allow to"),
         ([], "discover: [{cluster: a}]", NO_ADDRESS),
         (["--nomad.discover-allow=10.0.0.0/8"], "discover: [{address: 'http://a:1'}]", "set allow in its entries"),
+        (["--nomad.discover-filter=a"], "discover: [{address: 'http://a:1'}]", "set filter in its entries"),
+        (["--nomad.discover-servers-only"], "discover: [{address: 'http://a:1'}]", "set servers_only in its entries"),
         ([], "discover: [{address: 'https://a:1', token: a}, {address: 'https://b:1'}]", "must have the token"),
         ([], "discover: []", "must list at least one"),
         ([], "agents: [{address: 'http://a:1', allow: [10.0.0.0/8]}]", "unknown key"),
