@@ -23,6 +23,7 @@ agents:
   # The name is the label `agent`, the cluster the label `nomad_cluster` of every series about the agent. The labels are
   # exported on nomad_exporter_agent_info, for joins with other series. The role (server, client or both) and the region
   # apply until the agent itself reports them, so that a server that is down when the exporter starts still counts.
+  # With a jobs token, the role is required, so that no client obtains that token by claiming to be a server.
   - name: server-1
     address: https://127.0.0.1:14646
     cluster: production
@@ -52,6 +53,7 @@ agents:
     token: 3f1e2d4c-0000-4000-8000-000000000000
     jobs_token_file: secrets/lab-jobs-token
     cluster: lab
+    role: both
 
 poll:
   # Interval between polls of /v1/agent/self and /v1/agent/members.

@@ -57,6 +57,23 @@ def _reject_duplicate_names(agents: Sequence[Agent], listed: Sequence[AgentEntri
         first_lines[agent.key] = node.line
 
 
+def require_roles(agents: Sequence[Agent], listed: Sequence[AgentEntries], seeds: Sequence[Seed]) -> None:
+    """Raise DocumentError if one of several listed agents would receive the jobs token by claiming to be a server.
+
+    The only address of a configuration needs no role, and a seed cannot have one.
+    """
+    if len(agents) + len(seeds) == 1:
+        return
+    seed_agents = {seed.agent for seed in seeds}
+    for agent, entries in zip(agents, listed, strict=True):
+        has_known_role = bool(agent.roles) or agent.is_client
+        if agent.credentials.jobs_token_file and not has_known_role and agent not in seed_agents:
+            entries["address"].fail(
+                "needs a role, because only servers may receive the jobs token; "
+                "add role: server, role: client or role: both to this agent"
+            )
+
+
 def build_seeds(listed: Sequence[AgentEntries], settings: Settings, host_name: str) -> tuple[Seed, ...]:
     """Return the seeds that a file lists. The arguments mean the same as in ``build_agents``. Raises DocumentError."""
     base = replace(settings, **_NO_AGENT_SETTINGS)

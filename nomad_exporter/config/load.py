@@ -15,7 +15,7 @@ from nomad_exporter.config.consul_variables import reject_plain_http, with_consu
 from nomad_exporter.config.errors import ConfigError, DocumentError, UnreadableFile
 from nomad_exporter.config.file import File
 from nomad_exporter.config.intervals import PACE_SETTINGS
-from nomad_exporter.config.listed import build_agents, build_seeds
+from nomad_exporter.config.listed import build_agents, build_seeds, require_roles
 from nomad_exporter.config.model import Config, build_agent, build_config, build_seed
 from nomad_exporter.config.nomad_variables import find_proxy_variable, read_like_nomad
 from nomad_exporter.config.parsers import reject_placeholder
@@ -157,6 +157,7 @@ def _monitor_listed(raw: RawSettings, file: File, settings: Settings, host_name:
     seed_entries = file.seeds or ()
     agents = build_agents(agent_entries, settings, host_name)
     seeds = build_seeds(seed_entries, settings, host_name)
+    require_roles(agents, agent_entries, seeds)
     ignored_discovery = raw.origin("discover") if settings.discover and not seeds else ""
     lines = (
         *warnings.about_ignored_settings(raw, is_discovery_ignored=bool(ignored_discovery)),

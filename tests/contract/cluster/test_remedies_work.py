@@ -153,7 +153,7 @@ CASES = [
     ),
     Case(
         "agents are listed without a seed",
-        replace(ACLS, file={"agents": [{"name": "c1", "address": f"http://{C1}:PORT"}]}),
+        replace(ACLS, file={"agents": [{"name": "c1", "address": f"http://{C1}:PORT", "role": "client"}]}),
         ("The exporter ignores --nomad.discover", "Add the seed to --config.file", "so move them there"),
         move_the_settings,
     ),

@@ -25,7 +25,7 @@ discover:
   - {address: 'https://c:4646', cluster: servers-with-token, servers_only: true, jobs_token_file: t}
 agents:
   - {address: 'https://d:4646', cluster: listed}
-  - {address: 'https://e:4646', cluster: listed-with-token, jobs_token_file: t}
+  - {address: 'https://e:4646', cluster: listed-with-token, jobs_token_file: t, role: server}
 """
 
 

@@ -80,6 +80,35 @@ def test_wrong_setting_is_named(load, flags, file, message):
         load(*flags, file=file)
 
 
+JOBS_TOKEN = "defaults: {jobs_token_file: t}\n"
+
+
+@pytest.mark.parametrize(
+    "file",
+    [
+        "agents: [{address: 'https://a:1', role: server}, {address: 'https://b:1'}]",
+        "agents: [{address: 'https://b:1'}]\ndiscover: [{address: 'https://a:1'}]",
+    ],
+    ids=["beside an agent", "beside a seed"],
+)
+def test_listed_agent_without_a_role_gets_no_jobs_token(load, file):
+    with pytest.raises(ERRORS, match=r"agents\[\d\].address: needs a role"):
+        load(file=JOBS_TOKEN + file)
+
+
+@pytest.mark.parametrize(
+    "file",
+    [
+        "agents: [{address: 'https://a:1'}]",
+        "discover: [{name: a, address: 'https://a:1'}]",
+        "agents: [{address: 'https://a:1', role: both}, {address: 'https://b:1', server_name: client.global.nomad}]",
+    ],
+    ids=["only agent", "seed with a name", "client by its certificate"],
+)
+def test_role_is_required_only_where_it_protects_the_jobs_token(load, file):
+    assert load(file=JOBS_TOKEN + file).agents[0].credentials.jobs_token_file
+
+
 def test_flags_and_file_mean_the_same(load):
     flags = load(
         *FLAGS,
