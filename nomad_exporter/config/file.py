@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Any
 from nomad_exporter.config import parsers
 from nomad_exporter.config.settings import AGENT, DISCOVER, FORMER, SECTIONS, SETTINGS, Setting, former_warning
 from nomad_exporter.http_server.listen import Listen
+from nomad_exporter.nomad.agent import DEFAULT_CLUSTER
 from nomad_exporter.nomad.models import Role
 
 if TYPE_CHECKING:
@@ -52,6 +53,19 @@ _OVERRIDDEN_BY = {"token": "token_file", "token_file": "token"}
 
 _ERROR_HINTS = {"token": "; token_file names a file with the token"}
 """What the error about an invalid value adds, by key."""
+
+_EFFECT_OF_REMOVAL = {
+    "cluster": f"call the cluster {DEFAULT_CLUSTER}",
+    "name": "use the default name",
+    "filter": "discover all clients",
+}
+"""The keys that must not be empty, each with what the exporter does without the key.
+
+A template that has lost the value would otherwise rename all series, or send the token to more clients.
+"""
+
+_NO_VALUE = ("", "~", "null")
+"""The ways in which YAML says that a key has no value."""
 
 _LABEL_NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
 
@@ -184,6 +198,8 @@ def _parse_switch(node: YamlNode) -> bool:
 
 def _parse_text(setting: Setting, node: YamlNode) -> Any:
     text = node.text()
+    if setting.key in _EFFECT_OF_REMOVAL and text.strip() in _NO_VALUE:
+        node.fail(f"must have a value; remove the key to {_EFFECT_OF_REMOVAL[setting.key]}")
     try:
         value = parsers.parse_setting(setting.parse, text, setting.can_hold_secret)
     except ValueError as error:

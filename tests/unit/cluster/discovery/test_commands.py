@@ -80,6 +80,21 @@ def test_wrong_setting_is_named(load, flags, file, message):
         load(*flags, file=file)
 
 
+@pytest.mark.parametrize("value", ["", "''", "' '", "~", "null"])
+@pytest.mark.parametrize(
+    ("key", "file"),
+    [
+        ("defaults.cluster", "agents: [{address: 'http://a:1'}]\ndefaults:\n  cluster: "),
+        ("agents[0].name", "agents:\n- address: http://a:1\n  name: "),
+        ("discover[0].filter", "discover:\n- address: http://a:1\n  filter: "),
+    ],
+    ids=["cluster", "name", "filter"],
+)
+def test_lost_value_renames_no_series_and_selects_no_client(load, key, file, value):
+    with pytest.raises(ERRORS, match=re.escape(f":3: {key}: must have a value")):
+        load(file=file + value)
+
+
 JOBS_TOKEN = "defaults: {jobs_token_file: t}\n"
 
 
