@@ -92,8 +92,6 @@ def _log_start(config: Config, web: WebConfig, listeners: Sequence[Listener], fi
     )
     if config.server.probe_listen:
         _log.info("serving probes", address=_addresses(listeners[1:]))
-    for error in web.errors:
-        _log.error(error)
     log_warnings((*config.warnings, *web.warnings))
     warn_of_file_limit(config, file_limit)
 

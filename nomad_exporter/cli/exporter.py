@@ -77,7 +77,6 @@ def _check_config(config: Config, file: File) -> int:
     web = load_web_config(config.server.web_config_file)
     print_warnings(config.warnings)
     print_warnings(dict.fromkeys(token_warnings))  # An agent and a seed can share a token file.
-    print_warnings(web.errors)
     print_warnings(web.warnings)
     regions = [f"the region of {seed.agent.address}" for seed in config.seeds]
     agents = [f"{agent.name} at {agent.address}" for agent in config.agents]

@@ -11,6 +11,7 @@ A setting that this server cannot honour is never silently ignored.
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
@@ -79,20 +80,22 @@ def read(file: Path) -> WebConfig:
     context = None
     if "tls_server_config" in top:
         context = web_tls.read_context(top["tls_server_config"], tls)
-    errors = []
-    if not tls and not users:
-        errors.append(f"{file} demands neither TLS nor a password: everyone is served")
+    headers = _read_headers(http.get("headers"))
+    # A failed template or a full disk leaves such a file. Only /dev/null is sure to be empty on purpose.
+    has_setting = bool(tls or users or rate_limit or headers) or "http2" in http
+    if not has_setting and str(file) != os.devnull:
+        problem = f"{file} has no setting; restore its content, or remove this option to serve everyone"
+        raise ConfigError("web_config_file", problem)
     # ``client_ca_file`` counts as ``client_ca``, so that a reload may replace one with the other.
     tls_keys = {key.removesuffix("_file") for key in tls}
     return WebConfig(
         context=context,
-        headers=_read_headers(http.get("headers")),
+        headers=headers,
         users=users,
         rate_limit=_read_rate_limit(top.get("rate_limit"), rate_limit),
         files=(file, *credential_files),
         fingerprint=own_fingerprint + credentials_fingerprint,
         keys=frozenset(top.keys() | tls_keys),
-        errors=tuple(errors),
         warnings=tuple(_find_warnings(top, http)),
     )
 

@@ -41,8 +41,6 @@ class WebConfig:
     """The state of ``files`` just before they were read."""
     keys: frozenset[str] = frozenset()
     """The keys that the configuration file sets."""
-    errors: tuple[str, ...] = ()
-    """Messages to log as errors. The configuration is used nevertheless."""
     warnings: tuple[str, ...] = ()
     """Messages to log as warnings."""
 

@@ -42,8 +42,7 @@ ONE_OF_AUTH = "must be one of NoClientCert, VerifyClientCertIfGiven, RequireAndV
 
 FILES: Mapping[str, WebFile] = {
     # Good.
-    "empty file": WebFile(""),
-    "empty headers": WebFile("http_server_config:\n  headers:\n"),
+    "empty headers": WebFile("http_server_config:\n  http2: false\n  headers:\n"),
     "empty certificate": tls('cert: ""', promtool=None),
     "certificate and key": WebFile(f"tls_server_config: {{{SERVER}}}"),
     "verified clients": tls("client_auth_type: RequireAndVerifyClientCert, client_ca_file: ca.pem"),

@@ -205,18 +205,15 @@ def test_missing_file_is_named_by_its_flag(tmp_path: Path) -> None:
     )
 
 
-def test_start_with_a_file_that_protects_nothing_is_an_error_in_the_log(tmp_path: Path) -> None:
+@pytest.mark.parametrize("options", [[], ["--config.check"]], ids=["start", "check"])
+def test_empty_file_does_not_open_the_port(tmp_path: Path, options: list[str]) -> None:
     file = tmp_path / "web.yml"
     file.write_text("")
-    arguments = (f"--web.config.file={file}", "--nomad.address=http://127.0.0.1:1")
-    with running(*arguments) as exporter:
-        assert exporter.get("/metrics").status_code == 200
-        logged = exporter.wait_for_line("level=error")
-    checked = run(*arguments, "--config.check")
 
-    error = f"{file} demands neither TLS nor a password: everyone is served"
-    assert error in logged
-    assert (checked.returncode, checked.stderr) == (0, f"nomad-exporter: {error}\n")
+    ended = run(f"--web.config.file={file}", "--nomad.address=http://127.0.0.1:1", *options)
+
+    problem = "has no setting; restore its content, or remove this option to serve everyone"
+    assert (ended.returncode, ended.stderr) == (2, f"nomad-exporter: --web.config.file {file} {problem}\n")
 
 
 def test_expiring_certificate_of_the_port_is_a_problem(exporter, folder, ca):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import ssl
 import subprocess
 from pathlib import Path
@@ -11,7 +12,7 @@ from unittest.mock import patch
 import pytest
 import trustme
 
-from nomad_exporter.config.errors import DocumentError
+from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.web_file import read
 from tests.support.real_tools import require_tool, skip_or_fail
 from tests.support.web_files import FILES, write_credentials
@@ -46,6 +47,18 @@ def test_good_file_is_accepted(name: str, folder: Path) -> None:
         require_x25519()
 
     read(write(folder, name))
+
+
+@pytest.mark.parametrize("text", ["# To do.", "{}", "http_server_config:\n  headers:\n"])
+def test_file_without_a_setting_is_refused(text: str, tmp_path: Path) -> None:
+    (tmp_path / "web.yml").write_text(text)
+
+    with pytest.raises(ConfigError, match="has no setting"):
+        read(tmp_path / "web.yml")
+
+
+def test_null_device_stands_for_no_file() -> None:
+    assert read(Path(os.devnull)).keys == frozenset()
 
 
 def test_curve_that_python_cannot_select_is_refused_by_its_key(folder: Path) -> None:

@@ -77,9 +77,11 @@ def add_listener(proc, number, program, listener):
 )
 def test_exporter_is_healthy_until_it_is_dead(proc, tmp_path, flags, web):
     write_credentials(tmp_path, trustme.CA())
-    (tmp_path / "web.yml").write_text(web)
+    if web:
+        (tmp_path / "web.yml").write_text(web)
+        flags = [*flags, "--web.config.file=web.yml"]
 
-    with exporter_in(proc, *flags, "--web.config.file=web.yml"):
+    with exporter_in(proc, *flags):
         assert find_fault(proc, PATIENCE) == ""
 
     assert find_fault(proc, PATIENCE) == "no exporter listens"

@@ -105,7 +105,7 @@ def assert_all_goes_on(systemd, url):
 
 def test_dead_mount_delays_no_poll_page_message_or_log_line(systemd, tmp_path):
     config, web = tmp_path / "fleet.yml", tmp_path / "web.yml"
-    web.write_text("")
+    web.write_text("http_server_config: {http2: false}")
     with ExitStack() as stack, ExitStack() as agents:
         agent = agents.enter_context(RecordedAgent("2.0.5/healthy/c1-client"))
         config.write_text(f"agents: [{{name: c1, address: '{agent.url}'}}]")

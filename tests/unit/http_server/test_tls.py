@@ -23,6 +23,7 @@ pytestmark = pytest.mark.slow  # Real handshakes.
 
 CA, OTHER_CA = trustme.CA(), trustme.CA()
 
+WITHOUT_TLS = "http_server_config: {http2: false}"
 VERIFIED = "client_auth_type: RequireAndVerifyClientCert, client_ca_file: ca.pem"
 OPTIONAL = "client_auth_type: VerifyClientCertIfGiven, client_ca_file: ca.pem"
 
@@ -31,7 +32,7 @@ OPTIONAL = "client_auth_type: VerifyClientCertIfGiven, client_ca_file: ca.pem"
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     made = tmp_path_factory.mktemp("tls")
     write_credentials(made, CA)
-    (made / "web.yml").write_text("")
+    (made / "web.yml").write_text(WITHOUT_TLS)
     return made
 
 
@@ -150,7 +151,7 @@ def test_plain_request_gets_an_explanation(folder: Path, server: RunningServer) 
 def test_handshake_that_does_not_end_is_aborted(tmp_path: Path) -> None:
     write_credentials(tmp_path, CA)
     web_file = tmp_path / "web.yml"
-    web_file.write_text("")
+    web_file.write_text(WITHOUT_TLS)
     with running_server(str(tmp_path / "socket"), header_seconds=SHORT_TIMEOUT, web_file=web_file) as server:
         configure(tmp_path, "")
         with socket.create_connection(("127.0.0.1", server.port), timeout=PATIENCE) as client:
