@@ -9,6 +9,8 @@ global:
 scrape_configs:
   # The exporter. If a second exporter monitors the same agents, add it to this list.
   - job_name: nomad
+    # Otherwise a label of the target, such as role, would replace the exporter's label of that name.
+    honor_labels: true
     static_configs:
       - targets: ["localhost:9441"]
 

@@ -390,7 +390,8 @@ def test_current_names_of_a_monitor_take_precedence() -> None:
     monitor = render({**FLEET, "serviceMonitor": {"enabled": True, **former, **current}})["ServiceMonitor"]
 
     assert monitor["metadata"]["labels"].items() >= {"release": "new", "team": "a"}.items()
-    assert monitor["spec"]["endpoints"] == [{"port": "http", "interval": "15s", "scrapeTimeout": "5s"}]
+    (endpoint,) = monitor["spec"]["endpoints"]
+    assert endpoint == {"port": "http", "honorLabels": True, "interval": "15s", "scrapeTimeout": "5s"}
 
 
 def test_rules_and_dashboards_are_those_of_the_project() -> None:

@@ -9,6 +9,10 @@
 {{- $labels := include "nomad-exporter.additionalLabels" . | fromJson }}
 {{- $endpoint := deepCopy (.endpoint | default dict) }}
 {{- include "nomad-exporter.setActions" $endpoint }}
+{{- /* Otherwise a label of the target, such as role, would replace ours, by which rules and dashboards select. */}}
+{{- if not (hasKey $endpoint "honorLabels") }}
+  {{- $_ := set $endpoint "honorLabels" true }}
+{{- end }}
 {{- $metricsPath := (include "nomad-exporter.web" $ | fromJson).metricsPath }}
 {{- if ne $metricsPath "/metrics" }}
   {{- $_ := set $endpoint "path" ($endpoint.path | default $metricsPath) }}
@@ -26,9 +30,7 @@ spec:
       {{- include "nomad-exporter.selectorLabels" $ | nindent 6 }}
   {{ index $monitor 1 }}:
     - port: http
-      {{- with $endpoint }}
-      {{- toYaml . | nindent 6 }}
-      {{- end }}
+      {{- toYaml $endpoint | nindent 6 }}
 {{- end }}
 {{- end }}
 {{- end -}}

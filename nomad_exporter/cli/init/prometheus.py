@@ -53,6 +53,8 @@ def format_prometheus_config(endpoint: Endpoint, jobs: Sequence[ScrapeJob], rule
 def _exporter_config(endpoint: Endpoint) -> dict[str, Any]:
     return {
         "job_name": "nomad",
+        # Otherwise a label of the target, such as role, would replace ours, by which rules and dashboards select.
+        "honor_labels": True,
         "scheme": endpoint.scheme,
         "metrics_path": endpoint.metrics_path,
         **_authentication(endpoint),

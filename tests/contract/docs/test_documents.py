@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+import yaml
 
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS
 from nomad_exporter.agents.judge.report import check_state
@@ -288,3 +289,12 @@ def test_recovery_guide_is_a_link() -> None:
     text = (ROOT / "docs/troubleshooting.md").read_text()
 
     assert "outage recovery guide (<https://developer.hashicorp.com/nomad/docs/manage/outage-recovery>)" in text
+
+
+def test_only_the_scrape_jobs_of_the_exporter_honor_its_labels() -> None:
+    texts = [block for document in TEXTS for block in blocks(document, "yaml") if "scrape_configs:" in block]
+    texts.append((ROOT / "examples/prometheus.yml").read_text())
+    jobs = [job for text in texts for job in yaml.safe_load(text)["scrape_configs"]]
+
+    assert {job["job_name"] for job in jobs if job.get("honor_labels")} == {"nomad", "nomad-nodes"}
+    assert all("http_sd_configs" in job for job in jobs if not job.get("honor_labels"))

@@ -936,3 +936,10 @@ def test_ca_path_that_names_a_file_is_used_like_a_ca_file(init, nomad, monkeypat
     assert scrape_jobs()["nomad-servers"]["tls_config"]["ca_file"] == str(Path("ca.pem").absolute())
     assert "ca_path=@ca.pem" in output.out
     assert output.err == ""
+
+
+def test_only_the_scrape_job_of_the_exporter_honors_its_labels(init):
+    init()
+
+    honors = {name: job.get("honor_labels", False) for name, job in scrape_jobs().items()}
+    assert honors == {"nomad": True, "nomad-agents": False}
