@@ -17,9 +17,11 @@ from tests.support.agents import refusing
 from tests.support.alertmanager import running_alertmanager
 from tests.support.demo import running_demo
 from tests.support.exporter import run
+from tests.support.job_files import FIRST_RELEASE_WITH_ONCE, without_marked_lines
 from tests.support.real_tools import require_tool
 from tests.support.sentences import NOT_ASKED
 from tests.support.waiting import eventually, eventually_equal
+from tools.drill_nomad.cluster import release_of
 
 pytestmark = pytest.mark.slow
 
@@ -78,16 +80,24 @@ def test_odd_names_are_accepted_without_a_cluster_or_a_token(tmp_path):
 @pytest.mark.parametrize(("driver", "keys"), [("docker", {"image", "network_mode"}), ("exec", {"command", "args"})])
 def test_nomad_reads_the_job(tmp_path, driver, keys):
     nomad = require_tool("nomad")
+    has_once = release_of(Path(nomad)) >= FIRST_RELEASE_WITH_ONCE
     with refusing() as address:
         run("init", str(tmp_path), "--nomad.discover", "--nomad.address", str(address))
+        file = tmp_path / "nomad/exporter.nomad.hcl"
+        if not has_once:
+            file.write_text(without_marked_lines(file.read_text()))
         variables = ["-var=client=c1", "-var=source=x", "-var=network=10.0.0.0/16", f"-var=driver={driver}"]
-        parse = [nomad, "job", "run", "-output", *variables, tmp_path / "nomad/exporter.nomad.hcl"]
+        parse = [nomad, "job", "run", "-output", *variables, file]
 
         job = json.loads(subprocess.check_output(parse, env={"NOMAD_ADDR": str(address)}))["Job"]
 
     [task] = job["TaskGroups"][0]["Tasks"]
     assert job["NodePool"] == "all"
-    assert [(each["LTarget"], each["RTarget"]) for each in job["Constraints"]] == [("${node.unique.name}", "c1")]
+    constraints = [("${node.unique.name}", "=", "c1")]
+    if has_once:
+        constraints.append(("${attr.nomad.version}", "semver", ">= 1.10.2"))
+    assert [(each["LTarget"], each["Operand"] or "=", each["RTarget"]) for each in job["Constraints"]] == constraints
+    assert [bool(each.get("Once")) for each in task["Templates"]] == [False, has_once, has_once]
     assert set(task["Config"]) == keys
     assert bool(task["Artifacts"]) is (driver == "exec")
     assert 'allow: ["10.0.0.0/16"]' in task["Templates"][0]["EmbeddedTmpl"]

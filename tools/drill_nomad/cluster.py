@@ -55,11 +55,17 @@ def find_program(*names: str) -> str:
 
 def version_of(program: Path) -> Version:
     """Return the major and the minor version of a ``nomad`` program."""
+    major, minor, _ = release_of(program)
+    return major, minor
+
+
+def release_of(program: Path) -> tuple[int, int, int]:
+    """Return the major, the minor and the patch version of a ``nomad`` program."""
     output = subprocess.run([program, "version"], capture_output=True, text=True, check=False).stdout
-    found = re.match(r"Nomad v(\d+)\.(\d+)", output)
+    found = re.match(r"Nomad v(\d+)\.(\d+)\.(\d+)", output)
     if not found:
         raise DrillError(f"`{program} version` must print the version of Nomad (got {output[:80]!r})")
-    return int(found[1]), int(found[2])
+    return int(found[1]), int(found[2]), int(found[3])
 
 
 class Cluster:

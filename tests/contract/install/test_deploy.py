@@ -12,6 +12,7 @@ import yaml
 
 from nomad_exporter.config.settings import FILE_VARIABLE, SETTINGS
 from tests.support.commands import load_by_command
+from tests.support.job_files import assert_survives_outage
 
 ROOT = Path(__file__).parents[3]
 DEPLOY = ROOT / "deploy"
@@ -71,11 +72,9 @@ def test_agents_of_the_nomad_job_are_valid(job: str, tmp_path: Path) -> None:
     assert load_by_command("--config.check", "--config.file", str(tmp_path / "local/fleet.yml")) == 0
 
 
-@pytest.mark.parametrize("job", sorted(DEPLOY.glob("nomad/*.nomad.hcl")), ids=lambda job: job.name)
-def test_job_asks_for_endless_retries_exactly_if_it_reads_a_variable(job: Path) -> None:
-    text = job.read_text()
-
-    assert ("template { nomad_retry { attempts = 0 } }" in text) is ("nomadVar" in text)
+@each_job
+def test_job_reads_each_secret_once_and_only_then_needs_a_newer_client(path: Path) -> None:
+    assert_survives_outage(path.read_text())
 
 
 @pytest.mark.parametrize("job", ["servers", "servers-zipapp"])

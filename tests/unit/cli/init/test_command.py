@@ -23,6 +23,7 @@ from nomad_exporter.nomad.agent import Credentials
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import Mistake
 from nomad_exporter.nomad.reply import Reply
+from tests.support.job_files import assert_survives_outage
 from tests.support.sentences import NOT_ASKED
 from tests.support.web_files import HASH, write_credentials
 from tests.unit.cli.init.runs import (
@@ -312,6 +313,7 @@ def test_job_has_the_settings_and_listens_where_prometheus_scrapes(init, nomad, 
     assert "static = 81 " in JOB.read_text()
     assert '"/x/-/healthy"' in JOB.read_text()
     assert "nomadVar" not in JOB.read_text()
+    assert "attr.nomad.version" not in JOB.read_text()
 
 
 def test_job_gets_each_file_from_the_printed_variable(init):
@@ -377,11 +379,11 @@ def test_job_requires_the_network_that_its_tokens_lack(init):
     assert "var.network" in job_configuration()
 
 
-def test_job_that_reads_a_variable_asks_for_endless_retries_before_it_is_run(init):
+def test_job_with_secrets_reads_them_once_and_says_what_an_older_nomad_needs(init):
     steps = init(*PLAIN_SEED).out
 
-    header = Path("setup/nomad/exporter.nomad.hcl").read_text().partition("\nvariable ")[0]
-    assert "template { nomad_retry { attempts = 0 } }" in header
+    assert "nomadVar" in JOB.read_text()
+    assert_survives_outage(JOB.read_text())
     assert steps.index("the top of the job's file") < steps.index("nomad job run -var client")
 
 
