@@ -15,6 +15,7 @@ scenarios:
   all others  Check who is notified. Need prometheus, and alertmanager or prometheus-alertmanager, on the PATH.
               Of these, long-outage stops all servers for eight minutes, and takes about 25 minutes.
               It runs the exporter as the Nomad job of init, which needs Nomad 1.6 and /usr/bin/python3.
+              Before Nomad 1.10.2, it deletes the job's marked lines, and changes the retry setting of its client.
 
 While checks-without-acls runs, every user of this machine can run commands as you through its Nomad agents.
 Play it only on a machine that you do not share.

@@ -22,7 +22,7 @@ from tools.drill_nomad.__main__ import find_nomad, parse_arguments
 from tools.drill_nomad.agents import CONSUL_SERVER, Layout, Ports, client_config, server_config
 from tools.drill_nomad.alerts import expectations
 from tools.drill_nomad.alerts.checks import CHECK_SCENARIOS, DEAD_CONSUL, WITHOUT_ACLS
-from tools.drill_nomad.alerts.exporter_job import EXPORTER_JOB, on_loopback
+from tools.drill_nomad.alerts.exporter_job import EXPORTER_JOB, on_loopback, patient_clients
 from tools.drill_nomad.alerts.long_outage import LONG_OUTAGE
 from tools.drill_nomad.alerts.monitoring import alertmanager_config, find_programs, gossip_flags
 from tools.drill_nomad.alerts.notifications import (
@@ -101,6 +101,15 @@ def test_only_patient_clients_change_the_retries_of_templates() -> None:
 
     assert "template" in client_config("monitor", layout, PORTS, (2, 0))["client"]
     assert "template" not in client_config("shared", layout, PORTS, (2, 0))["client"]
+
+
+@pytest.mark.parametrize(("release", "expected"), [("1.10.1", ["monitor"]), ("1.10.2+ent", []), ("2.0.0", [])])
+def test_client_of_the_exporter_is_patient_only_on_a_nomad_without_once(tmp_path, release, expected) -> None:
+    nomad = tmp_path / "nomad"
+    nomad.write_text(f"#!/bin/sh\necho Nomad v{release}\n")
+    nomad.chmod(0o755)
+
+    assert patient_clients("monitor", nomad) == expected
 
 
 def test_job_of_the_exporter_runs_only_on_loopback() -> None:

@@ -9,10 +9,18 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tests.support.exporter import send
+from tests.support.job_files import FIRST_RELEASE_WITH_ONCE, without_marked_lines
 from tools.drill_nomad.agents import HOST
-from tools.drill_nomad.cluster import Cluster, DrillError
+from tools.drill_nomad.cluster import Cluster, DrillError, release_of
 
 EXPORTER_JOB = "nomad-exporter-central"
+
+
+def patient_clients(exporter_client: str, nomad: Path) -> list[str]:
+    """Return the clients that need the retry setting: the job's client, but only on a Nomad without ``once``."""
+    if exporter_client and release_of(nomad) < FIRST_RELEASE_WITH_ONCE:
+        return [exporter_client]
+    return []
 
 
 def on_loopback(job: str, port: int) -> str:
@@ -29,6 +37,7 @@ def run_exporter_job(
     """Run the job in the folder ``setup`` as ``init`` has ``printed`` it, and wait until the exporter answers.
 
     The job's task runs ``command`` with the driver ``raw_exec``, and appends its output to ``log``.
+    On a patient client, the job runs without the lines that its file marks for a newer Nomad.
     """
     put_tokens = re.search(r"nomad var put .*", printed)
     if not put_tokens:
@@ -37,7 +46,10 @@ def run_exporter_job(
 
     port = cluster.ports.exporter
     file = setup / "nomad/exporter.nomad.hcl"
-    file.write_text(on_loopback(file.read_text(), port))
+    job = on_loopback(file.read_text(), port)
+    if client in cluster.layout.patient_clients:
+        job = without_marked_lines(job)
+    file.write_text(job)
     source = _serve_single_file(cluster, command, log)
     variables = [f"-var=client={client}", "-var=driver=raw_exec", f"-var=source={source}"]
     cluster.shell(shlex.join(["nomad", "job", "run", "-detach", *variables, str(file)]))

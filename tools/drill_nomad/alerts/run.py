@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from tools.drill_nomad import leftovers
 from tools.drill_nomad.agents import Layout
+from tools.drill_nomad.alerts.exporter_job import patient_clients
 from tools.drill_nomad.alerts.monitoring import PROBE_IS_OK, SCRAPE_SECONDS, Monitoring, Programs
 from tools.drill_nomad.alerts.notifications import FaultTimes, Notification, find_misses, find_owners, share_out
 from tools.drill_nomad.alerts.scenario import AFTER_REPAIR_SECONDS, AlertIncident, Scenario
@@ -119,7 +120,7 @@ def _play(scenario: Scenario, options: Options) -> bool:
         clients,
         scenario.servers,
         scenario.docker_clients,
-        patient_clients=[scenario.exporter_client] if scenario.exporter_client else [],
+        patient_clients=patient_clients(scenario.exporter_client, options.nomad),
         is_like_production=True,
         heartbeat_grace=scenario.heartbeat_grace,
         has_acls=scenario.has_acls,
