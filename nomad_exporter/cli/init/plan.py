@@ -15,7 +15,7 @@ from nomad_exporter.cli.init import files, saved
 from nomad_exporter.cli.init.choice import Choice, InitRequest, choose_settings
 from nomad_exporter.cli.init.endpoint import Endpoint, find_endpoint
 from nomad_exporter.cli.init.job import ExporterJob, NoJob, plan_job
-from nomad_exporter.cli.init.outdated import Review, check_policy, review_alertmanager
+from nomad_exporter.cli.init.outdated import Review, check_job, check_policy, review_alertmanager
 from nomad_exporter.cli.init.recovery import check_links, read_old_rules, refuse_losses
 from nomad_exporter.cli.init.routes import checksum_routes
 from nomad_exporter.cli.init.saved_file import SAVED_FILE, Saved, format_saved
@@ -84,6 +84,8 @@ def make_plan(request: InitRequest) -> Plan:
     warnings += review.warnings
     # The old file is checked, because --force replaces the file, but not the policy that Nomad has.
     warnings += check_policy(directory / files.POLICY)
+    if not request.is_forced:
+        warnings += check_job(directory / files.JOB)
     return Plan(
         choice=choice,
         exporter=exporter,

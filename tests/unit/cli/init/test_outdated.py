@@ -1,4 +1,4 @@
-"""What ``init --update`` says about a kept ``alertmanager.yml`` or policy."""
+"""What ``init --update`` says about a kept ``alertmanager.yml``, policy or Nomad job."""
 
 import re
 from pathlib import Path
@@ -6,8 +6,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from nomad_exporter.cli.init.outdated import check_policy, review_alertmanager
+from nomad_exporter.cli.init.outdated import check_job, check_policy, review_alertmanager
 from nomad_exporter.cli.init.routes import checksum_routes
+from tests.support.job_files import without_marked_lines
 from tests.support.permissions import denied
 
 ROOT = Path(__file__).parents[4]
@@ -178,3 +179,20 @@ def test_policy_in_a_forbidden_directory_does_not_pass_as_safe(tmp_path):
         warnings = list(check_policy(Path("nomad/policy.hcl")))
 
     assert warnings == ["nomad/policy.hcl could not be checked (Permission denied)."]
+
+
+WITH_SECRETS = (ROOT / "deploy/nomad/servers.nomad.hcl").read_text()
+
+SAFE_JOBS = {
+    "without secrets": (ROOT / "deploy/nomad/nodes.nomad.hcl").read_text(),
+    "without comments": re.sub("#.*", "", WITH_SECRETS),
+    "edited for an older Nomad": without_marked_lines(WITH_SECRETS),
+}
+
+
+@pytest.mark.parametrize("name", SAFE_JOBS)
+def test_job_that_needs_no_upgrade_step_has_no_warning(tmp_path, name):
+    file = tmp_path / "exporter.nomad.hcl"
+    file.write_text(SAFE_JOBS[name])
+
+    assert list(check_job(file)) == []
