@@ -37,19 +37,22 @@ def _jobs_token_expiry(server: Snapshot, now: Instant) -> float | None:
     return expiring_token(newest_read.token, now) if newest_read else None
 
 
+RENEW_IN_NOMAD_JOB = "In a Nomad job, update the variable instead, and run nomad job restart -reschedule JOB."
+"""Our Nomad jobs read their credentials only once. Elsewhere, the exporter reads a changed file by itself."""
+
 _TOKENS: Mapping[Kind, _Token] = {
     Kind.TOKEN_EXPIRING: _Token(
         lambda snapshot, now: expiring_token(snapshot.token, now),
         Remedy(
             "Without a valid token, the exporter can read only the health of the agents. Write a new token to the "
-            "token file. No restart is needed."
+            f"token file. {RENEW_IN_NOMAD_JOB}"
         ),
     ),
     Kind.JOBS_TOKEN_EXPIRING: _Token(
         _jobs_token_expiry,
         Remedy(
             "Without a valid jobs token, the exporter cannot read the jobs. Write a new token to the file in "
-            "--nomad.jobs-token-file. No restart is needed."
+            f"--nomad.jobs-token-file. {RENEW_IN_NOMAD_JOB}"
         ),
     ),
 }

@@ -13,7 +13,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.output.reports.remedy import Remedy
-from nomad_exporter.problems.finders.access import problem_of_expiry
+from nomad_exporter.problems.finders.access import RENEW_IN_NOMAD_JOB, problem_of_expiry
 from nomad_exporter.problems.finders.agents import about_agent
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
@@ -41,7 +41,7 @@ _REPLACE_EXPIRED_CA = Remedy(
 
 _RENEW_CLIENT_CERTIFICATE = Remedy(
     "Agents that verify the certificate reject all polls after the expiry. Overwrite the files of the certificate "
-    "and its key with cp, which keeps their permissions. No restart is needed."
+    f"and its key with cp, which keeps their permissions. {RENEW_IN_NOMAD_JOB}"
 )
 
 _RENEW_WEB_CERTIFICATE = Remedy(

@@ -9,6 +9,7 @@ from nomad_exporter.cluster.jobs.subject import JOBS
 from nomad_exporter.cluster.regions.reader import Receipt
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.nomad.token_validity import Validity
+from nomad_exporter.problems.finders.access import RENEW_IN_NOMAD_JOB
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead, reading
@@ -50,9 +51,16 @@ def test_jobs_token_needs_renewal():
     fleet = cluster(3)
     read = structs.replace(reading(JOBS, Receipt((), {})), token=token(HOUR, 30 * DAY))
 
-    assert [problem.kind for problem in problems_of(fleet | {"s1": fleet["s1"].after(read)})] == [
-        Kind.JOBS_TOKEN_EXPIRING
-    ]
+    [problem] = problems_of(fleet | {"s1": fleet["s1"].after(read)})
+
+    assert problem.kind is Kind.JOBS_TOKEN_EXPIRING
+    assert RENEW_IN_NOMAD_JOB in problem.remedy.advice
+
+
+def test_remedy_for_an_expiring_token_reschedules_a_nomad_job():
+    [problem] = problems_of(with_c1(token=token(HOUR, 30 * DAY)))
+
+    assert "nomad job restart -reschedule" in problem.remedy.advice
 
 
 @pytest.mark.parametrize(("have_servers_acls", "names"), [(True, ["c1", "c2"]), (False, [])])

@@ -10,6 +10,7 @@ from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.certificates import Certificate
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.problems.finders.access import RENEW_IN_NOMAD_JOB
 from nomad_exporter.problems.finders.certificates import problems_of_certificates
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.expiry import has_unseen_certificate
@@ -139,6 +140,12 @@ def test_problem_of_the_exporter_names_its_first_certificate_to_expire(days, nam
     [summary] = summaries(all_with(own=(certificate(3),)), web_chain=(certificate(days),))
 
     assert f"needs renewal: {named} expires" in summary
+
+
+def test_remedy_for_the_client_certificate_of_the_exporter_reschedules_a_nomad_job():
+    [exported] = exported_of(all_with(own=(certificate(3),)))
+
+    assert RENEW_IN_NOMAD_JOB in exported.remedy.advice
 
 
 @pytest.mark.parametrize(("days_left", "count"), [(0.5, 0), (0.03, 1)])
