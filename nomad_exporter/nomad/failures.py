@@ -249,7 +249,7 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
     FailureReason.CERTIFICATE_EXPIRED: FailureRow(
         "The agent's certificate, the certificate of its CA, or the exporter's client certificate (--nomad.cert-file) "
         "has expired. A wrong clock on either side has the same effect. The exporter reads its own renewed "
-        "files without a reload.",
+        "files without a reload. A Nomad job gets them only after nomad var put and nomad job restart -reschedule.",
         "Check what has expired (openssl x509 -noout -enddate -in FILE). If a CA has expired, reload no agent until "
         "all have new files, because only open connections still work. Otherwise renew the certificate, and reload the "
         "agent that uses it. If nothing has expired, correct the clocks.",
@@ -257,7 +257,7 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
     FailureReason.CREDENTIALS: FailureRow(
         "The agent was not polled: a credential file cannot be used, or the connection is not permitted.",
         "Check that the file in the message is complete, and that the exporter may read it. The next poll reads a new "
-        "file.",
+        "file. In a Nomad job, correct the variable, and run nomad job restart -reschedule JOB.",
     ),
     FailureReason.UNAUTHORIZED: FailureRow(
         "The agent rejected the token, or the token lacks a permission. The agent token needs agent:read for "

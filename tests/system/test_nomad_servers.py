@@ -78,7 +78,7 @@ def test_pod_monitor_of_the_documents_finds_the_exporters() -> None:
 
     template = one(TLS, "StatefulSet")["spec"]["template"]
     assert monitor["spec"]["selector"]["matchLabels"] == template["metadata"]["labels"]
-    assert monitor["spec"]["podMetricsEndpoints"] == [{"port": sidecar(TLS)["ports"][0]["name"]}]
+    assert monitor["spec"]["podMetricsEndpoints"] == [{"port": sidecar(TLS)["ports"][0]["name"], "honorLabels": True}]
 
 
 @pytest.mark.parametrize("probe", ["livenessProbe", "readinessProbe"])

@@ -221,7 +221,7 @@ def _run_job(directory: Path, job: ExporterJob | NoJob) -> Iterator[str]:
         return
     yield f"# Or run it as a Nomad job. Put in your image, and the name of the client at {job.endpoint.address}:"
     if job.files:
-        yield "# First configure that client as the top of the job's file says, or the job dies with the servers."
+        yield "# If that client is older than Nomad 1.10.2, first do what the top of the job's file says."
         items = shlex.join(f"{item}=@{file}" for item, file in job.files.items())
         yield f"#   nomad var put -out=none {VARIABLE} {items}"
     variables = "-var client=CLIENT -var source=IMAGE"
