@@ -11,6 +11,7 @@ import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.base.text import printable
+from nomad_exporter.nomad.bounded import SMALL_BODY_ENTRIES, BoundedDecoder
 
 T = TypeVar("T")
 
@@ -19,7 +20,7 @@ T = TypeVar("T")
 TEXT = Decoder(str)
 INTEGER = Decoder(int)
 BOOLEAN = Decoder(bool)
-OBJECT = Decoder(dict[str, msgspec.Raw])
+OBJECT = BoundedDecoder(Decoder(dict[str, msgspec.Raw]), SMALL_BODY_ENTRIES)
 
 TEXT_LIMIT = 300
 """Maximum length of a text, in bytes of UTF-8. The longest host name with a port has 259 bytes."""
@@ -48,7 +49,9 @@ class LenientDecoder:
         if len(self.invalid_fields) < INVALID_FIELDS_LIMIT:
             self.invalid_fields.append(field)
 
-    def read(self, raw: msgspec.Raw, decoder: Decoder[T], field: str, limit: int = TEXT_LIMIT) -> T | None:
+    def read(
+        self, raw: msgspec.Raw, decoder: Decoder[T] | BoundedDecoder[T], field: str, limit: int = TEXT_LIMIT
+    ) -> T | None:
         """Return ``raw`` decoded by ``decoder``, or None if the value is missing, null or invalid.
 
         An invalid value is recorded under the name ``field``. A text is invalid if it has more than ``limit`` bytes.

@@ -8,6 +8,7 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Generic, TypeVar
 
 from nomad_exporter.base.clock import Clock
+from nomad_exporter.nomad.bounded import TooMany
 from nomad_exporter.nomad.dates import decode_date
 from nomad_exporter.nomad.decoding import ERRORS
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -18,10 +19,6 @@ from nomad_exporter.nomad.statuses import classify_status
 T = TypeVar("T")
 
 _OUT_OF_TIME = Failure(FailureReason.TIMEOUT, "no time left to send the request")
-
-
-class TooMany(ValueError):
-    """The reply lists more items than any real agent would. The message names the items and the limit."""
 
 
 class NoLeader(Exception):

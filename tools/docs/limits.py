@@ -21,7 +21,7 @@ from nomad_exporter.cluster.nodes.read.decoding import DRIVERS_LIMIT
 from nomad_exporter.cluster.nodes.read.history import HISTORIES_LIMIT
 from nomad_exporter.config import load, yaml
 from nomad_exporter.http_server import connection_limit, protocol, request_limits
-from nomad_exporter.nomad import raft_configuration
+from nomad_exporter.nomad import bounded, raft_configuration
 from nomad_exporter.nomad.client import exchange, sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.session import NomadRequest
@@ -68,6 +68,17 @@ LIMITS = (
     Limit("distinct nodes of a region in an hour", f"{NODES_PER_HOUR:,}", _OMITTED),
     Limit("jobs of a region", f"{job_list.JOBS_LIMIT:,}", _TOO_LARGE),
     Limit("jobs and periodic runs of a region", f"{job_list.ENTRIES_LIMIT:,}", _TOO_LARGE),
+    Limit("task groups in the list of jobs", f"{job_list.GROUPS_LIMIT:,}", _TOO_LARGE),
+    Limit(
+        "entries of the lists and maps in another response about jobs or checks",
+        f"{bounded.LARGE_BODY_ENTRIES:,}",
+        "the request fails with `too_large`",
+    ),
+    Limit(
+        "task groups and `meta` keys of one job",
+        f"{bounded.SMALL_BODY_ENTRIES:,}",
+        "the job is left out, and `nomad_cluster_jobs_incomplete` says so",
+    ),
     Limit("distinct jobs of a region in an hour", f"{JOBS_PER_HOUR:,}", _OMITTED),
     Limit(
         "characters of a job's ID",

@@ -12,6 +12,7 @@ import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.nomad import stats
+from nomad_exporter.nomad.bounded import SMALL_BODY_ENTRIES, BoundedDecoder
 from nomad_exporter.nomad.decoding import INTEGER, OBJECT, TEXT, TEXT_LIMIT, LenientDecoder, shared
 from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role
 from nomad_exporter.nomad.raft_configuration import parse_configuration, parse_peers
@@ -86,7 +87,7 @@ class _Config(msgspec.Struct, rename="pascal"):
     tls: msgspec.Raw = msgspec.field(default=msgspec.Raw(), name="TLSConfig")
 
 
-_BODY = Decoder(_Body)
+_BODY = BoundedDecoder(Decoder(_Body), SMALL_BODY_ENTRIES)
 _ENABLED = Decoder(_Enabled)
 _SERVER_CONFIG = Decoder(_Server)
 _CLIENT_CONFIG = Decoder(_Client)

@@ -5,10 +5,10 @@ from __future__ import annotations
 import msgspec
 from msgspec.json import Decoder
 
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.decoding import BOOLEAN, INTEGER, LenientDecoder
 from nomad_exporter.nomad.models import Autopilot, AutopilotServer, Role
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.session import TooMany
 from nomad_exporter.nomad.sizes import KIB
 from nomad_exporter.nomad.sources.source import AgentSource
 
@@ -31,7 +31,7 @@ class _Server(msgspec.Struct, rename="pascal"):
     last_contact: msgspec.Raw = msgspec.Raw()
 
 
-_BODY = Decoder(_Body)
+_BODY = BoundedDecoder(Decoder(_Body), SERVERS_LIMIT, "servers")
 _SERVER = Decoder(_Server)
 
 
@@ -43,8 +43,6 @@ def decode(reply: Reply) -> Autopilot:
     """
     content = _BODY.decode(reply.body)
     raw_servers = content.servers or ()  # A leader whose autopilot has not run yet returns null.
-    if len(raw_servers) > SERVERS_LIMIT:
-        raise TooMany(f"more than {SERVERS_LIMIT} servers")
     decoder = LenientDecoder()
     tolerance = decoder.read(content.failure_tolerance, INTEGER, "FailureTolerance")
     # Reject duplicates. Raft never lists an ID twice, and two servers with the same labels would be one series.

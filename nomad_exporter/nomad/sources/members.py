@@ -6,10 +6,10 @@ import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.nomad.agent import join_host_port
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.decoding import INTEGER, OBJECT, LenientDecoder
 from nomad_exporter.nomad.models import MEMBER_STATUSES, Member, Members, Role
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.session import TooMany
 from nomad_exporter.nomad.sizes import MIB
 from nomad_exporter.nomad.sources.source import AgentSource
 
@@ -36,7 +36,7 @@ class _Member(msgspec.Struct, rename="pascal"):
     delegate_cur: msgspec.Raw = msgspec.Raw()
 
 
-_BODY = Decoder(_Body)
+_BODY = BoundedDecoder(Decoder(_Body), LISTED_LIMIT, "members")
 _MEMBER = Decoder(_Member)
 
 
@@ -48,8 +48,6 @@ def decode(reply: Reply) -> Members:
     """
     # An agent that is stopping returns null for the list. That is an error, as it says nothing about the members.
     raw_members = _BODY.decode(reply.body).members
-    if len(raw_members) > LISTED_LIMIT:
-        raise TooMany(f"more than {LISTED_LIMIT} members")
     decoder = LenientDecoder()
     members: dict[str, Member] = {}
     for raw in raw_members:

@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 from msgspec.json import Decoder
 
 from nomad_exporter.base.text import is_printable
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.session import TooMany
 from nomad_exporter.nomad.sizes import KIB
 from nomad_exporter.nomad.sources.members import REGIONS_LIMIT
 from nomad_exporter.nomad.sources.source import AgentSource
 
-_BODY = Decoder(set[str])
+_BODY = BoundedDecoder(Decoder(set[str]), REGIONS_LIMIT, "regions")
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,8 +30,6 @@ class Regions:
 def decode(reply: Reply) -> Regions:
     """Decode a reply. Raises ValueError or a msgspec error if the body is no list of names, or TooMany."""
     names = _BODY.decode(reply.body)
-    if len(names) > REGIONS_LIMIT:
-        raise TooMany(f"more than {REGIONS_LIMIT} regions")
     if not names:
         raise ValueError("the agent knows no region")
     if not all(name and is_printable(name) for name in names):

@@ -15,12 +15,19 @@ import msgspec
 from msgspec import Struct
 from msgspec.json import Decoder
 
-from nomad_exporter.cluster.drain.read.allocations import BODY_LIMIT, HAS_NOT_ENDED, OfJob, PlacedAllocation
+from nomad_exporter.cluster.drain.read.allocations import (
+    BODY_LIMIT,
+    ENTRIES_LIMIT,
+    HAS_NOT_ENDED,
+    OfJob,
+    PlacedAllocation,
+)
 from nomad_exporter.cluster.drain.read.deployments import DEPLOYMENTS, DeploymentEntry
 from nomad_exporter.cluster.jobs.read.endpoints.allocation_lists import read_filtered
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, Nanoseconds, escape, to_seconds
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_denied
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.dates import decode_date
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
@@ -105,7 +112,7 @@ def read_activity(session: JobSession) -> Activity | Failure:
 
 
 _IS_OPEN = 'Status == "pending" or Status == "blocked"'
-_EVALUATIONS_BODY = Decoder(list[Evaluation])
+_EVALUATIONS_BODY = BoundedDecoder(Decoder(list[Evaluation]))
 _EVALUATIONS = JobRequest(
     f"/v1/evaluations?namespace=*&filter={escape(_IS_OPEN)}",
     lambda reply: (_EVALUATIONS_BODY.decode(reply.body), decode_date(reply)),
@@ -131,7 +138,7 @@ class _Restarted(Struct, gc=False, rename="pascal"):
 
 
 _HAS_RESTARTED = f"{HAS_NOT_ENDED} and (any TaskStates as _, t {{ t.Restarts != 0 }})"
-_RESTARTS_BODY = Decoder(list[_Restarted])
+_RESTARTS_BODY = BoundedDecoder(Decoder(list[_Restarted]), ENTRIES_LIMIT)
 
 
 def _restarts_request(expression: str) -> JobRequest[Mapping[str, float]]:
@@ -155,7 +162,7 @@ class _ListedJob(Struct, gc=False, rename="pascal"):
     is_periodic: bool = msgspec.field(name="Periodic", default=False)
 
 
-_JOBS_BODY = Decoder(list[_ListedJob])
+_JOBS_BODY = BoundedDecoder(Decoder(list[_ListedJob]))
 
 
 def _decode_periodic(reply: Reply) -> list[OfJob]:

@@ -22,10 +22,14 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import (
 from nomad_exporter.cluster.jobs.read.endpoints.node import Cpu, MemoryAmount
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.sizes import MIB
 
 BODY_LIMIT = 256 * MIB
 """The maximum size of the list. An allocation with one task has about 1.2 kB."""
+
+ENTRIES_LIMIT = 4_000_000
+"""The maximum number of allocations, tasks, ports and other entries in a body of that size."""
 
 BATCH_TYPES = ("batch", "sysbatch")
 
@@ -178,7 +182,7 @@ class PlacedAllocation(OfJob, frozen=True, kw_only=True):
         return [(network.ip, port.value) for network in networks for port in network.ports]
 
 
-_BODY = Decoder(list[PlacedAllocation])
+_BODY = BoundedDecoder(Decoder(list[PlacedAllocation]), ENTRIES_LIMIT)
 
 ALLOCATIONS = JobRequest(
     f"{ALLOCATIONS_PATH}&resources=true&filter={escape(HAS_NOT_ENDED)}",
@@ -188,7 +192,7 @@ ALLOCATIONS = JobRequest(
     accepts_gzip=True,
 )
 
-_CRASHED_BODY = Decoder(list[OfJob])
+_CRASHED_BODY = BoundedDecoder(Decoder(list[OfJob]))
 
 
 def crashed_jobs_request(node_id: str) -> JobRequest[frozenset[JobKey]]:

@@ -9,9 +9,10 @@ import msgspec
 from msgspec import Struct
 from msgspec.json import Decoder
 
-from nomad_exporter.cluster.drain.read.allocations import BODY_LIMIT, OfJob
+from nomad_exporter.cluster.drain.read.allocations import BODY_LIMIT, ENTRIES_LIMIT, OfJob
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
 
 
@@ -59,7 +60,7 @@ class DeploymentEntry(OfJob, frozen=True, kw_only=True):
         return (self.task_groups or {}).get(group)
 
 
-_BODY = Decoder(list[DeploymentEntry])
+_BODY = BoundedDecoder(Decoder(list[DeploymentEntry]), ENTRIES_LIMIT)
 
 
 def _decode(reply: Reply) -> Mapping[JobKey, Sequence[DeploymentEntry]]:

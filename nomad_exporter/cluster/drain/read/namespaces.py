@@ -8,6 +8,7 @@ from msgspec.json import Decoder
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, shown
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
+from nomad_exporter.nomad.bounded import BoundedDecoder
 
 
 class _Namespace(Struct, gc=False, rename="pascal"):
@@ -15,7 +16,7 @@ class _Namespace(Struct, gc=False, rename="pascal"):
     quota: str = ""
 
 
-_BODY = Decoder(list[_Namespace])
+_BODY = BoundedDecoder(Decoder(list[_Namespace]))
 
 NAMESPACES_WITH_QUOTA = JobRequest(
     "/v1/namespaces?prefix=",

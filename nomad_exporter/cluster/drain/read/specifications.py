@@ -13,6 +13,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Constraint
 from nomad_exporter.cluster.jobs.read.endpoints.versions import NO_SUCH_JOB
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
 
 
@@ -141,7 +142,7 @@ class _VersionsBody(Struct, rename="pascal"):
     versions: list[JobDemand]
 
 
-_BODY = Decoder(_VersionsBody)
+_BODY = BoundedDecoder(Decoder(_VersionsBody))
 
 
 def versions_request(namespace: str, job_id: str) -> JobRequest[list[JobDemand]]:

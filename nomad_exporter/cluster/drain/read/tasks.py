@@ -14,6 +14,7 @@ from msgspec.json import Decoder
 from nomad_exporter.cluster.jobs.read.endpoints.fields import job_path
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
 
 IdleTasks = Mapping[str, frozenset[str]]
@@ -29,7 +30,7 @@ class _Entry(Struct, gc=False, rename="pascal"):
     task_states: dict[str, _Task] | None = None
 
 
-_BODY = Decoder(list[_Entry])
+_BODY = BoundedDecoder(Decoder(list[_Entry]))
 
 
 def idle_tasks_request(namespace: str, job_id: str) -> JobRequest[IdleTasks]:

@@ -29,6 +29,7 @@ from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.cluster.jobs.read.troubles import Origin
 from nomad_exporter.cluster.regions.headers import decode_index
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 
@@ -156,8 +157,8 @@ class _CheckedEntry(AllocationEntry, kw_only=True):
     client_status: Name
 
 
-_BODY = Decoder(list[_CheckedEntry])
-_ANY_LIST = Decoder(list[msgspec.Raw])
+_BODY = BoundedDecoder(Decoder(list[_CheckedEntry]))
+_ANY_LIST = BoundedDecoder(Decoder(list[msgspec.Raw]))
 
 
 def _decode(providers: frozenset[Provider], options: JobOptions, reply: Reply) -> AllocationList:

@@ -26,6 +26,7 @@ from nomad_exporter.cluster.jobs.checks.details import ConsulCheck
 from nomad_exporter.cluster.jobs.checks.results import Absence, FailedRun, Observation, ReportedChecks, Target
 from nomad_exporter.cluster.jobs.read.endpoints.fields import escape, shown
 from nomad_exporter.cluster.jobs.read.endpoints.task_groups import OnUpdate
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.consul_failures import CONSUL_POLICY, consul_failure
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
@@ -255,7 +256,7 @@ class _Listed:
     """What it means if the list lacks checks."""
 
 
-_BODY = Decoder(list[_ConsulResult])
+_BODY = BoundedDecoder(Decoder(list[_ConsulResult]))
 
 
 def _request(expression: str) -> NomadRequest[_Listed]:

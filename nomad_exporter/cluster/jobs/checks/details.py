@@ -26,6 +26,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.task_groups import (
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.cluster.jobs.read.troubles import DEFAULT_HEALTHY_DEADLINE
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 
@@ -179,7 +180,7 @@ class _AllocationBody(Struct, gc=False, rename="pascal"):
     deployment_status: _DeploymentHealth | None = None
 
 
-_BODY = Decoder(_AllocationBody)
+_BODY = BoundedDecoder(Decoder(_AllocationBody))
 
 
 def _decode(allocation: CheckedAllocation, reply: Reply) -> AllocationDetails | None:

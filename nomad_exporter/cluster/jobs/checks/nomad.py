@@ -28,6 +28,7 @@ from nomad_exporter.cluster.jobs.checks.results import (
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Name, escape, shown
 from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.session import has_time_for_single
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import NomadRequest, Session
@@ -176,7 +177,7 @@ class _NomadResult(Struct, gc=False, kw_only=True, rename="pascal"):
     timestamp: Count = 0
 
 
-_BODY = Decoder(dict[Name, _NomadResult] | None)
+_BODY = BoundedDecoder(Decoder(dict[Name, _NomadResult] | None))
 
 
 def _decode(ending_tasks: frozenset[str], reply: Reply) -> ReportedChecks | Failure | None:

@@ -12,6 +12,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.text import printable, truncate
 from nomad_exporter.cluster.nodes.read.node import NODE_STATUSES, Drain, Driver, Node
+from nomad_exporter.nomad.bounded import SMALL_BODY_ENTRIES, BoundedDecoder
 from nomad_exporter.nomad.decoding import BOOLEAN, ERRORS, OBJECT, TEXT_LIMIT, LenientDecoder, shared
 
 DRIVERS_LIMIT = 32
@@ -57,7 +58,7 @@ class _Driver(msgspec.Struct, rename="pascal"):
 _NODE = Decoder(_Node)
 _INDEXES = Decoder(_Indexes)
 _DRAIN = Decoder(_Drain)
-_DRIVERS = Decoder(dict[_Text, _Driver | None])
+_DRIVERS = BoundedDecoder(Decoder(dict[_Text, _Driver | None]), SMALL_BODY_ENTRIES)
 _ELIGIBILITIES = {"eligible": True, "ineligible": False}
 
 

@@ -19,6 +19,7 @@ from nomad_exporter.cluster.nodes.read.history import HistorySearch, NodeHistory
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import DOWN
 from nomad_exporter.cluster.nodes.read.source import read_node_list
+from nomad_exporter.nomad.bounded import SMALL_BODY_ENTRIES, BoundedDecoder
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import NomadRequest, Session
@@ -45,7 +46,7 @@ class _NodeWithEvents(msgspec.Struct, rename="pascal"):
     last_missed_heartbeat_index: int = 0
 
 
-_NODE = Decoder(_NodeWithEvents)
+_NODE = BoundedDecoder(Decoder(_NodeWithEvents), SMALL_BODY_ENTRIES)
 
 
 def decode_history(reply: Reply) -> NodeHistory:

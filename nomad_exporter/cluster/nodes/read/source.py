@@ -19,10 +19,11 @@ from nomad_exporter.cluster.nodes.read.decoding import decode_node
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.cluster.regions.headers import decode_index, has_leader
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.decoding import LenientDecoder
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.session import NoLeader, NomadRequest, Session, TooMany
+from nomad_exporter.nomad.session import NoLeader, NomadRequest, Session
 from nomad_exporter.nomad.sizes import MIB
 
 NODES_LIMIT = 40_000
@@ -40,7 +41,7 @@ PATH = "/v1/nodes"
 FIRST_PAGE = f"{PATH}?stale&per_page=1"
 """The first page has a single node, because its headers may show that the list has not changed."""
 
-_BODY = Decoder(list[msgspec.Raw])
+_BODY = BoundedDecoder(Decoder(list[msgspec.Raw]), NODES_LIMIT, "nodes")
 _NO_NODES: Mapping[str, Node] = {}
 
 
@@ -58,8 +59,6 @@ def decode(reply: Reply, known: Mapping[str, Node] = _NO_NODES) -> Nodes:
 
 def _decode_list(reply: Reply, known: Mapping[str, Node] = _NO_NODES) -> Nodes:
     raw_nodes = _BODY.decode(reply.body)
-    if len(raw_nodes) > NODES_LIMIT:
-        raise TooMany(f"more than {NODES_LIMIT} nodes")
     decoder = LenientDecoder()
     nodes: dict[str, Node] = {}
     for raw in raw_nodes:

@@ -10,9 +10,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from nomad_exporter.nomad.bounded import TooMany
 from nomad_exporter.nomad.decoding import ERRORS
 from nomad_exporter.nomad.models import Autopilot, AutopilotServer
-from nomad_exporter.nomad.session import TooMany
 from nomad_exporter.nomad.sources import AUTOPILOT, Reply
 from nomad_exporter.nomad.sources.autopilot import SERVERS_LIMIT
 from tests.support.answers import recorded

@@ -42,7 +42,8 @@ def test_threads_may_decode_for_the_first_time_together() -> None:
 # The crash above is rare, so the rule is checked too: a decoder that is built at import is safe.
 @pytest.mark.ci
 def test_types_are_decoded_by_decoders_built_at_import():
-    late = re.compile(r"json\.decode\(.*type=|^[ ]+.*\bDecoder\(", re.MULTILINE)
+    late = re.compile(r"json\.decode\(.*type=|^[ ]+.*\b(?:Bounded)?Decoder\(", re.MULTILINE)
 
     assert MODULES
-    assert [module.name for module in MODULES if late.search(module.read_text())] == []
+    found = [module.name for module in MODULES for _ in late.findall(module.read_text())]
+    assert found == ["bounded.py"]  # The constructor of BoundedDecoder, whose callers are checked here.

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.nomad.bounded import TooMany
 from nomad_exporter.nomad.decoding import ERRORS
 from nomad_exporter.nomad.models import Member, Members
-from nomad_exporter.nomad.session import TooMany
 from nomad_exporter.nomad.sources import MEMBERS, Reply
 from nomad_exporter.nomad.sources.members import LISTED_LIMIT, MEMBERS_LIMIT, REGIONS_LIMIT
 from tests.support.answers import recorded

@@ -40,6 +40,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.task_events import (
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, Origin, TaskError
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
 
 DETAILED_LIMIT = 5000
@@ -199,7 +200,7 @@ class _Context(NamedTuple):
     """When the image of each task first ran, as far as the allocations show."""
 
 
-_BODY = Decoder(list[_EntryWithTasks])
+_BODY = BoundedDecoder(Decoder(list[_EntryWithTasks]))
 
 
 def _decode(job: ListedJob, reply: Reply) -> Allocations:

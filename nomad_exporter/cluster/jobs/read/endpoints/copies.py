@@ -16,6 +16,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.cluster.jobs.read.endpoints.versions import NO_SUCH_JOB
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_denied
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 
@@ -30,8 +31,8 @@ class _Versions(Struct, rename="pascal"):
     versions: list[_Job]
 
 
-_LIST = Decoder(list[_Job])
-_VERSIONS = Decoder(_Versions)
+_LIST = BoundedDecoder(Decoder(list[_Job]))
+_VERSIONS = BoundedDecoder(Decoder(_Versions))
 
 
 def region_request(job: ListedJob) -> JobRequest[str]:

@@ -17,6 +17,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.cluster.jobs.read.model import Capability, Deployment, DeploymentStatus, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.cluster.regions.headers import decode_index
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
 
 _PATH = "/v1/deployments"
@@ -143,7 +144,7 @@ class _DeploymentEntry(Struct, gc=False, kw_only=True, rename="pascal"):
     modify_time: Nanoseconds = 0
 
 
-_BODY = Decoder(list[_DeploymentEntry])
+_BODY = BoundedDecoder(Decoder(list[_DeploymentEntry]))
 
 
 def _decode(namespaces: frozenset[str], previous: Deployments, now: float, reply: Reply) -> Deployments:

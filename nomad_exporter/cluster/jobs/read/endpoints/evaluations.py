@@ -16,6 +16,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.placement_errors import (
 )
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
 
 PlacementReasons = Mapping[tuple[JobKey, str], PlacementFailure]
@@ -30,7 +31,7 @@ class _Evaluation(Struct, gc=False, kw_only=True, rename="pascal"):
     failed_groups: dict[str, PlacementMetrics] | None = msgspec.field(name="FailedTGAllocs", default=None)
 
 
-_BODY = Decoder(list[_Evaluation])
+_BODY = BoundedDecoder(Decoder(list[_Evaluation]))
 
 
 def _decode(reply: Reply) -> PlacementReasons:

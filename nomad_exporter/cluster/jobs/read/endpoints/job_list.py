@@ -25,16 +25,19 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import (
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey, JobKind
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.cluster.regions.headers import decode_index
+from nomad_exporter.nomad.bounded import SMALL_BODY_ENTRIES, BoundedDecoder, TooMany
 from nomad_exporter.nomad.decoding import ERRORS, TEXT_LIMIT
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.session import TooMany
 
 JOBS_LIMIT = 20_000
 """The maximum number of jobs in a region, without runs. A longer list is rejected."""
 
 ENTRIES_LIMIT = 50_000
 """The maximum number of jobs and periodic runs together."""
+
+GROUPS_LIMIT = 400_000
+"""The maximum number of task groups of all jobs and runs. A real list reaches the limit of its body first."""
 
 MAX_LIST_AGE = 600.0
 """After this many seconds, the list is read even if its index has not moved. A changed ACL policy moves no index."""
@@ -179,8 +182,8 @@ class _JobEntry(Struct, gc=False, kw_only=True, rename="pascal"):
     job_modify_index: int = 0
 
 
-_BODY = Decoder(list[msgspec.Raw])
-_ENTRY = Decoder(_JobEntry)
+_BODY = BoundedDecoder(Decoder(list[msgspec.Raw]), ENTRIES_LIMIT, "jobs and periodic runs")
+_ENTRY = BoundedDecoder(Decoder(_JobEntry), SMALL_BODY_ENTRIES)
 
 
 def decode_job_list(
@@ -217,12 +220,15 @@ def decode_job_list(
 
 
 def decode_entries(reply: Reply, meta_keys: tuple[str, ...]) -> Iterator[ListedJob | None]:
-    """Yield each entry of a list of jobs, or None if the entry cannot be decoded. Raises TooMany beyond the limit."""
-    raw_entries = _BODY.decode(reply.body)
-    if len(raw_entries) > ENTRIES_LIMIT:
-        raise TooMany(f"more than {ENTRIES_LIMIT} jobs and periodic runs")
-    for raw in raw_entries:
-        yield _decode_entry(raw, meta_keys)
+    """Yield each entry of a list of jobs, or None if the entry cannot be decoded. Raises TooMany beyond the limits."""
+    groups = 0
+    for raw in _BODY.decode(reply.body):
+        listed = _decode_entry(raw, meta_keys)
+        if listed:
+            groups += len(listed.summaries)
+        if groups > GROUPS_LIMIT:
+            raise TooMany(f"more than {GROUPS_LIMIT} task groups")
+        yield listed
 
 
 def _entries_by_key(job_list: JobList) -> dict[JobKey, ListedJob]:
@@ -231,7 +237,7 @@ def _entries_by_key(job_list: JobList) -> dict[JobKey, ListedJob]:
 
 
 def _decode_entry(raw: msgspec.Raw, meta_keys: tuple[str, ...]) -> ListedJob | None:
-    """Decode one entry. Return None if it has no ID, an unknown type, or a value of the wrong type."""
+    """Decode one entry. Return None if it has no ID, an unknown type, an invalid value, or too many values."""
     try:
         entry = _ENTRY.decode(raw)
     except ERRORS:

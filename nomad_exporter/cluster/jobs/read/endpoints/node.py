@@ -9,6 +9,7 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.cluster.jobs.read.endpoints.fields import escape
+from nomad_exporter.nomad.bounded import SMALL_BODY_ENTRIES, BoundedDecoder
 from nomad_exporter.nomad.session import NomadRequest
 
 _PORT_RANGE = re.compile(r"([0-9]{1,5})(?:\s*-\s*([0-9]{1,5}))?")
@@ -127,7 +128,7 @@ class Client(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
         return driver is not None and driver.detected and driver.healthy
 
 
-_BODY = Decoder(Client)
+_BODY = BoundedDecoder(Decoder(Client), SMALL_BODY_ENTRIES)
 
 
 def client_request(node_id: str) -> NomadRequest[Client]:

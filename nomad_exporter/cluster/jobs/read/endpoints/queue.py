@@ -16,9 +16,9 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, Nanoseconds,
 from nomad_exporter.cluster.jobs.read.model import EVALUATIONS_LIMIT, Capability, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.cluster.regions.headers import decode_index
+from nomad_exporter.nomad.bounded import BoundedDecoder, TooMany
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.session import TooMany
 
 T = TypeVar("T")
 
@@ -118,7 +118,7 @@ class _EvaluationEntry(Struct, gc=False, kw_only=True, rename="pascal"):
     wait_until: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
 
 
-_BODY = Decoder(list[_EvaluationEntry])
+_BODY = BoundedDecoder(Decoder(list[_EvaluationEntry]))
 
 
 def _entries(reply: Reply) -> list[_EvaluationEntry]:

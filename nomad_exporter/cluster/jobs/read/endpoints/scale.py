@@ -11,6 +11,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import ExactCount, Name, 
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
 
 
@@ -56,7 +57,7 @@ class _ScaleBody(Struct, rename="pascal"):
     task_groups: dict[Name, GroupScale]
 
 
-_BODY = Decoder(_ScaleBody)
+_BODY = BoundedDecoder(Decoder(_ScaleBody))
 
 
 def scale_request(job: ListedJob) -> JobRequest[Scale]:

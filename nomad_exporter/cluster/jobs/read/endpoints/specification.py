@@ -17,6 +17,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Constraint, GroupBlock, Lifecycle
 from nomad_exporter.cluster.jobs.read.model import Capability, PeriodicSchedule
 from nomad_exporter.cluster.jobs.read.session import JobRequest
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
 
 CRONS_LIMIT = 100
@@ -111,7 +112,7 @@ class _SpecificationBody(Struct, rename="pascal"):
     task_groups: list[GroupBlock] | None = None
 
 
-_BODY = Decoder(_SpecificationBody)
+_BODY = BoundedDecoder(Decoder(_SpecificationBody))
 
 
 def specification_request(job: ListedJob) -> JobRequest[Specification]:

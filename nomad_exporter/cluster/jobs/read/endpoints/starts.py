@@ -18,6 +18,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, escape, filt
 from nomad_exporter.cluster.jobs.read.endpoints.task_events import TaskState, first_start
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 
@@ -82,7 +83,7 @@ class _Entry(AllocationEntry, kw_only=True):
         return any(network.mode.startswith(("bridge", "cni/")) for network in networks or ())
 
 
-_BODY = Decoder(list[_Entry])
+_BODY = BoundedDecoder(Decoder(list[_Entry]))
 
 
 def _decode(reply: Reply) -> StartsByNode:

@@ -22,6 +22,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import escape, job_key
 from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.cluster.regions.headers import decode_index
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 
@@ -70,7 +71,7 @@ class _UnstableEntry(Struct, gc=False, kw_only=True, rename="pascal"):
     modify_index: int = 0
 
 
-_BODY = Decoder(list[_UnstableEntry])
+_BODY = BoundedDecoder(Decoder(list[_UnstableEntry]))
 
 
 def _decode(namespaces: frozenset[str], reply: Reply) -> UnstableJobs:

@@ -11,6 +11,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Nanoseconds
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
 
 NO_SUCH_JOB = b"job versions not found"
@@ -38,7 +39,7 @@ class _VersionsBody(Struct, rename="pascal"):
     versions: list[_VersionEntry]
 
 
-_BODY = Decoder(_VersionsBody)
+_BODY = BoundedDecoder(Decoder(_VersionsBody))
 
 
 def version_request(job: ListedJob) -> JobRequest[Version]:

@@ -171,7 +171,7 @@ def test_selection_limits_the_requests_about_single_jobs(server):
     assert server.paths_with("/scale") == ["/v1/job/job-001/scale?namespace=shop&stale"]
 
 
-@pytest.mark.parametrize(("limit", "detail"), [("JOBS_LIMIT", "more than 2 jobs"), ("ENTRIES_LIMIT", "periodic runs")])
+@pytest.mark.parametrize(("limit", "detail"), [("JOBS_LIMIT", "more than 2 jobs"), ("GROUPS_LIMIT", "task groups")])
 def test_too_many_jobs_are_refused_with_a_remedy(server, monkeypatch, limit, detail):
     monkeypatch.setattr(job_list, limit, 2)
     put_many(server, 3)
