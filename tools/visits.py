@@ -17,7 +17,7 @@ VISITS: tuple[tuple[str, Mapping[str, str]], ...] = (
     ("/machines", BROWSER),
     ("/search?q=1", BROWSER),
     ("/health/quorum", {}),
-    ("/health/ready", {}),
+    ("/health/ready?cluster=default", {}),
     ("/health/jobs", {}),
     ("/reasons", BROWSER),
     ("/runbooks", BROWSER),

@@ -25,14 +25,26 @@ from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.output.reports.report import to_dict
 from nomad_exporter.problems.situation.verdicts import judge_clusters, judge_with_advice
 from nomad_exporter.web.resting_clients import without_outdated
-from nomad_exporter.web.selection import find_name_gap, find_selection_gap, require_clusters, select_agents
+from nomad_exporter.web.selection import (
+    find_name_gap,
+    find_selection_gap,
+    require_clusters,
+    require_selection,
+    select_agents,
+)
 from nomad_exporter.web.site import Site
 
 MAX_FAILING = 20
 """The maximum number of agents in the list ``failing`` of a report."""
 
 
-def verdict(question: Question, site: Site, request: Request, now: Instant) -> Response:
+def probe(question: Question, site: Site, request: Request, now: Instant) -> Response:
+    """Return the verdict ``live`` or ``ready``. Raises HTTPError if it is unclear which agents are meant."""
+    require_selection(site, request)
+    return _verdict(question, site, request, now)
+
+
+def _verdict(question: Question, site: Site, request: Request, now: Instant) -> Response:
     """Return a JSON report: with 200 if the verdict about every selected agent is ok, otherwise with 503.
 
     If discovery may not have found the selected agents yet, report this gap instead of verdicts about agents.
@@ -63,7 +75,7 @@ def quorum(site: Site, request: Request, now: Instant) -> Response:
     cluster_names = dict.fromkeys(request.query_params.get("cluster", []))
     is_about_only_agent = site.store.size <= 1 and not cluster_names
     if request.query_params.get("agent") or is_about_only_agent or find_selection_gap(Question.QUORUM, site, request):
-        return verdict(Question.QUORUM, site, request, now)
+        return _verdict(Question.QUORUM, site, request, now)
     require_clusters(site, cluster_names)
     judged_agents = judge_with_advice(site, site.store.entries(), now, [Question.QUORUM])
     if cluster_names:

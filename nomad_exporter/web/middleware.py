@@ -11,6 +11,7 @@ from typing import Any
 
 from nomad_exporter.http_server.http import JSON, Request, Respond, Response, text
 from nomad_exporter.web.scrape import scrape_key
+from nomad_exporter.web.selection import SELECTION_REQUIRED
 from nomad_exporter.web.self_metrics import SelfMetrics
 
 PUBLIC_KEYS = ("verdict", "ok", "reason")
@@ -89,12 +90,17 @@ def with_metrics(respond: Respond, paths: Collection[str], metrics: SelfMetrics,
 
 
 def without_details(respond: Respond) -> Respond:
-    """Reduce a JSON body to ``PUBLIC_KEYS``, and replace any other body by the reason phrase of the HTTP status."""
+    """Reduce a JSON body to ``PUBLIC_KEYS``, and replace any other body by the reason phrase of the HTTP status.
+
+    A probe that selects nothing still learns how to select, but no names.
+    """
 
     async def respond_briefly(request: Request) -> Response:
         response = await respond(request)
         if response.media_type == JSON:
             body = json.dumps(_public(json.loads(response.body)))
+        elif response.body.startswith(SELECTION_REQUIRED.encode()):
+            body = SELECTION_REQUIRED
         else:
             body = responses.get(response.status_code, "")
         return response._replace(body=f"{body}\n".encode())

@@ -38,8 +38,8 @@ class Route:
     """Whether the route takes ``?agent``. Its handler then gets an agent's label in place of its name in Nomad."""
     is_per_agent: bool = False
     """Whether the page of a machine links to the route with ``?agent``."""
-    needs_one_agent: bool = False
-    """Whether the route answers only for one agent. The status page links to it only where that agent is clear."""
+    needs_selection: bool = False
+    """Whether a request must select among several agents. The status page links only where the agent is clear."""
     is_probe: bool = False
     """Whether the route is a health probe. Probes are also served at the separate listen addresses for probes."""
     has_default_agent: bool = True

@@ -10,7 +10,7 @@ from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.http_server.http import Request, Response
 from nomad_exporter.web.bridge import bridge
-from nomad_exporter.web.health import quorum, verdict
+from nomad_exporter.web.health import probe, quorum
 from nomad_exporter.web.health_jobs import jobs
 from nomad_exporter.web.health_problems import problems
 from nomad_exporter.web.management import healthy, ready, reload
@@ -55,20 +55,22 @@ _verdict = partial(_probe, takes_agent=True, is_per_agent=True, lane=VERDICTS)
 _bridge = partial(_probe, handler=bridge, summary=_BRIDGE_SUMMARY, takes_agent=True, ends_rests=True)
 
 _LINKED = (
-    _bridge(path="/health", title="Health bridge", is_per_agent=True, needs_one_agent=True),
+    _bridge(path="/health", title="Health bridge", is_per_agent=True, needs_selection=True),
     _verdict(
         path="/health/live",
-        handler=partial(verdict, Question.LIVE),
+        handler=partial(probe, Question.LIVE),
         summary="the verdict live",
         title="Live",
+        needs_selection=True,
         ends_rests=True,
         is_slow=is_about_several_agents,
     ),
     _verdict(
         path="/health/ready",
-        handler=partial(verdict, Question.READY),
+        handler=partial(probe, Question.READY),
         summary="the verdict ready",
         title="Ready",
+        needs_selection=True,
         ends_rests=True,
         has_strict_query=True,
         is_slow=is_about_several_agents,

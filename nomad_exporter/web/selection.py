@@ -26,6 +26,12 @@ from nomad_exporter.web.site import Entries, Site
 
 _E = TypeVar("_E", bound=StrEnum)
 
+SELECTION_REQUIRED = (
+    "select one agent with ?agent=NAME, or all agents of a cluster with ?cluster=NAME; "
+    'see the step "Select an agent in each probe" of 2.0.0 in the changelog'
+)
+"""The start of the response to a probe that selects nothing. It reveals no name."""
+
 
 def has_several_agents(site: Site, _: Request) -> bool:
     """Return whether several agents are monitored."""
@@ -81,6 +87,20 @@ def select_agent(site: Site, request: Request, now: Instant) -> Entry[Rendered]:
     raise HTTPError(400, f"select one agent with ?agent=NAME (known: {_list_agents(site)})")
 
 
+def require_selection(site: Site, request: Request) -> None:
+    """Raise HTTPError if a probe names no agent and no cluster, although it could be about several agents.
+
+    Such a probe would pass while all agents are healthy, and fail later because of an agent that it did not mean.
+    """
+    parameters = request.query_params
+    # An empty ?agent, as from an unset variable, also keeps ?cluster from selecting.
+    names = parameters.get("agent") or parameters.get("cluster", [])
+    if any(names) or not site.may_have_several_agents:
+        return
+    agents = _list_agents(site) or "none yet"
+    raise HTTPError(400, f"{SELECTION_REQUIRED} (agents: {agents}; clusters: {list_known(_known_clusters(site))})")
+
+
 def named_snapshots(site: Site, request: Request) -> Iterator[Snapshot]:
     """Yield the newest snapshot of each agent that the request names. Skip the names that are unknown."""
     clusters = request.query_params.get("cluster", ())
@@ -128,10 +148,14 @@ def _list_agents(site: Site) -> str:
     return list_known(dict.fromkeys(entry.snapshot.agent.name for entry in site.store.entries()))
 
 
+def _known_clusters(site: Site) -> Collection[str]:
+    known = dict.fromkeys(entry.snapshot.agent.cluster for entry in site.store.entries())
+    return known | dict.fromkeys(discovery.cluster for discovery in site.discoveries)
+
+
 def require_clusters(site: Site, names: Iterable[str]) -> None:
     """Raise HTTPError if one of the names is not the name of a monitored cluster."""
-    known = dict.fromkeys(entry.snapshot.agent.cluster for entry in site.store.entries())
-    known |= dict.fromkeys(discovery.cluster for discovery in site.discoveries)
+    known = _known_clusters(site)
     for name in names:
         if name not in known:
             raise HTTPError(404, f"unknown cluster {name!r} (known: {list_known(known)})")

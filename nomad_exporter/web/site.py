@@ -48,11 +48,16 @@ class Site(Knowledge):
     pausing_polls: Callable[[], AbstractContextManager[None]] = nullcontext
     """Returns a context manager in which the polls of a large fleet's clients wait, for a few seconds at most."""
     own_agent: str = ""
-    """The agent that a probe is about if it names no agent and no cluster. If empty, the probe is about all agents."""
+    """The agent that a probe is about if it names no agent and no cluster. It may be empty."""
     ui_urls: Mapping[RegionKey, str] = field(default_factory=dict)
     """The URLs of Nomad's web interface, as in ``Config.ui_urls``."""
     base_url: str = ""
     """What people put before a path of the exporter, as in ``ServerConfig.base_url``."""
+
+    @property
+    def may_have_several_agents(self) -> bool:
+        """Whether several agents are monitored, or discovery may find another agent at any time."""
+        return self.store.size > 1 or bool(self.discoveries)
 
     def record(self, now: Instant) -> Record:
         """Return the record of problems. If the problems are not known, one of its problems says so."""

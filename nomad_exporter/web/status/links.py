@@ -96,12 +96,12 @@ class Links:
 
     def for_programs(self, routes: Sequence[Route], machine: Machine | None = None) -> list[Link]:
         """Return the links at the foot of a page. On the page of a ``machine``, they select that machine's agent."""
-        is_agent_implied = self.site.store.size == 1 or bool(self.site.own_agent)
+        is_agent_implied = bool(self.site.own_agent) or not self.site.may_have_several_agents
         links = []
         for route in routes:
             if route.is_per_agent and machine and machine.agent:
                 links.append(Link(route.title, _url(route.path, self._selecting(machine))))
-            elif is_agent_implied or not route.needs_one_agent:
+            elif is_agent_implied or not route.needs_selection:
                 links.append(Link(route.title, _url(route.path, {})))
         return links
 
@@ -109,9 +109,7 @@ class Links:
         """Return the links to the metrics and the probes of a machine. There are none if its agent is not polled."""
         if machine.agent is None:
             return []
-        # With ?agent, a scrape would lack the series of the cluster, of the problems and of the exporter.
-        parameters = {} if self.site.store.size == 1 else self._selecting(machine)
-        return [Link(route.title, _url(route.path, parameters)) for route in routes if route.is_per_agent]
+        return [self._to_agent_route(route, machine) for route in routes if route.is_per_agent]
 
     def spell_out(self, link: Link) -> str:
         """Return the address of a relative link for a reader to copy, with the external URL or the route prefix."""
@@ -138,6 +136,12 @@ class Links:
         if answer and answer.node_id:
             return self._in_nomad(machine.region, f"clients/{_segment(answer.node_id)}")
         return ""
+
+    def _to_agent_route(self, route: Route, machine: Machine) -> Link:
+        must_select = self.site.store.size > 1 or (route.needs_selection and self.site.may_have_several_agents)
+        # With ?agent, a scrape would lack the series of the cluster, of the problems and of the exporter.
+        parameters = self._selecting(machine) if must_select else {}
+        return Link(route.title, _url(route.path, parameters))
 
     def _selecting(self, machine: Machine) -> Mapping[str, Sequence[str]]:
         clusters = [machine.region.cluster] if self.has_several_regions else []

@@ -405,7 +405,9 @@ def messages_about(world, port):
 def coverage_of(exporter):
     """Return the agents that are polled, and the statuses of the questions about agents and jobs."""
     agents = sorted(entry.snapshot.agent.key for entry in exporter.site.store.entries())
-    return agents, [handle(exporter.site, get(path), now()).status_code for path in ("/health/ready", "/health/jobs")]
+    clusters = "&".join(f"cluster={cluster}" for cluster in exporter.site.store.clusters)
+    paths = (f"/health/ready?{clusters}", "/health/jobs")
+    return agents, [handle(exporter.site, get(path), now()).status_code for path in paths]
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)

@@ -125,6 +125,11 @@ def open_page(target: str, fleet: Fleet, **headers: str) -> None:
     route.handler(site_of(fleet.store), request, NOW)
 
 
+def open_probe(path: str, fleet: Fleet) -> None:
+    """Ask a probe about all agents."""
+    open_page(f"{path}?{'&'.join(f'cluster={name}' for name in fleet.store.clusters)}", fleet)
+
+
 def check(question: str, fleet: Fleet) -> None:
     format_json(question, reports.check(question, fleet.snapshots, (), NOW, THRESHOLDS))
 
@@ -160,7 +165,8 @@ TASKS: Mapping[str, Callable[[Fleet], None]] = {
     "search": partial(open_page, "/search?q=1", accept="text/html"),
     "targets for Prometheus": partial(open_page, "/sd"),
     "status as text": partial(open_page, "/"),
-    **{path: partial(open_page, path) for path in ("/health/live", "/health/ready", "/health/quorum")},
+    **{path: partial(open_probe, path) for path in ("/health/live", "/health/ready")},
+    "/health/quorum": partial(open_page, "/health/quorum"),
     **{f"check {question}": partial(check, question) for question in ("live", "ready", "quorum", "health")},
     "check of named agents": check_named_agents,
     "log of changes": log_changes,
@@ -233,7 +239,7 @@ def work_of_discovery(make: Callable[[int], Watcher], size: int) -> dict[str, in
 
     def open_discovered_page(path: str) -> None:
         site = replace(site_of(watcher.store), discoveries=[watcher.shown])
-        (route,) = (route for route in ROUTES if route.path == path)
+        (route,) = (route for route in ROUTES if route.path == get(path).path)
         route.handler(site, get(path), watcher.now())
 
     pass_time(watcher.cluster, INTERVAL)  # The clients register.
@@ -242,7 +248,7 @@ def work_of_discovery(make: Callable[[int], Watcher], size: int) -> dict[str, in
     watcher.poll()
     assert len(watcher.agents) == 3 + size
     counts["round without news"] = exporter_work(discover_and_log)
-    for path in ("/sd", "/metrics", "/health/ready"):
+    for path in ("/sd", "/metrics", "/health/ready?cluster=default"):
         counts[path] = exporter_work(partial(open_discovered_page, path))
 
     for name, simulated in watcher.cluster.world.agents.items():

@@ -118,7 +118,7 @@ def test_status_of_an_unhealthy_server_depends_on_the_path(path: str, state: Any
 
 @every_question
 def test_response_is_not_cached(question: Question) -> None:
-    assert response(f"/health/{question}", HEALTHY.values()).all_headers["Cache-Control"] == "no-store"
+    assert response(f"/health/{question}?cluster=default", HEALTHY.values()).all_headers["Cache-Control"] == "no-store"
 
 
 @every_question
@@ -131,7 +131,7 @@ def test_age_of_several_agents_is_the_highest() -> None:
     fleet = [dead(HEALTHY["s1"]), HEALTHY["s2"]]
 
     assert response("/health/live?agent=s1", fleet).headers["Age"] == "0"
-    assert response("/health/live", fleet).headers["Age"] == "1"
+    assert response("/health/live?cluster=default", fleet).headers["Age"] == "1"
 
 
 def test_age_is_never_negative() -> None:
@@ -181,8 +181,20 @@ def test_unselected_dead_voter_blocks_the_quorum() -> None:
 
 
 @pytest.mark.parametrize("question", [Question.LIVE, Question.READY])
+@pytest.mark.parametrize("query", ["", "?agent=", "?cluster=", "?agent=&cluster=default", "?debug=1"])
+def test_probe_must_select_among_several_agents(question: Question, query: str) -> None:
+    result = response(f"/health/{question}{query}", HEALTHY.values())
+
+    assert result.status_code == 400
+    assert result.body.decode() == (
+        "select one agent with ?agent=NAME, or all agents of a cluster with ?cluster=NAME; see the step "
+        '"Select an agent in each probe" of 2.0.0 in the changelog (agents: s1, s2, s3; clusters: default)\n'
+    )
+
+
+@pytest.mark.parametrize("question", [Question.LIVE, Question.READY])
 def test_several_agents_are_ok_if_each_is(question: Question) -> None:
-    result = response(f"/health/{question}", HEALTHY.values())
+    result = response(f"/health/{question}?cluster=default", HEALTHY.values())
 
     assert result.status_code == 200
     summary = json.loads(result.body)
@@ -198,9 +210,9 @@ def test_several_agents_are_ok_if_each_is(question: Question) -> None:
 
 def test_several_agents_fail_if_one_does() -> None:
     fleet = [HEALTHY["s1"], leaderless(HEALTHY["s2"]), client()]
-    result = report("/health/ready", fleet)
+    result = report("/health/ready?cluster=default", fleet)
 
-    assert response("/health/ready", fleet).status_code == 503
+    assert response("/health/ready?cluster=default", fleet).status_code == 503
     assert (result["ok"], result["reason"]) == (False, "no_leader")
     assert "2 of 3" in result["message"]
     assert "s2" in result["message"]
@@ -224,7 +236,7 @@ def test_agent_named_twice_is_selected_once() -> None:
 
 def test_list_of_failing_agents_is_limited() -> None:
     fleet = [Snapshot(agent(f"a{number}")) for number in range(MAX_FAILING + 5)]
-    result = report("/health/ready", fleet)
+    result = report("/health/ready?cluster=default", fleet)
 
     assert f"0 of {MAX_FAILING + 5}" in result["message"]
     assert "a0" in result["message"]

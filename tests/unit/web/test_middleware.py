@@ -11,7 +11,10 @@ import pytest
 from nomad_exporter.http_server.http import JSON, Request, Respond, Response, text
 from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.middleware import with_limit, with_metrics, with_prefix, without_details
+from nomad_exporter.web.responder import responder
+from nomad_exporter.web.selection import SELECTION_REQUIRED
 from nomad_exporter.web.self_metrics import SelfMetrics
+from tests.support.pages import NOW, fleet, site_of
 
 
 async def respond(request: Request) -> Response:
@@ -109,3 +112,11 @@ def test_probe_learns_no_names_from_errors() -> None:
     (response,) = ask(without_details(refuse), "/health/ready")
 
     assert response.body == b"Not Found\n"
+
+
+def test_probe_that_selects_nothing_learns_how_to_select_but_no_names() -> None:
+    respond = responder(lambda: site_of(fleet("s1", "s2")), lambda: NOW)
+
+    (response,) = ask(without_details(respond), "/health/ready")
+
+    assert (response.status_code, response.body.decode()) == (400, f"{SELECTION_REQUIRED}\n")

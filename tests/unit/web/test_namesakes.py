@@ -51,7 +51,7 @@ def test_server_is_not_safe_to_stop_because_its_namesake_is(ask):
 
 
 def test_reports_and_links_name_the_cluster(ask):
-    assert b"Not ready: lab/s1" in ask("/health/ready").body
+    assert b"Not ready: lab/s1" in ask("/health/ready?cluster=lab&cluster=prod").body
     assert b"OK prod/s1 ready" in ask("/").body
     assert b'href="./?agent=s1&amp;cluster=lab&amp;region=global"' in ask("/", accept="text/html").body
 
@@ -71,4 +71,7 @@ def test_agents_that_were_checked_only_in_part_are_named_with_their_cluster():
         store.record(each, structs.replace(recorded(HEALTH, "2.0.5/healthy/s1-follower"), began=later))
         store.record(each, structs.replace(failed(SELF, FailureReason.UNAUTHORIZED), began=later))
 
-    assert b"health check only: lab/s1, prod/s1." in handle(site_of(store), get("/health/ready"), later).body
+    assert (
+        b"health check only: lab/s1, prod/s1."
+        in handle(site_of(store), get("/health/ready?cluster=lab&cluster=prod"), later).body
+    )

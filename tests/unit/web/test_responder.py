@@ -296,7 +296,7 @@ def status_codes(site: Callable[[], Site], *paths: str, clock: Clock = lambda: N
         *(
             (f"/health/{verdict}{query}", False)
             for verdict in ("live", "ready")
-            for query in ("", "?agent=a1&agent=a2")
+            for query in ("", "?cluster=default", "?agent=a1&agent=a2")
         ),
         *((f"{path}?agent=a1", True) for path in ("/health/live", "/health/ready", "/health", "/v1/agent/health")),
         ("/-/healthy", True),

@@ -347,7 +347,7 @@ def test_only_a_server_at_a_port_that_cannot_be_guessed_is_out_of_reach(odd):
     )
     watcher.run(3)
 
-    assert status(watcher, "/health/live") == 200
+    assert status(watcher, "/health/live?cluster=default") == 200
     assert status(watcher, "/health/ready?agent=s3") == 200
     assert status(watcher, "/health/ready?agent=s2") == (503 if odd else 200)
     assert status(watcher, "/health/quorum?agent=s1") == (503 if odd else 200)

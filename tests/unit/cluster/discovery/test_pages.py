@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from dataclasses import replace
 
 import pytest
@@ -17,8 +18,8 @@ from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_
 PATHS = [
     "/-/ready",
     "/sd",
-    "/health/live",
-    "/health/ready",
+    "/health/live?cluster=default",
+    "/health/ready?cluster=default",
     "/health/quorum",
     "/health/ready?agent=s1",
     "/health/quorum?agent=s1",
@@ -39,6 +40,24 @@ def test_empty_fleet_is_never_healthy(asked):
 @pytest.mark.parametrize("question", ["live", "ready", "quorum"])
 def test_store_without_agents_gives_no_yes(question):
     assert handle(site_of(fleet()), get(f"/health/{question}"), NOW).status_code == 503
+
+
+@pytest.mark.parametrize("names", [[], ["s1"]], ids=["nothing found", "one agent"])
+@pytest.mark.parametrize("path", ["/health/live", "/health/ready", "/health/live?agent="])
+def test_probe_must_select_before_a_second_agent_is_discovered(names, path):
+    site = replace(site_of(fleet(*names)), discoveries=[Watcher(seed("127.0.1.9")).run().shown])
+
+    assert handle(site, get(path), NOW).status_code == 400
+
+
+@pytest.mark.parametrize("accept", ["text/html", "text/plain"])
+def test_status_page_of_the_only_discovered_agent_shows_no_probe_without_its_name(accept):
+    site = replace(site_of(fleet("s1")), discoveries=[Watcher(seed("127.0.1.9")).run().shown])
+
+    page = handle(site, get("/?agent=s1", accept=accept), NOW).body.decode()
+    page += handle(site, get("/", accept=accept), NOW).body.decode()
+
+    assert set(re.findall(r"health/(?:live|ready)[?=\w]*", page)) == {"health/live?agent=s1", "health/ready?agent=s1"}
 
 
 def test_nothing_is_restarted_because_discovery_fails():
@@ -64,7 +83,9 @@ def test_missing_cluster_is_not_answered_for_by_another():
         "/health/live?cluster=prod": 503,
         "/health/ready?cluster=lab": 200,
         "/health/ready?cluster=x": 404,
-        **dict.fromkeys(("/health/quorum?agent=s1", "/health/quorum", "/health/ready", "/sd"), 503),
+        **dict.fromkeys(
+            ("/health/quorum?agent=s1", "/health/quorum", "/health/ready?cluster=lab&cluster=prod", "/sd"), 503
+        ),
         **dict.fromkeys(
             ("/health/quorum?agent=s1&cluster=lab", "/health/ready?agent=s1", "/sd?cluster=lab", "/-/ready"), 200
         ),

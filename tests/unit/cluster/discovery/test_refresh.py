@@ -33,7 +33,7 @@ def test_any_agent_leads_to_all_with_their_ports(version, host):
 
     assert watcher.run().names == EVERYONE
     assert watcher.agents["c2"] == "127.0.1.102:5656"
-    assert watcher.get("/health/ready").status_code == 200
+    assert watcher.get("/health/ready?cluster=default").status_code == 200
 
 
 @pytest.mark.ci
@@ -159,7 +159,7 @@ def test_agents_with_very_long_names_are_monitored():
     first, second, third = server_setups(3)
     watcher = Watcher(cluster=elected_cluster(first, second, replace(third, name="s" * 301)))
     watcher.join("c" * 301, "127.0.1.101", id="long")
-    assert watcher.run(2).get("/health/ready").status_code == 200
+    assert watcher.run(2).get("/health/ready?cluster=default").status_code == 200
     _, _, server, client = watcher.agents
 
     watcher.cluster.kill("s" * 301 + ".global")
@@ -235,8 +235,12 @@ def test_filter_that_does_not_work_is_a_failure_and_selects_nobody(cluster, caus
     watcher = Watcher(seed(filter="Name = c1"), cluster=calm_cluster(clients=2, **cluster)).run(2)
 
     assert watcher.names == "s1 s2 s3"
-    assert cause in watcher.get("/health/ready").body
-    assert [watcher.get(path).status_code for path in ("/health/ready", "/sd", "/health/quorum")] == [503, 503, 200]
+    assert cause in watcher.get("/health/ready?cluster=default").body
+    assert [watcher.get(path).status_code for path in ("/health/ready?cluster=default", "/sd", "/health/quorum")] == [
+        503,
+        503,
+        200,
+    ]
 
 
 def test_agents_of_several_regions_have_the_region_in_their_names():
@@ -325,7 +329,7 @@ def test_port_of_a_client_as_seed_is_not_taken_for_that_of_the_servers():
     watcher = Watcher(Seed(Agent("c3", Address("http", "127.0.1.103", 5656))))
     watcher.join("c3", "127.0.1.103", http=5656)
 
-    assert watcher.run(2).get("/health/ready").status_code == 200
+    assert watcher.run(2).get("/health/ready?cluster=default").status_code == 200
 
 
 def test_servers_at_an_unknown_port_are_not_taken_for_dead():

@@ -80,13 +80,15 @@ def test_disconnected_client_is_not_called_down(fault, status, advice):
 def test_remedy_for_a_wrong_filter_has_the_filter():
     watcher = Watcher(seed(filter="Name = c1")).run()
 
-    assert json.loads(watcher.get("/health/ready").body)["remedy"].endswith(": nomad node status -filter 'Name = c1'")
+    assert json.loads(watcher.get("/health/ready?cluster=default").body)["remedy"].endswith(
+        ": nomad node status -filter 'Name = c1'"
+    )
 
 
 def test_remedy_for_a_filter_on_old_servers_is_an_upgrade():
     watcher = Watcher(seed(filter='Name == "c1"'), cluster=calm_cluster(clients=1, version=OLD)).run()
 
-    assert json.loads(watcher.get("/health/ready").body)["remedy"].startswith("Upgrade the servers")
+    assert json.loads(watcher.get("/health/ready?cluster=default").body)["remedy"].startswith("Upgrade the servers")
 
 
 def test_refused_agents_of_two_regions_have_distinct_names():

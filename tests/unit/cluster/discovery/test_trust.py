@@ -202,7 +202,9 @@ def test_client_that_a_new_filter_selects_is_polled_without_a_gap():
 def test_clients_count_as_not_discovered_until_a_new_filter_is_applied(rules):
     watcher = Watcher(seed(**rules)).run()
     lose_nodes(watcher)
-    assert b"not_discovered" in watcher.reload(seed(filter='Name != "c1"')).run().get("/health/ready").body
+    assert (
+        b"not_discovered" in watcher.reload(seed(filter='Name != "c1"')).run().get("/health/ready?cluster=default").body
+    )
 
     watcher.tamper = lambda path, reply: reply
     assert watcher.run().names == "s1 s2 s3 c2"
