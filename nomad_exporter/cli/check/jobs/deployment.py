@@ -8,14 +8,15 @@ from dataclasses import replace
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import list_known
-from nomad_exporter.cli.check.jobs.hints import Place, mention_region, other_places, read_hint, report_doubt
+from nomad_exporter.cli.check.jobs.federation import ask_for_region, require_single_region
+from nomad_exporter.cli.check.jobs.hints import read_hint, report_doubt
 from nomad_exporter.cli.check.jobs.reads import READ_SECONDS, JobsRead
 from nomad_exporter.cli.check.jobs.run import JOBS_TOKEN_REMEDY, JobsCheck
 from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.cluster.jobs.judge.region import failure_gap
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.cluster.jobs.read.check_results import RegionChecks
-from nomad_exporter.cluster.jobs.read.endpoints.copies import find_copy
+from nomad_exporter.cluster.jobs.read.endpoints.copies import has_copy
 from nomad_exporter.cluster.jobs.read.endpoints.versions import Version
 from nomad_exporter.cluster.jobs.read.model import JobKey, JobKind
 from nomad_exporter.cluster.jobs.read.rollout import Rollout, read_rollout, without_old_troubles
@@ -29,8 +30,7 @@ from nomad_exporter.cluster.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.session import Session
-from nomad_exporter.output.reports.remedy import Remedy
-from nomad_exporter.output.reports.report import CheckState, Report
+from nomad_exporter.output.reports.report import Report
 
 ROLLOUT_SHARE = 0.25
 """The share of an attempt's time that is kept for reading the rollout."""
@@ -55,8 +55,9 @@ class DeploymentCheck:
         self._jobs = jobs
         self._selection = selection
         self._hint = read_hint(environment, selection)
-        self._only_copy: Place | None = None
-        """The place of the job, once the hint is known to point to no other copy."""
+        self._environment = environment
+        self._is_hint_refuted = False
+        """Whether the namespace of the hint is known to have no copy of the job."""
         self._connect = connect
         self._clock = clock
         self._show = show
@@ -80,42 +81,49 @@ class DeploymentCheck:
         overview = report_jobs(regions, self._selection)
         selected = [region for region in regions if region.region in overview.survey.read]
         found = find_job(selected, self._selection.job, self._selection.namespace)
+        deadline = began + seconds
+        missing_region = self._find_missing_region(found, deadline)
+        if missing_region:
+            return missing_region
         # The list of jobs comes from the leader, so it has every job that was submitted before the check began.
         is_wrong_name = overview.answer.reason in (SelectionReason.AMBIGUOUS_JOB, SelectionReason.UNKNOWN_JOB)
         if is_wrong_name or not found:
-            report = mention_region(overview.answer, self._hint, [region.name for region in overview.survey.read])
-            return DeploymentAnswer(report, is_final=is_wrong_name)
+            return DeploymentAnswer(overview.answer, is_final=is_wrong_name)
         if len(found) > 1:
-            return DeploymentAnswer(self._in_several_regions(found), is_final=True)
-        deadline = began + seconds
+            names = list_known(placed.region.name for placed in found)
+            return ask_for_region(self._selection, f"Several regions have a job {self._selection.job}: {names}.")
         answer = self._find_doubt(found[0], deadline) or self._follow(found[0], began, deadline)
         # What was not read may be a failing check, or the same job in another region.
         if answer.report.ok and overview.survey.gaps:
             return DeploymentAnswer(gap_report(*overview.survey.gaps[0]))
         return answer
 
-    def _in_several_regions(self, found: list[PlacedJob]) -> Report:
-        regions = list_known(placed.region.name for placed in found)
-        message = f"Several regions have a job {self._selection.job}: {regions}."
-        remedy = Remedy("Each region has its own versions, so select one region with --region NAME.")
-        return Report(str(self._selection), CheckState.UNKNOWN, SelectionReason.AMBIGUOUS_JOB, message, remedy)
+    def _find_missing_region(self, found: list[PlacedJob], deadline: Instant) -> DeploymentAnswer | None:
+        """Return the answer that asks for ``--region``, or None if the check does not need that option."""
+        if self._selection.region:
+            return None
+        # A job that was not found may have gone to another region of any cluster.
+        reads = [self._jobs.read_of(placed.region, placed.judged.job.key) for placed in found] or self._jobs.reads
+        for read in reads:
+            session = self._session(read, deadline)
+            answer = require_single_region(self._selection, session, read.agent, self._environment)
+            if answer:
+                return answer
+        return None
 
     def _find_doubt(self, placed: PlacedJob, deadline: Instant) -> DeploymentAnswer | None:
-        """Return why the pipeline may have submitted another copy of the job, or None if nothing points to one."""
-        found = Place(placed.judged.job.key.namespace, placed.region.name)
-        if found == self._only_copy:
+        """Return why the pipeline may have submitted the job to another namespace, or None if nothing points to one."""
+        key = placed.judged.job.key
+        if self._hint in ("", key.namespace) or self._is_hint_refuted:
             return None
-        home = self._jobs.read_of(placed.region, placed.judged.job.key)
-        for place in other_places(found, self._hint, self._selection):
-            # A region with configured agents may have its own token, so forward a request only to other regions.
-            direct = home if place.region == found.region else self._jobs.read_in(place.region)
-            read = direct or home
-            session = JobSession(self._session(read, deadline), read.options)
-            forward_to = "" if direct else place.region
-            copy = find_copy(session, home.selected[0].id, namespace=place.namespace, region=forward_to)
-            if copy:
-                return report_doubt(self._selection, self._hint, found, place, copy)
-        self._only_copy = found
+        read = self._jobs.read_of(placed.region, key)
+        session = JobSession(self._session(read, deadline), read.options)
+        copy = has_copy(session, read.selected[0].id, self._hint)
+        if isinstance(copy, Failure):
+            return report_doubt(self._selection, self._hint, key.namespace, copy)
+        if copy:
+            return report_doubt(self._selection, self._hint, key.namespace, None)
+        self._is_hint_refuted = True
         return None
 
     def _session(self, read: JobsRead, deadline: Instant) -> Session:

@@ -1,14 +1,13 @@
-"""What ``NOMAD_NAMESPACE`` and ``NOMAD_REGION`` mean to ``check deployment``.
+"""What ``NOMAD_NAMESPACE`` means to ``check deployment``.
 
-``nomad job run`` obeys both variables, unless the job file overrides them. So they cannot select a copy of the job.
-They only show where else the pipeline may have submitted it. All is pure.
+``nomad job run`` obeys the variable, unless the job file overrides it. So it cannot select a copy of the job. It only
+shows where else the pipeline may have submitted the job. All is pure.
 """
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection, Mapping
-from typing import NamedTuple
+from collections.abc import Mapping
 
 from nomad_exporter.base.text import printable
 from nomad_exporter.cluster.jobs.read.session import is_denied
@@ -19,85 +18,34 @@ from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.output.reports.report import CheckState, Report
 
-_OWN_REGION = "global"
-"""Nomad registers a job for this region in the region of the agent that receives the job, whatever its name is."""
 
-
-class Place(NamedTuple):
-    """A namespace in a region."""
-
-    namespace: str
-    region: str
-
-    def __str__(self) -> str:
-        return f"namespace {self.namespace} of region {self.region}"
-
-
-def read_hint(environment: Mapping[str, str], selection: JobSelection) -> Place:
-    """Return the place to which the variables point. A part is empty if they name none, or if an option settles it."""
+def read_hint(environment: Mapping[str, str], selection: JobSelection) -> str:
+    """Return the namespace to which the variable points. It is empty if there is none, or if an option settles it."""
     namespace = printable(environment.get("NOMAD_NAMESPACE", ""))
     if selection.namespace or namespace == ALL_NAMESPACES:
-        namespace = ""
-    region = printable(environment.get("NOMAD_REGION", ""))
-    if selection.region or region == _OWN_REGION:
-        region = ""
-    return Place(namespace, region)
+        return ""
+    return namespace
 
 
-def other_places(found: Place, hint: Place, selection: JobSelection) -> list[Place]:
-    """Return the places that must have no copy, so that the copy that was ``found`` is the one that was submitted."""
-    namespace = hint.namespace or found.namespace
-    region = hint.region or found.region
-    # The job file may override either variable alone.
-    places = [Place(namespace, region), Place(namespace, found.region), Place(found.namespace, region)]
-    if region != found.region and not selection.namespace:
-        places.append(Place(ALL_NAMESPACES, region))
-    return [place for place in dict.fromkeys(places) if place != found]
+def report_doubt(selection: JobSelection, hint: str, found: str, failure: Failure | None) -> DeploymentAnswer:
+    """Return the answer if the job is in the namespace ``found``, and the namespace ``hint`` may have a copy.
 
-
-def report_doubt(
-    selection: JobSelection, hint: Place, found: Place, other: Place, copy: str | Failure
-) -> DeploymentAnswer:
-    """Return the answer if an ``other`` place has a copy in the namespace ``copy``, or could not be read."""
-    if isinstance(copy, str):
-        other = other._replace(namespace=copy)
+    Without a ``failure``, that copy is known to exist.
+    """
+    if failure is None:
         finding = "which also has a job with that ID"
-    elif is_denied(copy):
+    elif is_denied(failure):
         finding = "which the token may not read"
     else:
-        finding = f"which could not be read: {copy.detail}"
-    variables = []
-    options = []
-    if hint.namespace not in ("", found.namespace):
-        variables.append(f"NOMAD_NAMESPACE={hint.namespace}")
-        options += ["--namespace", found.namespace]
-    if hint.region not in ("", found.region):
-        variables.append(f"NOMAD_REGION={hint.region}")
-        options += ["--region", found.region]
+        finding = f"which could not be read: {failure.detail}"
     message = (
-        f"A job {selection.job} is in {found}. But with {' and '.join(variables)}, you may have submitted your job to "
-        f"{other}, {finding}."
+        f"A job {selection.job} is in namespace {found}. But with NOMAD_NAMESPACE={hint}, you may have submitted your "
+        f"job to namespace {hint}, {finding}."
     )
     advice = (
-        f"To ask about {other}, {_way_to(other, found)}. "
-        f"If your job file sends the job to {found}, add {shlex.join(options)} instead."
+        f"To ask about namespace {hint}, add --namespace {shlex.quote(hint)}, with a token that has list-jobs and "
+        f"read-job there. If your job file sends the job to namespace {found}, add --namespace {shlex.quote(found)} "
+        "instead."
     )
     report = Report(str(selection), CheckState.UNKNOWN, SelectionReason.AMBIGUOUS_JOB, message, Remedy(advice))
-    return DeploymentAnswer(report, is_final=isinstance(copy, str) or is_denied(copy))
-
-
-def _way_to(other: Place, found: Place) -> str:
-    steps = []
-    if other.region != found.region:
-        steps.append("set --nomad.address to an agent of that region")
-    if other.namespace not in (found.namespace, ALL_NAMESPACES):
-        steps.append(f"add --namespace {shlex.quote(other.namespace)}")
-    return f"{' and '.join(steps)}, with a token that has list-jobs and read-job there"
-
-
-def mention_region(report: Report, hint: Place, regions_read: Collection[str]) -> Report:
-    """Return a report. If its job is unknown, but may be in a region that was not read, say how to ask there."""
-    if report.reason is not SelectionReason.UNKNOWN_JOB or hint.region in ("", *regions_read):
-        return report
-    advice = f"NOMAD_REGION is {hint.region}, so check that --nomad.address or NOMAD_ADDR is an agent of that region."
-    return report._replace(remedy=Remedy(f"{advice} Also check the spelling of the job's ID."))
+    return DeploymentAnswer(report, is_final=failure is None or is_denied(failure))

@@ -101,10 +101,10 @@ class JobsCheck:
         reads = (read for position, read in self._reads.items() if self._regions[position].region == region)
         return next(read for read in reads if isinstance(read, JobsRead) and key in read.jobs.by_key)
 
-    def read_in(self, region_name: str) -> JobsRead | None:
-        """Return the newest read of a region with this name, if there is one."""
-        reads = (read for position, read in self._reads.items() if self._regions[position].region.name == region_name)
-        return next((read for read in reads if isinstance(read, JobsRead)), None)
+    @property
+    def reads(self) -> list[JobsRead]:
+        """The newest read of each selected region, unless that read has failed."""
+        return [read for read in self._reads.values() if isinstance(read, JobsRead)]
 
     def _name_regions(self, deadline: Instant) -> None:
         reader = JobReader(self._jobs, self._connect, self._clock)

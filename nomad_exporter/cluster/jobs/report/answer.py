@@ -171,7 +171,7 @@ def _without_region(regions: Sequence[RegionJobs], selection: JobSelection) -> R
         return _no_answer(selection, GapReason.NOT_MONITORED, "No cluster is known.", advice)
     known = sorted({region.region.name for region in regions})
     message = f"No region is called {selection.region} (known: {list_known(known)})."
-    advice = "Check the spelling, or add an agent or a seed of that region to --config.file."
+    advice = "Check the spelling. Otherwise give the address of an agent of that region, or add it to --config.file."
     return _no_answer(selection, SelectionReason.UNKNOWN_REGION, message, advice)
 
 

@@ -92,7 +92,7 @@ class _Wire:
         for text, fault in self._nomad.faults.get(self._name, {}).items():
             if text in path:
                 return fault
-        if not path.startswith(("/v1/agent/", "/v1/status/")):
+        if not path.startswith(("/v1/agent/", "/v1/status/", "/v1/regions")):
             return self._nomad.jobs.send(path, seconds, body_limit, **options)
         response = respond(self._nomad.api, self._name, f"GET {path}")
         date = formatdate(self._nomad.jobs.now.wall, usegmt=True)

@@ -1,18 +1,19 @@
-"""Which copy of a job ``check deployment`` is about, with ``NOMAD_NAMESPACE`` and ``NOMAD_REGION``."""
+"""Which copy of a job ``check deployment`` is about, in a federation and with Nomad's variables."""
 
 import pytest
 
-from nomad_exporter.cli.check.jobs.hints import Place, other_places
-from nomad_exporter.cluster.jobs.report.selection import select_jobs
 from nomad_exporter.nomad.reply import Reply
 from tests.support.job_server import DENIED, json_reply
 from tests.unit.cli.check.pipeline import Pipeline
+from tests.unit.cli.check.simulated_nomad import S1
 
 PROD = {"NOMAD_NAMESPACE": "prod"}
 EU = {"NOMAD_REGION": "eu"}
 
 COPY = json_reply([{"ID": "api", "Namespace": "prod"}])
 NO_COPY = json_reply([])
+ONLY_US = json_reply(["us"])
+FEDERATION = json_reply(["eu", "us"])
 LIST = "/v1/jobs?namespace=prod"
 VERSIONS = "/versions?namespace=prod"
 
@@ -21,11 +22,12 @@ DOUBT = ("UNKNOWN", "ambiguous_job", True)
 DOUBT_FOR_NOW = ("UNKNOWN", "ambiguous_job", False)
 
 
-def in_us(environment, replies, **selected):
+def in_us(environment, replies, regions=ONLY_US, **selected):
     """Return a pipeline whose token lacks ``agent:read``, and whose job is in the region ``us``."""
     pipeline = Pipeline(environment=environment, **selected)
     pipeline.nomad.deny_all_but_jobs()
     pipeline.server.versions["api"][0]["Region"] = "us"
+    pipeline.nomad.faults[S1]["/v1/regions"] = regions
     pipeline.server.faults = replies
     return pipeline
 
@@ -33,13 +35,13 @@ def in_us(environment, replies, **selected):
 CASES = {
     "same place": ({"NOMAD_NAMESPACE": "default", "NOMAD_REGION": "us"}, {"prefix=api": COPY}, YES),
     "no place": ({"NOMAD_NAMESPACE": "*", "NOMAD_REGION": "global"}, {"prefix=api": COPY}, YES),
-    "no copy": (PROD | EU, {"prefix=api": NO_COPY}, YES),
+    "no copy": (PROD, {"prefix=api": NO_COPY}, YES),
+    "copy": (PROD, {"prefix=api": COPY}, DOUBT),
     "no copy without list-jobs": (PROD, {LIST: DENIED, VERSIONS: Reply(404, b"job versions not found")}, YES),
     "copy without list-jobs": (PROD, {LIST: DENIED, VERSIONS: json_reply({})}, DOUBT),
     "denied": (PROD, {LIST: DENIED, VERSIONS: DENIED}, DOUBT),
     "404 of a proxy": (PROD, {LIST: DENIED, VERSIONS: Reply(404, b"Not Found")}, DOUBT_FOR_NOW),
-    "copy in the region": (EU, {"region=eu": COPY}, DOUBT),
-    "region cut off": (EU, {"region=eu": Reply(500, b"No path to region")}, DOUBT_FOR_NOW),
+    "region that Nomad no longer lists": (EU, {}, DOUBT),
 }
 
 
@@ -49,18 +51,44 @@ def test_yes_needs_proof_that_the_variables_point_to_no_other_copy(name):
     assert in_us(environment, replies).ask() == answer
 
 
-def test_job_file_may_override_either_variable():
-    places = other_places(Place("default", "us"), Place("prod", "eu"), select_jobs(job="api"))
-    assert places == [("prod", "eu"), ("prod", "us"), ("default", "eu"), ("*", "eu")]
-
-
 def test_doubt_names_the_options_that_settle_it():
-    report, _ = in_us(PROD | EU, {"prefix=api": COPY}).wait()
+    report, _ = in_us(PROD, {"prefix=api": COPY}).wait()
 
-    assert "NOMAD_NAMESPACE=prod and NOMAD_REGION=eu" in report.message
-    assert "set --nomad.address to an agent of that region and add --namespace prod" in report.remedy.advice
-    assert "add --namespace default --region us" in report.remedy.advice
-    assert in_us(PROD | EU, {"prefix=api": COPY}, namespace="default", region="us").ask() == YES
+    assert "NOMAD_NAMESPACE=prod" in report.message
+    assert "add --namespace prod" in report.remedy.advice
+    assert "add --namespace default" in report.remedy.advice
+    assert in_us(PROD, {"prefix=api": COPY}, namespace="default").ask() == YES
+
+
+@pytest.mark.parametrize("environment", [{}, {"NOMAD_REGION": "us"}, EU])
+@pytest.mark.parametrize("job", ["api", "only-in-eu"])
+def test_federation_requires_the_option(environment, job):
+    assert in_us(environment, {}, FEDERATION, job=job).ask() == DOUBT
+
+
+def test_answer_in_a_federation_names_the_regions_and_the_upgrade_step():
+    report, _ = in_us({}, {}, FEDERATION).wait()
+
+    assert report.message == "The cluster has several regions: eu, us."
+    assert 'the step "Add --region to check deployment" of 2.0.0' in report.remedy.advice
+
+
+def test_failed_region_in_gossip_requires_the_option():
+    pipeline = Pipeline()
+    members = [{"Name": "eu1.eu", "Addr": "10.0.0.9", "Status": "failed", "Tags": {"region": "eu"}}]
+    pipeline.nomad.faults[S1] = {"/v1/agent/members": json_reply({"Members": members})}
+
+    assert pipeline.ask() == DOUBT
+
+
+@pytest.mark.parametrize("regions", [DENIED, Reply(500, b"No cluster leader"), json_reply([]), Reply(200, b"<html>")])
+def test_unread_list_of_regions_gives_no_yes(regions):
+    assert in_us({}, {}, regions).ask() == ("UNKNOWN", "unread", False)
+
+
+@pytest.mark.parametrize("regions", [FEDERATION, DENIED])
+def test_option_settles_the_region(regions):
+    assert in_us(EU, {}, regions, region="us").ask() == YES
 
 
 def test_yes_names_its_region_without_agent_read():
@@ -72,8 +100,3 @@ def test_yes_names_its_region_without_agent_read():
 
 def test_copy_in_another_region_than_the_selected_one_is_no_answer():
     assert in_us({}, {}, region="eu").ask() == ("UNKNOWN", "unknown_region", False)
-
-
-def test_unknown_job_may_be_in_the_region_of_the_variable():
-    report, _ = in_us(EU, {}, job="new").wait()
-    assert report.remedy.advice.startswith("NOMAD_REGION is eu")

@@ -23,7 +23,6 @@ from nomad_exporter.nomad.reply import Reply
 
 class _Job(Struct, gc=False, kw_only=True, rename="pascal"):
     id: Name = msgspec.field(name="ID")
-    namespace: Name
     region: Name = ""
 
 
@@ -45,29 +44,24 @@ def _decode_region(reply: Reply) -> str:
     return next((shown(version.region) for version in _VERSIONS.decode(reply.body).versions), "")
 
 
-def find_copy(session: JobSession, job_id: str, *, namespace: str, region: str) -> str | Failure:
-    """Return the namespace of a job with this ID, or an empty text if there is none.
-
-    The agent forwards the requests to the ``region``, unless that is empty. The ``namespace`` may be ``*``. For a
-    single namespace, either ``list-jobs`` or ``read-job`` is enough.
-    """
-    forward = f"&region={escape(region)}" if region else ""
+def has_copy(session: JobSession, job_id: str, namespace: str) -> bool | Failure:
+    """Return whether a namespace has a job with this ID. Either ``list-jobs`` or ``read-job`` is enough."""
     expression = f'ID == "{filter_text(job_id)}"'
-    path = f"/v1/jobs?namespace={escape(namespace)}&prefix={escape(job_id)}&filter={escape(expression)}{forward}"
+    path = f"/v1/jobs?namespace={escape(namespace)}&prefix={escape(job_id)}&filter={escape(expression)}"
     listed = session.get(JobRequest(path, partial(_decode_listed, job_id), Capability.LIST_JOBS))
-    if namespace == "*" or not is_denied(listed):
+    if not is_denied(listed):
         return listed
-    path = job_path(namespace, job_id, "/versions") + forward
-    return session.get(JobRequest(path, partial(_decode_found, namespace), Capability.READ_JOB, statuses=(200, 404)))
+    path = job_path(namespace, job_id, "/versions")
+    return session.get(JobRequest(path, _decode_found, Capability.READ_JOB, statuses=(200, 404)))
 
 
-def _decode_listed(job_id: str, reply: Reply) -> str:
-    return next((shown(job.namespace) for job in _LIST.decode(reply.body) if job.id == job_id), "")
+def _decode_listed(job_id: str, reply: Reply) -> bool:
+    return any(job.id == job_id for job in _LIST.decode(reply.body))
 
 
-def _decode_found(namespace: str, reply: Reply) -> str:
+def _decode_found(reply: Reply) -> bool:
     if reply.status == 200:
-        return shown(namespace)
+        return True
     if not reply.body.startswith(NO_SUCH_JOB):
         raise ValueError("the status 404 is not Nomad's")
-    return ""
+    return False
