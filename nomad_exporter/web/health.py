@@ -23,6 +23,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.http_server.http import JSON, Request, Response
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.output.reports.report import to_dict
+from nomad_exporter.problems.situation.unmonitored_servers import advise_unmonitored
 from nomad_exporter.problems.situation.verdicts import judge_clusters, judge_with_advice
 from nomad_exporter.web.resting_clients import without_outdated
 from nomad_exporter.web.selection import (
@@ -81,7 +82,10 @@ def quorum(site: Site, request: Request, now: Instant) -> Response:
     if cluster_names:
         judged_agents = [judged for judged in judged_agents if judged.snapshot.agent.cluster in cluster_names]
     clusters = clusters_with_quorum(judge_clusters(site, judged_agents, now))
-    reports = [build_cluster_report(cluster, cluster_verdict(cluster), cluster.status) for cluster in clusters]
+    reports = []
+    for cluster in clusters:
+        verdict = advise_unmonitored(cluster_verdict(cluster), cluster.name, site.discoveries, site.ignored_discovery)
+        reports.append(build_cluster_report(cluster, verdict, cluster.status))
     return _response(Question.QUORUM, clusters_to_dict(reports), judged_agents, now)
 
 

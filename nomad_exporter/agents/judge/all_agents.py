@@ -55,6 +55,10 @@ class JudgedAgent(NamedTuple):
     quorum_state: QuorumState | None = None
     """The state of the agent's Raft group; None if it is not known, or if the quorum was not judged."""
 
+    def with_verdict(self, verdict: Verdict) -> JudgedAgent:
+        """Return the agent with this verdict in place of the one about the same question."""
+        return self._replace(verdicts={**self.verdicts, verdict.question: verdict})
+
     @property
     def state(self) -> AgentState:
         """What the verdicts ``live`` and ``ready`` say together."""

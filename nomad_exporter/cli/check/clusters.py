@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from msgspec import structs
 
 from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus, cluster_states, cluster_verdict
+from nomad_exporter.agents.judge.quorum.remedies import AWAIT_DISCOVERY, with_monitoring_advice
 from nomad_exporter.agents.judge.quorum.server import NO_CONFIGURATION
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.report import build_cluster_report, clusters_with_quorum
@@ -31,8 +32,13 @@ from nomad_exporter.nomad.sources import HEALTH, MEMBERS
 from nomad_exporter.output.reports.report import Report
 
 
-def report_clusters(judged_agents: Sequence[JudgedAgent], now: Instant, thresholds: Thresholds) -> list[Report]:
-    """Return a report on whether each cluster of the judged agents can lose any one voter."""
+def report_clusters(
+    judged_agents: Sequence[JudgedAgent], now: Instant, thresholds: Thresholds, discovered: Container[str]
+) -> list[Report]:
+    """Return a report on whether each cluster of the judged agents can lose any one voter.
+
+    ``discovered`` has the names of the clusters with discovery.
+    """
     snapshots = {judged.snapshot.agent.key: judged.snapshot for judged in judged_agents}
     regions = {cluster: guess_region(agents) for cluster, agents in group_by_cluster(snapshots.values()).items()}
     with_regions = []
@@ -42,7 +48,7 @@ def report_clusters(judged_agents: Sequence[JudgedAgent], now: Instant, threshol
     reports = []
     for cluster in clusters_with_quorum(cluster_states(with_regions, regions.keys(), now, thresholds)):
         servers = [snapshots[cluster.name, name] for name in cluster.agents]
-        reports.append(_report_cluster(cluster, servers))
+        reports.append(_report_cluster(cluster, servers, has_discovery=cluster.name in discovered))
     return reports
 
 
@@ -90,9 +96,11 @@ def _with_role_and_region(snapshot: Snapshot, guessed_region: str) -> Snapshot:
     return structs.replace(snapshot, agent=agent)
 
 
-def _report_cluster(cluster: ClusterState, servers: Sequence[Snapshot]) -> Report:
+def _report_cluster(cluster: ClusterState, servers: Sequence[Snapshot], *, has_discovery: bool = False) -> Report:
     failures = find_failures(servers)
     status, verdict = _judge(cluster, servers, failures)
+    if has_discovery:
+        verdict = with_monitoring_advice(verdict, AWAIT_DISCOVERY)
     if depends_on_poll_cut_short(verdict, failures):
         status = ClusterStatus.UNKNOWN
         verdict = OUT_OF_TIME

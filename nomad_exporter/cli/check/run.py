@@ -29,6 +29,7 @@ def run_check(
     attempt_seconds = polling_seconds(timeout, time.process_time())
     sources = reports.required_sources(question, thresholds)
     search = Search(selection.listed, selection.seeds, question, selection.names)
+    discovered = {seed.agent.cluster for seed in selection.seeds}
     warn_once = cache(print_line)
 
     def attempt(seconds: float) -> CommandResult:
@@ -42,7 +43,9 @@ def run_check(
         require_agents(names, search.agents)
         agents = agents_to_poll(question, names, search.agents)
         fleet = collect.poll_agents(agents, search.agents, sources, seconds_left, warn_once)
-        result = reports.check(question, fleet, names, clock.now(), thresholds, search.agents, nodes=search.nodes)
+        result = reports.check(
+            question, fleet, names, clock.now(), thresholds, search.agents, nodes=search.nodes, discovered=discovered
+        )
         all_agents = [*result.agents, *search.report_unasked_clients()]
         return replace(result, agents=all_agents, notes=list(note_lines(search.nodes, names, fleet)))
 

@@ -13,6 +13,7 @@ from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, since_last_change
 from nomad_exporter.problems.situation.situation import Situation
+from nomad_exporter.problems.situation.unmonitored_servers import advise_unmonitored
 
 _KINDS: Mapping[ClusterStatus | None, Kind] = {
     ClusterStatus.CONFLICTING: Kind.SERVERS_CONFLICT,
@@ -37,6 +38,7 @@ def problems_of_clusters(situation: Situation) -> Iterator[Problem]:
     """Yield at most one problem for each cluster and region, with the message and the remedy of its quorum verdict."""
     for cluster in situation.clusters:
         verdict = cluster_verdict(cluster)
+        verdict = advise_unmonitored(verdict, cluster.name, situation.discoveries, situation.ignored_discovery)
         kind = _find_kind(cluster, verdict, situation.lasting_state(cluster))
         if kind is None:
             continue

@@ -17,6 +17,7 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.problems.situation.situation import Situation
+from nomad_exporter.problems.situation.unmonitored_servers import MOVE_THE_SEED
 
 _ADD_A_SEED = Remedy(f"List an address of each region under discover in --config.file. {MOVE_THE_SETTINGS}")
 
@@ -48,6 +49,7 @@ def _without_discovery(situation: Situation) -> Iterator[Problem]:
 
     A user who has listed several servers knows how to add agents, and gets no notice about omitted clients.
     """
+    advice = MOVE_THE_SEED if situation.ignored_discovery else MONITOR_WHOLE_CLUSTER
     with_servers = {cluster.name for cluster in situation.clusters if cluster.status}
     for cluster in situation.clusters:
         if not cluster.is_listed:
@@ -55,10 +57,10 @@ def _without_discovery(situation: Situation) -> Iterator[Problem]:
         if cluster.quorum and cluster.quorum.unmonitored:
             names = format_names(cluster.quorum, cluster.quorum.unmonitored)
             message = f"The exporter does not poll {names}. Gossip reports no failure there."
-            remedy = Remedy(MONITOR_WHOLE_CLUSTER)
+            remedy = Remedy(advice)
             yield Problem(kind=Kind.SERVERS_NOT_MONITORED, region=cluster.key, message=message, remedy=remedy)
         elif cluster.name not in with_servers or _is_lone_server_with_more_clients(cluster, situation):
-            yield Problem(kind=Kind.AGENTS_LEFT_OUT, region=cluster.key, message=MONITOR_WHOLE_CLUSTER, remedy=None)
+            yield Problem(kind=Kind.AGENTS_LEFT_OUT, region=cluster.key, message=advice, remedy=None)
 
 
 def _is_lone_server_with_more_clients(cluster: ClusterState, situation: Situation) -> bool:

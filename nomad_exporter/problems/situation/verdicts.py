@@ -19,6 +19,7 @@ from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.problems.situation.advice import needs_advice, with_advice
 from nomad_exporter.problems.situation.healthy_clients import ClientProfile
 from nomad_exporter.problems.situation.knowledge import Knowledge
+from nomad_exporter.problems.situation.unmonitored_servers import advise_unmonitored
 
 R = TypeVar("R")
 
@@ -81,6 +82,7 @@ def _judge_with_quorum(
     questions: Collection[Question],
 ) -> list[JudgedAgent]:
     judged_agents = judge_agents(possible_servers, selected, now, known.thresholds, questions)
+    judged_agents = [_with_advice_on_servers(known, judged) for judged in judged_agents]
     gaps = {}
     for discovery in known.discoveries:
         gap = find_undiscovered(Question.QUORUM, discovery)
@@ -89,6 +91,12 @@ def _judge_with_quorum(
     if not gaps:
         return judged_agents
     return [_withhold_safe_to_stop(judged, gaps) for judged in judged_agents]
+
+
+def _with_advice_on_servers(known: Knowledge, judged: JudgedAgent) -> JudgedAgent:
+    verdict = judged.verdicts[Question.QUORUM]
+    advised = advise_unmonitored(verdict, judged.snapshot.agent.cluster, known.discoveries, known.ignored_discovery)
+    return judged if advised is verdict else judged.with_verdict(advised)
 
 
 def _withhold_safe_to_stop(judged: JudgedAgent, gaps: Mapping[str, Verdict]) -> JudgedAgent:
@@ -100,7 +108,7 @@ def _withhold_safe_to_stop(judged: JudgedAgent, gaps: Mapping[str, Verdict]) -> 
     gap = gaps.get(judged.snapshot.agent.cluster)
     if gap is None or not judged.verdicts[Question.QUORUM].ok:
         return judged
-    return judged._replace(verdicts={**judged.verdicts, Question.QUORUM: gap})
+    return judged.with_verdict(gap)
 
 
 def judge_clusters(known: Knowledge, judged_agents: Sequence[JudgedAgent], now: Instant) -> list[ClusterState]:

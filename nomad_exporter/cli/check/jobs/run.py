@@ -33,7 +33,7 @@ JUDGING_SHARE = 0.05
 
 JOBS_TOKEN_REMEDY = Remedy(
     "Set --nomad.jobs-token-file to a file with a valid token that has list-jobs and read-job. Only servers receive "
-    f"that token, so give the address of a server, or add --nomad.discover. {RUN_INIT}"
+    f"that token, so if you have given the address of a client, give that of a server. {RUN_INIT}"
 )
 
 _OBSTACLE_REMEDIES: Mapping[Obstacle, Remedy] = {

@@ -46,7 +46,7 @@ _NARROW_TOKEN = Failure(
     FailureReason.UNAUTHORIZED,
     "no valid token has the capability read-job in all namespaces",
     remedy='Set --nomad.jobs-token-file to a file with a token that has read-job in the namespace "*". Only servers '
-    "receive that token, so give the address of a server, or add --nomad.discover.",
+    "receive that token, so if you have given the address of a client, give that of a server.",
 )
 
 

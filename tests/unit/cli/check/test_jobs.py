@@ -84,7 +84,7 @@ def test_token_without_list_jobs_gets_a_remedy_for_the_command(nomad: Nomad) -> 
 
     assert (answer.state.name, answer.reason) == ("UNKNOWN", "not_monitored")
     assert "--nomad.jobs-token-file" in answer.remedy.advice
-    assert "give the address of a server, or add --nomad.discover" in answer.remedy.advice
+    assert "if you have given the address of a client, give that of a server" in answer.remedy.advice
 
 
 @pytest.mark.parametrize("name", [S1, C1])

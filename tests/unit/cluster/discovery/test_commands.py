@@ -8,6 +8,7 @@ from functools import partial
 
 import pytest
 
+from nomad_exporter.agents.judge.quorum.remedies import AWAIT_DISCOVERY
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.cli import entry
 from nomad_exporter.cli.errors import ERRORS
@@ -289,6 +290,15 @@ def test_check_has_no_note_about_a_node_that_it_was_not_asked_about(watcher, cap
 
     assert main("check", *FLAGS, "--timeout=20s", *arguments) == 0
     assert "Note" not in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("selection", [[], ["--agent=s1"]], ids=["cluster", "server"])
+def test_check_with_refused_servers_does_not_ask_for_discovery(watcher, capsys, selection):
+    assert main("check", "quorum", *FLAGS, "--nomad.discover-allow=127.0.1.1/32", *selection) == 2
+
+    output = capsys.readouterr()
+    assert AWAIT_DISCOVERY in output.out
+    assert "add its IP address to --nomad.discover-allow" in output.err
 
 
 def test_check_names_the_way_out_of_too_many_nodes_and_reads_them_once(watcher, capsys, monkeypatch):

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.agents.judge.quorum.remedies import MONITOR_WHOLE_CLUSTER
 from nomad_exporter.agents.judge.ready import ready as ready_verdict
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, VerdictReason
 from nomad_exporter.cluster.discovery.gaps import find_refusals
@@ -16,6 +17,7 @@ from nomad_sim.versions import VERSIONS
 from tests.support.clusters import calm_cluster, elected_cluster, server_setups
 from tests.support.discovery import Watcher, seed
 from tests.support.fleets import AT, THRESHOLDS, after_poll, client
+from tests.support.pages import get, handle, site_of
 
 CLIENT_HOST = "127.0.1.101"
 BLOCKED = Failure(FailureReason.TIMEOUT, "blocked")
@@ -121,3 +123,22 @@ def test_region_without_a_seed_is_named(hosts, is_named):
 
     assert (b"These regions are not monitored: west." in watcher.get("/").body) is is_named
     assert watcher.faults() == []
+
+
+@pytest.mark.parametrize("path", ["/health/quorum?agent=s1", "/health/quorum", "/health/problems", "/"])
+def test_remedy_for_refused_servers_is_that_of_the_refusal(path):
+    page = Watcher(seed(allow=["127.0.1.1/32"])).run(3).get(path, accept="text/html").body.decode()
+
+    assert MONITOR_WHOLE_CLUSTER not in page
+    assert "add its IP address to --nomad.discover-allow" in page
+
+
+@pytest.mark.parametrize("path", ["/health/quorum?agent=s1", "/health/quorum", "/health/problems", "/"])
+def test_remedy_does_not_ask_for_the_flag_that_is_ignored(path):
+    watcher = Watcher(seed(allow=["127.0.1.1/32"])).run(3)
+    site = replace(site_of(watcher.store), ignored_discovery="--nomad.discover")
+
+    page = handle(site, get(path), watcher.now()).body.decode()
+
+    assert MONITOR_WHOLE_CLUSTER not in page
+    assert "add the seed to --config.file" in page
