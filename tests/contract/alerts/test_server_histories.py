@@ -602,7 +602,8 @@ def test_server_that_nomad_2_has_replaced_leaves_only_the_alert_that_pruning_end
     restarted = watched.start_exporter(DISCOVERED.config, "e2:9441")
     watched.watch(1)
 
-    paths = [f"/health/{question}?cluster={DISCOVERED.config.seeds[0].agent.cluster}" for question in ("live", "ready")]
+    [cluster] = exporter.process.site.store.clusters
+    paths = [f"/health/{question}?cluster={cluster}" for question in ("live", "ready")]
     assert all(each.get_page(path) for each in (exporter, restarted) for path in paths)
     assert firing(exporter) == {S3_HAS_FAILED}
 
