@@ -1,10 +1,11 @@
 """The token for discovered clients. Whoever is root on a client can read it, so it is tested before it is sent.
 
-The test asks an agent that has just accepted the token, so the token reaches no new place.
+The test asks only seeds and servers, which receive the token in any case.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -37,26 +38,39 @@ class ClientToken(NamedTuple):
 
 
 def review_token(
-    previous: ClientToken, token: Secret, agent: Agent, seed_answer: AgentSelf, context: RoundContext
+    previous: ClientToken, token: Secret, agents: Sequence[Agent], seed_answer: AgentSelf, context: RoundContext
 ) -> ClientToken:
-    """Return what clients receive now that ``agent`` has accepted ``token``. Ask that agent if a test is due."""
+    """Return what clients receive now that Nomad has accepted ``token``. If a test is due, ask ``agents`` in turn."""
     test = _Test(token, seed_answer.acl_enabled is not False, context.clock())
     if previous.test and _is_repetition(previous.test, test):
         return previous._replace(failure=None)
     # A seed without ACLs is asked, too, because it may be a client whose servers have ACLs.
-    excess = _request_excess(token, agent, seed_answer.version, context)
+    excess = _find_excess(token, agents, seed_answer.version, context.with_half_the_time())
     if excess is None:
         return ClientToken(token, test)
     if not test.has_acls:
         return ClientToken(None, test)  # The clients need no token, and this one may manage another cluster.
     if isinstance(excess, Failure):
-        return previous._replace(failure=excess.at(agent.address))
+        return previous._replace(failure=excess)
     return ClientToken(Refusal.TOKEN_EXCESS)
 
 
 def _is_repetition(earlier: _Test, test: _Test) -> bool:
     is_recent = test.at.since(earlier.at) < NO_EXCESS_SECONDS
     return is_recent and earlier.token == test.token and earlier.has_acls == test.has_acls
+
+
+def _find_excess(
+    token: Secret, agents: Sequence[Agent], version: str, context: RoundContext
+) -> Excess | Failure | None:
+    """Return the first answer that proves something about ``token``, or else the first failure."""
+    failures = []
+    for agent in agents:
+        excess = _request_excess(token, agent, version, context)
+        if not isinstance(excess, Failure):
+            return excess
+        failures.append(excess.at(agent.address))
+    return failures[0]
 
 
 def _request_excess(token: Secret, agent: Agent, version: str, context: RoundContext) -> Excess | Failure | None:

@@ -12,18 +12,18 @@ from nomad_exporter.cluster.discovery.client_token import ClientToken, review_to
 from nomad_exporter.cluster.discovery.clones import check_former_addresses, find_moves
 from nomad_exporter.cluster.discovery.cluster import Discovery, Region, region_names, with_admissions, without_selection
 from nomad_exporter.cluster.discovery.identity import OTHER_CLUSTER, SeedAnswers, ask_seeds, known_servers
-from nomad_exporter.cluster.discovery.inventory import Clients, Inventory
+from nomad_exporter.cluster.discovery.inventory import Clients, Inventory, Servers
 from nomad_exporter.cluster.discovery.presence import Presence, find_presence
 from nomad_exporter.cluster.discovery.roster import next_roster
-from nomad_exporter.cluster.discovery.round import Ask, DiscoveryError, RoundContext
+from nomad_exporter.cluster.discovery.round import MAX_SERVERS, Ask, DiscoveryError, RoundContext
 from nomad_exporter.cluster.discovery.seed_addresses import SeedAddressSearch
 from nomad_exporter.cluster.discovery.seeds import SeedInfo, server_identifiers
 from nomad_exporter.cluster.discovery.server_search import ServerSearch
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.regions.listing import confirmed_id
-from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.agent import Agent, Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import Member
+from nomad_exporter.nomad.models import Member, Role
 from nomad_exporter.nomad.sources import MEMBERS
 
 _NO_SERVERS = Failure(FailureReason.DECODE, "gossip has no server of the region")
@@ -35,6 +35,9 @@ class _AgentReport(NamedTuple):
     gossip: Sequence[Member]
     inventory: Inventory
     """The clients. The servers are still missing, because they are not taken from one agent alone."""
+    agent: Agent
+    token: Secret | None
+    """The token that the agent has accepted."""
 
 
 def refresh(before: Discovery, context: RoundContext) -> Discovery:
@@ -131,7 +134,12 @@ def _read_inventory(
         presence=presence,
         context=context,
     )
-    inventory = replace(report.inventory, servers=search.run(report.gossip))
+    servers = search.run(report.gossip)
+    client_token = region.inventory.client_token
+    if report.token and _is_for_clients(report.agent, seeds[0]):
+        agents = _agents_for_test(report.agent, seeds, servers)
+        client_token = review_token(client_token, report.token, agents, seeds[0].answer, context)
+    inventory = replace(report.inventory, servers=servers, client_token=client_token)
     at_seeds = SeedAddressSearch(
         seeds=seeds,
         failed_seeds=answers.failures,
@@ -163,7 +171,6 @@ def _best_report(
     report = None
     failures = []
     cached = previous.clients
-    client_token = previous.client_token
     stored_nodes = _stored_nodes(seed.region, known_ids, context)
     for agent in candidates:
         # A candidate that hangs must leave time for the candidates after it.
@@ -174,8 +181,7 @@ def _best_report(
                 ask: Ask = partial(agent_context.ask, wire)
                 gossip = [member for member in ask(MEMBERS.poll).members if member.region == seed.region]
                 _require_known_cluster(gossip, known_ids)
-                if wire.token and _can_test_token(agent, seed):
-                    client_token = review_token(client_token, wire.token, agent, seed.answer, agent_context)
+                token = wire.token
                 inventory = read_clients(ask, seed, gossip, cached, stored_nodes)
         except DiscoveryError as error:
             failures.append(error.failure.at(agent.address))
@@ -183,23 +189,35 @@ def _best_report(
         # If the list of nodes is too long, every other server would send the same list.
         is_too_large = inventory.failure is not None and inventory.failure.reason is FailureReason.TOO_LARGE
         if inventory.is_current or is_too_large:
-            report = _AgentReport(gossip, inventory)
+            report = _AgentReport(gossip, inventory, agent, token)
             break
         if report is None:
-            report = _AgentReport(gossip, inventory)
+            report = _AgentReport(gossip, inventory, agent, token)
             cached = inventory.clients  # The next candidate need not send again what this candidate has sent.
     if report:
-        return report._replace(inventory=replace(report.inventory, client_token=client_token))
+        return report
     if failures:
         raise DiscoveryError(failures[0])
     raise DiscoveryError(_NO_SERVERS)
 
 
-def _can_test_token(agent: Agent, seed: SeedInfo) -> bool:
+def _is_for_clients(agent: Agent, seed: SeedInfo) -> bool:
     """Return whether clients are wanted, and ``agent`` receives the seed's token. A listed server may have its own."""
     if seed.seed.servers_only:
         return False
     return agent.is_discovered or agent.credentials == seed.seed.agent.credentials
+
+
+def _agents_for_test(reporter: Agent, seeds: Sequence[SeedInfo], servers: Servers) -> list[Agent]:
+    """Return the agents that may test the token that ``reporter`` has accepted, in the order in which to ask."""
+    addresses = [server.address for server in servers.by_name.values() if server.member.status == "alive"]
+    admissions = [seeds[0].admit(Role.SERVER, address) for address in addresses if address != reporter.address]
+    others = [agent for agent in admissions if isinstance(agent, Agent)][:MAX_SERVERS]
+    # A token that passes is denied. After a denial, a client turns to another server, which may be dead.
+    is_client = any(seed.address == reporter.address and seed.answer.member is None for seed in seeds)
+    if is_client:
+        return [*others, reporter]
+    return [reporter, *others]
 
 
 def _require_known_cluster(gossip: Sequence[Member], known_ids: frozenset[str]) -> None:

@@ -68,7 +68,7 @@ _REFUSAL_REMEDIES: Mapping[Refusal, str] = {
     ),
     Refusal.TOKEN_UNTESTED: (
         "Clients receive the token only after a test of its rights, and Nomad has not answered that test. If this "
-        "lasts, check that no proxy in front of the seed blocks /v1/acl/token/self or /v1/jobs."
+        "lasts, check that no proxy in front of the servers blocks /v1/acl/token/self or /v1/jobs."
     ),
 }
 

@@ -13,8 +13,8 @@ from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.token_excess import JOBS_PATH
 from nomad_sim.api.acl import JOB_READING, MANAGEMENT, MONITORING, Acl
-from tests.support.clusters import client_setups, elected_cluster, server_setups
-from tests.support.discovery import Watcher, seed
+from tests.support.clusters import client_setups, elected_cluster, pass_time, server_setups
+from tests.support.discovery import INTERVAL, Watcher, seed
 
 HARMLESS, RENEWED, MANAGER, JOB_READER = map(Secret, ("harmless", "renewed", "manager", "job reader"))
 RIGHTS = {HARMLESS: MONITORING, RENEWED: MONITORING, MANAGER: MANAGEMENT, JOB_READER: MONITORING | JOB_READING}
@@ -31,12 +31,12 @@ def file(tmp_path):
 def watch(file):
     """Return a function from the first content of the token file to a watcher of a cluster with ACLs."""
 
-    def watch(token, host=SEED, *, without_acls=(), listed=(), **rules):
+    def watch(token, host=SEED, *, without_acls=(), listed=(), allow=("127.0.1.0/24",), **rules):
         file.write_text(token.reveal())
         servers = server_setups()
         setups = [replace(each, acl=each.name not in without_acls) for each in (*servers, *client_setups(2, servers))]
         acl = Acl({token.reveal(): rights for token, rights in RIGHTS.items()})
-        asked = seed(host, credentials=Credentials(token_file=file), allow=["127.0.1.0/24"], **rules)
+        asked = seed(host, credentials=Credentials(token_file=file), allow=allow, **rules)
         return Watcher(asked, cluster=elected_cluster(*setups), acl=acl, listed=listed)
 
     return watch
@@ -170,8 +170,6 @@ def test_clients_without_acls_are_polled_without_the_token(watch):
 @pytest.mark.ci
 def test_clients_with_acls_get_the_token_although_the_seed_has_no_acls(watch):
     watcher = watch(HARMLESS, CLIENT, without_acls=["c1"])
-    # Real servers deny what such a client forwards. The simulator leaves that check to the client.
-    watcher.tamper = lambda path, reply: Reply(403, b"Permission denied") if path == JOBS_PATH else reply
 
     assert watcher.run().tokens[OTHER_CLIENT] == {HARMLESS}
 
@@ -182,6 +180,26 @@ def test_client_that_is_the_seed_stays_monitored(watch):
 
     assert watcher.names == f"{SERVERS} c1"
     assert OTHER_CLIENT not in watcher.tokens
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(("networks", "asked"), [(["127.0.1.0/24"], SEED), ([OTHER_CLIENT], CLIENT)])
+def test_client_that_is_the_seed_tests_the_token_only_if_no_server_can(watch, networks, asked):
+    # After a denial, a real client turns to another server. If that server is dead, the next request fails.
+    watcher = watch(HARMLESS, CLIENT, allow=networks)
+    pass_time(watcher.cluster, INTERVAL)
+    watcher.discover()
+
+    assert [host for host, path in watcher.requests if path == JOBS_PATH] == [asked]
+    assert "c2" in watcher.agents
+
+
+@pytest.mark.ci
+def test_servers_test_the_token_if_a_proxy_blocks_the_test_at_the_seed(watch):
+    watcher = watch(HARMLESS)
+    watcher.tamper = lambda _, reply: Reply(403, b"Forbidden") if watcher.requests[-1] == (SEED, JOBS_PATH) else reply
+
+    assert watcher.run().names == EVERYBODY
 
 
 @pytest.mark.ci
