@@ -209,6 +209,21 @@ def test_token_is_not_tested_if_no_client_is_wanted(watch):
 
 @pytest.mark.ci
 @pytest.mark.parametrize(
+    ("path", "status"),
+    [
+        ("/health/ready?cluster=default", 503),
+        ("/health/ready?agent=c1", 503),
+        ("/health/ready?agent=s1", 200),
+        ("/health/live?cluster=default", 200),
+        ("/health/live?agent=c1", 200),
+    ],
+)
+def test_refused_clients_are_not_ready_and_cause_no_restart(watch, path, status):
+    assert watch(MANAGER).run().get(path).status_code == status
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
     ("arguments", "code", "states"),
     [
         (["ready"], 3, ["UNKNOWN c1", "UNKNOWN c2", "OK s1", "OK s2", "OK s3"]),
