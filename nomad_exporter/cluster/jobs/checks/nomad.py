@@ -53,6 +53,12 @@ _DENIAL_REMEDY = (
     "to validate the token."
 )
 
+_NO_JOBS_TOKEN = Failure(
+    FailureReason.UNAUTHORIZED,
+    "clients would receive the agent token",
+    remedy="With ACLs, Nomad's checks need a jobs token (--nomad.jobs-token-file), which is sent only to a server.",
+)
+
 _NO_RESULTS = Failure(FailureReason.DECODE, "no results for an allocation that has checks")
 
 _NOT_CONNECTED = Failure(FailureReason.STATUS, "not connected to the servers", status=404)
@@ -63,6 +69,9 @@ def ask_clients(session: Session, targets: Targets, results: Results, options: C
 
     After a timeout, the client is not asked again in this read, and all its allocations get that failure.
     """
+    if options.may_have_acls and not options.may_pass_on_jobs_token:
+        # An agent token that may read these checks may read jobs, and may even be a management token.
+        return dict.fromkeys(targets.by_id, _NO_JOBS_TOKEN)
     session.request_timeout = CLIENT_SECONDS
     observations: dict[str, Observation] = {}
     timeouts: dict[str, Failure] = {}

@@ -35,7 +35,7 @@ def attempt(server, previous=None, consul=CONSUL):
 
     server.requests = []
     reader = CheckReader(ChecksConfig(nomad=True, consul=consul), connect, lambda: server.now, sleep)
-    read = JobsRead(Jobs(), Snapshot(SERVER), JobOptions(), server.now)
+    read = JobsRead(Jobs(), Snapshot(SERVER), JobOptions(has_jobs_token=True), server.now)
     return reader.add_to(read, server.now + 30.0, previous.checks if previous else None)
 
 

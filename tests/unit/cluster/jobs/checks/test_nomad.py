@@ -142,3 +142,10 @@ def test_jobs_token_is_passed_on_only_if_the_user_has_switched_checks_on(server,
     summed = server.read(jobs=JobOptions(has_jobs_token=True), wants_nomad=wants_nomad, may_have_acls=may_have_acls)
     assert [with_jobs_token for path, with_jobs_token in server.requests if "/v1/client/" in path] == tokens
     assert summed.region.is_token_passed_on == (tokens == [True])
+
+
+def test_checks_are_unknown_if_clients_would_receive_the_agent_token(server):
+    server.run(count=2)
+    job = server.read_job(wants_nomad=True, may_have_acls=True)
+    assert server.paths_with("/v1/client/") == []
+    assert (job.unknown, job.failure.detail) == (2, "clients would receive the agent token")
