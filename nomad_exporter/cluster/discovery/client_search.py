@@ -33,8 +33,8 @@ If there are more, the nodes that were lost first are left out, and are not poll
 
 _FILTER_REMEDY = "Correct or remove --nomad.discover-filter. To see what is wrong: nomad node status -filter {}"
 _TOO_MANY_REMEDY = (
-    "The region has more nodes than discovery reads. Set --nomad.discover-servers-only (servers_only in the file), and "
-    "--poll.jobs to keep the jobs."
+    "The region has more nodes than discovery reads. Set --nomad.discover-servers-only (servers_only in the file). "
+    "Jobs then stay monitored if you have a jobs token or --poll.jobs."
 )
 _NOMAD_TOO_OLD = Failure(
     FailureReason.STATUS,
