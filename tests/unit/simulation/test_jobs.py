@@ -224,12 +224,12 @@ def test_rejected_jobs_token_is_reported_and_leaves_what_the_agent_token_shows(
 
 
 @pytest.mark.ci
-def test_warning_about_the_policy_ends_with_its_fix_and_jobs_stay_monitored(world: ClusterWithJobs) -> None:
+def test_clients_are_refused_until_the_policy_is_fixed_and_jobs_stay_monitored(world: ClusterWithJobs) -> None:
     exporter = world.start_exporter(COUNTS_TOKEN, JOB_READER, jobs_interval="10s")
     world.pass_time()
-    warned_page = exporter.get("/")[1]
-    assert "may list jobs" in warned_page
-    assert agent_verdicts(exporter) == {200}
+    assert "may list jobs" in exporter.get("/")[1]
+    assert exporter.metrics().agents == ["s1", "s2", "s3"]
+    assert exporter.probe("/health/jobs")[0] == 200
 
     world.set_policy(COUNTS_TOKEN, MONITORING)
     for _ in range(9):
@@ -238,7 +238,8 @@ def test_warning_about_the_policy_ends_with_its_fix_and_jobs_stay_monitored(worl
 
     page = exporter.get("/")[1]
     assert "may list jobs" not in page
-    assert page.splitlines()[0] == warned_page.splitlines()[0]
+    assert page.startswith("Status: ok")
+    assert agent_verdicts(exporter) == {200}
 
 
 @pytest.mark.ci
