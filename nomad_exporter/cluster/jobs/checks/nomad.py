@@ -55,8 +55,9 @@ _DENIAL_REMEDY = (
 
 _NO_JOBS_TOKEN = Failure(
     FailureReason.UNAUTHORIZED,
-    "clients would receive the agent token",
-    remedy="With ACLs, Nomad's checks need a jobs token (--nomad.jobs-token-file), which is sent only to a server.",
+    "the request would have no jobs token",
+    remedy="With ACLs, Nomad's checks need the jobs token, which a server then passes on to clients. If you have set "
+    "--nomad.jobs-token-file, give the address of a server. Otherwise set that flag.",
 )
 
 _NO_RESULTS = Failure(FailureReason.DECODE, "no results for an allocation that has checks")
@@ -70,7 +71,7 @@ def ask_clients(session: Session, targets: Targets, results: Results, options: C
     After a timeout, the client is not asked again in this read, and all its allocations get that failure.
     """
     if options.may_have_acls and not options.may_pass_on_jobs_token:
-        # An agent token that may read these checks may read jobs, and may even be a management token.
+        # The transport would send no token, so each request would be denied.
         return dict.fromkeys(targets.by_id, _NO_JOBS_TOKEN)
     session.request_timeout = CLIENT_SECONDS
     observations: dict[str, Observation] = {}

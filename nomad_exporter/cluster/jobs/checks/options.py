@@ -22,7 +22,7 @@ class CheckOptions:
     wants_nomad: bool | None = None
     """The value of ``--poll.nomad-checks``. None if the user has not decided."""
     may_have_acls: bool = True
-    """False only if the agent has said that ACLs are off."""
+    """False only if ACLs are known to be off."""
     consul: Send | None = None
     """Sends a request to Consul. None if Consul is not configured."""
     is_critical: Callable[[JobKey], bool] = lambda _: False
@@ -53,6 +53,10 @@ class CheckOptions:
 
 
 def may_have_acls(agent: Snapshot) -> bool:
-    """Return whether the cluster of an agent has ACLs, or has not said whether it has."""
+    """Return whether the cluster of an agent has ACLs, or whether the agent cannot rule that out."""
     answer = agent[SELF].answer
-    return answer is None or answer.acl_enabled is not False
+    if answer is None or answer.acl_enabled is not False:
+        return True
+    # A client without an acl block may have servers with ACLs. A token suggests that, unless the task API requires it.
+    is_client = agent.server_answer is None
+    return is_client and agent.agent.credentials.has_token and agent.agent.address.scheme != "unix"

@@ -70,6 +70,14 @@ def test_agent_token_replaces_a_missing_jobs_token() -> None:
     assert tokens_sent_to(agent) == ["agent"]
 
 
+def test_request_that_is_forwarded_to_a_client_has_no_agent_token(both: Credentials) -> None:
+    with RecordedAgent(SERVER) as agent, transport(agent.address, both) as wire:
+        for with_jobs_token in (False, True):
+            wire.get("/v1/client/allocation/1/checks", PATIENCE, with_jobs_token=with_jobs_token)
+
+    assert tokens_sent_to(agent) == [None, "jobs"]
+
+
 def test_listed_client_never_receives_the_jobs_token(both: Credentials) -> None:
     with RecordedAgent(SERVER) as agent:
         client = Agent("c1", agent.address, both, roles=frozenset({Role.CLIENT}))

@@ -144,8 +144,8 @@ def test_jobs_token_is_passed_on_only_if_the_user_has_switched_checks_on(server,
     assert summed.region.is_token_passed_on == (tokens == [True])
 
 
-def test_checks_are_unknown_if_clients_would_receive_the_agent_token(server):
+def test_checks_are_unknown_with_acls_and_without_a_jobs_token(server):
     server.run(count=2)
     job = server.read_job(wants_nomad=True, may_have_acls=True)
     assert server.paths_with("/v1/client/") == []
-    assert (job.unknown, job.failure.detail) == (2, "clients would receive the agent token")
+    assert (job.unknown, job.failure.detail) == (2, "the request would have no jobs token")
