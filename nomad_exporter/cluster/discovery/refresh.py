@@ -138,7 +138,7 @@ def _read_inventory(
     client_token = region.inventory.client_token
     if report.token and _is_for_clients(report.agent, seeds[0]):
         agents = _agents_for_test(report.agent, seeds, servers)
-        client_token = review_token(client_token, report.token, agents, seeds[0].answer, context)
+        client_token = review_token(client_token, report.token, agents, context.with_half_the_time())
     inventory = replace(report.inventory, servers=servers, client_token=client_token)
     at_seeds = SeedAddressSearch(
         seeds=seeds,

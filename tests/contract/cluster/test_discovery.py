@@ -15,6 +15,7 @@ import pytest
 import trustme
 import yaml
 
+from nomad_sim.api.acl import MONITORING, Acl
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.certificates import make_certificates
 from nomad_sim.model.cluster import Cluster
@@ -50,11 +51,11 @@ def stranger():
 def served(files, stranger):
     """Serve a server and a client, each at its own host with the port of the stranger."""
     [server] = server_setups(1, net=33)
-    usual = {"http": stranger.getsockname()[1], "prometheus_metrics": True}
+    usual = {"http": stranger.getsockname()[1], "prometheus_metrics": True, "acl": True}
     roles = {"server": server, "client": client_setups(1, [server])[0]}
     setups = [replace(setup, tls=files.tls(role, "global", True), **usual) for role, setup in roles.items()]
     with running_loop() as loop:
-        api = NomadApi(Cluster(setups, Timing(), 1, time.time() - 30))
+        api = NomadApi(Cluster(setups, Timing(), 1, time.time() - 30), Acl({"the-secret": MONITORING}))
         yield SimCluster(api, loop, lambda setup: Address(setup.host, setup.http))
 
 

@@ -168,8 +168,11 @@ def test_clients_without_acls_are_polled_without_the_token(watch):
 
 
 @pytest.mark.ci
-def test_clients_with_acls_get_the_token_although_the_seed_has_no_acls(watch):
-    watcher = watch(HARMLESS, CLIENT, without_acls=["c1"])
+def test_servers_decide_whether_there_are_acls_if_the_seed_is_a_client(watch, file):
+    watcher = watch(MANAGER, CLIENT, without_acls=["c1"]).run()
+    assert refusals(watcher) == {"c2": Refusal.TOKEN_EXCESS}
+
+    file.write_text(HARMLESS.reveal())
 
     assert watcher.run().tokens[OTHER_CLIENT] == {HARMLESS}
 
