@@ -24,6 +24,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.config import parsers
 from nomad_exporter.config.settings import AGENT, DISCOVER, FORMER, SECTIONS, SETTINGS, Setting, former_warning
 from nomad_exporter.http_server.listen import Listen
@@ -199,7 +200,8 @@ def _parse_switch(node: YamlNode) -> bool:
 def _parse_text(setting: Setting, node: YamlNode) -> Any:
     text = node.text()
     if setting.key in _EFFECT_OF_REMOVAL and text.strip() in _NO_VALUE:
-        node.fail(f"must have a value; remove the key to {_EFFECT_OF_REMOVAL[setting.key]}")
+        effect = _EFFECT_OF_REMOVAL[setting.key]
+        node.fail(f"must have a value; remove the key to {effect} (see {UpgradeStep.EMPTY_KEYS})")
     try:
         value = parsers.parse_setting(setting.parse, text, setting.can_hold_secret)
     except ValueError as error:

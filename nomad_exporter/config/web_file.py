@@ -19,6 +19,7 @@ from pathlib import Path
 from nomad_exporter.base import durations
 from nomad_exporter.base.fingerprints import fingerprint
 from nomad_exporter.base.text import is_printable
+from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.config import parsers, web_tls, yaml
 from nomad_exporter.config.errors import ConfigError, UnreadableFile
 from nomad_exporter.config.yaml import YamlNode
@@ -84,8 +85,8 @@ def read(file: Path) -> WebConfig:
     # A failed template or a full disk leaves such a file. Only /dev/null is sure to be empty on purpose.
     has_setting = bool(tls or users or rate_limit or headers) or "http2" in http
     if not has_setting and str(file) != os.devnull:
-        problem = f"{file} has no setting; restore its content, or remove this option to serve everyone"
-        raise ConfigError("web_config_file", problem)
+        remedy = f"restore its content, or remove this option to serve everyone (see {UpgradeStep.WEB_FILE})"
+        raise ConfigError("web_config_file", f"{file} has no setting; {remedy}")
     # ``client_ca_file`` counts as ``client_ca``, so that a reload may replace one with the other.
     tls_keys = {key.removesuffix("_file") for key in tls}
     return WebConfig(

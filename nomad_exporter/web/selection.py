@@ -16,6 +16,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
+from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cluster.discovery.gaps import find_gap, find_token_gaps
 from nomad_exporter.cluster.nodes.judge.texts import describe_node, node_remedy
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
@@ -27,8 +28,7 @@ from nomad_exporter.web.site import Entries, Site
 _E = TypeVar("_E", bound=StrEnum)
 
 SELECTION_REQUIRED = (
-    "select one agent with ?agent=NAME, or all agents of a cluster with ?cluster=NAME; "
-    'see the step "Select an agent in each probe" of 2.0.0 in the changelog'
+    f"select one agent with ?agent=NAME, or all agents of a cluster with ?cluster=NAME; see {UpgradeStep.PROBES}"
 )
 """The start of the response to a probe that selects nothing. It reveals no name."""
 

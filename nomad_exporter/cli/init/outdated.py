@@ -13,6 +13,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 from nomad_exporter.base.paths import is_file
+from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cli.init.routes import (
     Section,
     as_section,
@@ -79,8 +80,7 @@ def _warn_of_job(file: Path, content: bytes) -> Iterator[str]:
     if b"nomadVar" in content and not _ONCE_OR_ITS_MARK.search(content):
         yield (
             f"By default, Nomad kills the job in {file} after five minutes without any server. "
-            'If you run this job, follow the step "Write the Nomad job again" of 2.0.0 in the changelog. '
-            "Otherwise, delete the file."
+            f"If you run this job, follow {UpgradeStep.NOMAD_JOB}. Otherwise, delete the file."
         )
 
 

@@ -14,6 +14,7 @@ from dataclasses import KW_ONLY, dataclass, replace
 from enum import StrEnum
 from ipaddress import IPv4Network, IPv6Network
 
+from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.nomad.agent import Address, Agent, Secret
 from nomad_exporter.nomad.mistakes import LIST_THE_AGENT, RUN_INIT
 from nomad_exporter.nomad.models import Role
@@ -64,7 +65,8 @@ _REFUSAL_REMEDIES: Mapping[Refusal, str] = {
     Refusal.TOKEN_EXCESS: (
         "The exporter's token is a management token or may list jobs, so discovered clients do not receive it. Put a "
         "token that only reads agents and nodes into --nomad.token-file (token_file in --config.file). Jobs use a "
-        f"second token, in --nomad.jobs-token-file (jobs_token_file in --config.file). {RUN_INIT}"
+        f"second token, in --nomad.jobs-token-file (jobs_token_file in --config.file). {RUN_INIT} "
+        f"If an earlier release has used this token, clients know it, so follow {UpgradeStep.TOKENS}."
     ),
     Refusal.TOKEN_UNTESTED: (
         "Clients receive the token only after a test of its rights, and Nomad has not answered that test. If this "

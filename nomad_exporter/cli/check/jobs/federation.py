@@ -11,6 +11,7 @@ from collections.abc import Collection, Mapping
 from nomad_exporter.agents.judge.verdict import describe_failure
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import list_known, printable
+from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cluster.jobs.judge.region import GapReason
 from nomad_exporter.cluster.jobs.report.deployment import DeploymentAnswer
 from nomad_exporter.cluster.jobs.report.entries import SelectionReason
@@ -27,7 +28,7 @@ _OWN_REGION = "global"
 
 _NAME_THE_REGION = Remedy(
     "Add --region NAME with the region to which you submit the job, and set NOMAD_ADDR or --nomad.address to an agent "
-    'of that region. See the step "Add --region to check deployment" of 2.0.0 in the changelog.'
+    f"of that region. See {UpgradeStep.REGION}."
 )
 
 

@@ -14,6 +14,7 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cluster.jobs.checks.options import CheckOptions
 from nomad_exporter.cluster.jobs.checks.results import (
     Absence,
@@ -57,7 +58,7 @@ _NO_JOBS_TOKEN = Failure(
     FailureReason.UNAUTHORIZED,
     "the request would have no jobs token",
     remedy="With ACLs, Nomad's checks need the jobs token, which a server then passes on to clients. If you have set "
-    "--nomad.jobs-token-file, give the address of a server. Otherwise set that flag.",
+    f"--nomad.jobs-token-file, give the address of a server. Otherwise set that flag. See {UpgradeStep.NOMAD_CHECKS}.",
 )
 
 _NO_RESULTS = Failure(FailureReason.DECODE, "no results for an allocation that has checks")
