@@ -322,21 +322,23 @@ def tokens(tmp_path_factory):
 
 DOWN = {"NomadJobDown payments": Once(3, 22)}
 DOWN_AND_UNREAD = {"NomadJobDown payments": Once(3, 26), "NomadJobsUnread": Once(21, 26)}
+REFUSED = {"NomadAgentsRefused": Once(11, 26)}
+"""The client does not receive an agent token that may list jobs."""
 
 TOKENS = {
     "token that has never read jobs": (lambda of: of.old_token, {}),
-    "token that can only list jobs": (lambda of: of.only_listing, {}),
-    "jobs are switched off": (lambda of: of.switched_off, {}),
+    "token that can only list jobs": (lambda of: of.only_listing, REFUSED),
+    "jobs are switched off": (lambda of: of.switched_off, REFUSED),
     "jobs are asked for, but never allowed": (
         lambda of: of.never_allowed,
         {"NomadPollFailing": Once(6, 26), "NomadJobsUnread": Once(16, 26)},
     ),
-    "rejected jobs token": (lambda of: of.rejected, DOWN | {"NomadJobsIncomplete": Once(16, 26)}),
+    "rejected jobs token": (lambda of: of.rejected, DOWN | REFUSED | {"NomadJobsIncomplete": Once(16, 26)}),
     "lost permission": (lambda of: pair(of.demoted, of.demoted), DOWN_AND_UNREAD),
     "lost permission and a restart": (lambda of: restart(of.demoted, of.restarted_demoted), DOWN_AND_UNREAD),
-    "partner has lost its permission": (lambda of: pair(of.reading, of.demoted), DOWN),
-    "partner reads no jobs": (lambda of: pair(of.reading, of.switched_off), DOWN),
-    "partner does not see the broken job": (lambda of: pair(of.reading, of.other_namespace), DOWN),
+    "partner has lost its permission": (lambda of: pair(of.reading, of.demoted), DOWN | REFUSED),
+    "partner reads no jobs": (lambda of: pair(of.reading, of.switched_off), DOWN | REFUSED),
+    "partner does not see the broken job": (lambda of: pair(of.reading, of.other_namespace), DOWN | REFUSED),
 }
 
 
