@@ -42,7 +42,7 @@ def review_token(previous: ClientToken, token: Secret, agents: Sequence[Agent], 
 
 
 def _test(token: Secret, agent: Agent, context: RoundContext) -> ClientToken | Failure:
-    """Let one agent test ``token``. If that agent hangs, take at most half of the remaining time."""
+    """Let one agent test ``token``. If that agent hangs, leave time for the next agent."""
     # After a denial, a transport reads the token file again. The answer could then be about another token.
     pinned = replace(agent, credentials=replace(agent.credentials, token=token, token_file=None))
     answer = context.identify(pinned)

@@ -119,7 +119,7 @@ def _read_inventory(
 
     candidates = _agents_to_ask(before, name, answers, context)
     try:
-        report = _best_report(candidates, seeds[0], region.inventory, known_ids, context)
+        report = _best_report(candidates, seeds[0], region.inventory.clients, known_ids, context)
     except DiscoveryError:
         if not answering_seeds:
             # The user has configured the seed, so its failure says more than the failure of a discovered server.
@@ -162,15 +162,14 @@ def _agents_to_ask(before: Discovery, name: str, answers: SeedAnswers, context: 
 
 
 def _best_report(
-    candidates: Sequence[Agent], seed: SeedInfo, previous: Inventory, known_ids: frozenset[str], context: RoundContext
+    candidates: Sequence[Agent], seed: SeedInfo, cached: Clients, known_ids: frozenset[str], context: RoundContext
 ) -> _AgentReport:
     """Ask the candidates in turn, and return the first report whose inventory is current.
 
     If no inventory is current, return the first report. Raises DiscoveryError if no candidate answers.
     """
-    report = None
+    first_report = None
     failures = []
-    cached = previous.clients
     stored_nodes = _stored_nodes(seed.region, known_ids, context)
     for agent in candidates:
         # A candidate that hangs must leave time for the candidates after it.
@@ -189,13 +188,12 @@ def _best_report(
         # If the list of nodes is too long, every other server would send the same list.
         is_too_large = inventory.failure is not None and inventory.failure.reason is FailureReason.TOO_LARGE
         if inventory.is_current or is_too_large:
-            report = _AgentReport(gossip, inventory, agent, token)
-            break
-        if report is None:
-            report = _AgentReport(gossip, inventory, agent, token)
+            return _AgentReport(gossip, inventory, agent, token)
+        if first_report is None:
+            first_report = _AgentReport(gossip, inventory, agent, token)
             cached = inventory.clients  # The next candidate need not send again what this candidate has sent.
-    if report:
-        return report
+    if first_report:
+        return first_report
     if failures:
         raise DiscoveryError(failures[0])
     raise DiscoveryError(_NO_SERVERS)
@@ -213,7 +211,7 @@ def _agents_for_test(reporter: Agent, seeds: Sequence[SeedInfo], servers: Server
     addresses = [server.address for server in servers.by_name.values() if server.member.status == "alive"]
     admissions = [seeds[0].admit(Role.SERVER, address) for address in addresses if address != reporter.address]
     others = [agent for agent in admissions if isinstance(agent, Agent)][:MAX_SERVERS]
-    # A token that passes is denied. After a denial, a client turns to another server, which may be dead.
+    # The test of a good token ends in a denial, after which a client turns to another server that may be dead.
     is_client = any(seed.address == reporter.address and seed.answer.member is None for seed in seeds)
     if is_client:
         return [*others, reporter]
