@@ -1,5 +1,4 @@
 # The README has examples for the alerts, the Ingress and Nomad's own telemetry.
-# When you add a value to the chart, repeat its default in templates/_defaults.tpl.
 
 # What to monitor
 

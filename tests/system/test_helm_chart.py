@@ -33,7 +33,6 @@ from tests.support.helm import (
     validate,
 )
 from tests.support.real_tools import require_tool
-from tools.public.declared import FORMER_CHART_VALUES
 from tools.rules import FILES, load_alerts, load_groups
 
 pytestmark = pytest.mark.slow
@@ -362,35 +361,30 @@ def test_policy_budget_and_monitor_select_the_exporter() -> None:
     assert "PodDisruptionBudget" not in render(FLEET)
 
 
-@pytest.mark.parametrize(("former", "current"), FORMER_CHART_VALUES.items())
-def test_former_name_of_a_value_has_the_same_effect(former: str, current: str) -> None:
-    feature, _, _ = former.rpartition(".")
-    values = {**FLEET, feature: {"enabled": True}} if feature else FLEET
-    value = '{"release": "on"}' if feature else "2"
-
-    by_former, by_current = (template("helm4", values, f"--set-json={name}={value}") for name in (former, current))
-
-    assert by_former.returncode == 0, by_former.stderr
-    assert by_former.stdout == by_current.stdout != template("helm4", values).stdout
-    assert template("helm3", values, f"--set={former}=null").stdout == template("helm3", values).stdout != ""
-
-
-@pytest.mark.parametrize(
-    ("values", "count"),
-    [({}, 1), ({"replicas": 0}, 0), ({"replicas": 2, "replicaCount": 1}, 1), ({"replicas": 1, "replicaCount": 0}, 0)],
-)
-def test_replica_count_takes_precedence_if_it_is_set(values: dict[str, int], count: int) -> None:
+@pytest.mark.parametrize(("values", "count"), [({}, 1), ({"replicaCount": None}, 1), ({"replicaCount": 0}, 0)])
+def test_one_exporter_runs_unless_the_count_is_set(values: dict[str, Any], count: int) -> None:
     assert render({**FLEET, **values})["Deployment"]["spec"]["replicas"] == count
 
 
-def test_current_names_of_a_monitor_take_precedence() -> None:
-    former = {"labels": {"release": "old", "team": "a"}, "endpoint": {"interval": "1m", "scrapeTimeout": "5s"}}
-    current = {"additionalLabels": {"release": "new"}, "interval": "15s"}
+@each_helm
+def test_empty_key_of_a_mapping_means_no_entries(program: str) -> None:
+    # Users leave such keys behind when they turn the entries into comments.
+    enabled = {**FLEET, "prometheusRule": {"enabled": True}, "scrapeConfig": {"enabled": True}}
+    with_empty_keys = {
+        **FLEET,
+        **dict.fromkeys(("startupProbe", "livenessProbe", "readinessProbe")),
+        "prometheusRule": {"enabled": True, "alerts": None, "alertLabels": None},
+        "scrapeConfig": {"enabled": True, "spec": None, "tlsConfig": None},
+    }
 
-    monitor = render({**FLEET, "serviceMonitor": {"enabled": True, **former, **current}})["ServiceMonitor"]
+    assert template(program, with_empty_keys).stdout == template(program, enabled).stdout != ""
 
-    assert monitor["metadata"]["labels"].items() >= {"release": "new", "team": "a"}.items()
-    (endpoint,) = monitor["spec"]["endpoints"]
+
+def test_interval_of_a_monitor_takes_precedence_over_its_endpoint() -> None:
+    values = {"enabled": True, "interval": "15s", "endpoint": {"interval": "1m", "scrapeTimeout": "5s"}}
+
+    [endpoint] = render({**FLEET, "serviceMonitor": values})["ServiceMonitor"]["spec"]["endpoints"]
+
     assert endpoint == {"port": "http", "honorLabels": True, "interval": "15s", "scrapeTimeout": "5s"}
 
 
@@ -700,7 +694,11 @@ def test_notes_warn_of_the_same_labels_for_all_alerts_as_init() -> None:
 REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     "no agents": ({}, r"config.agents must list the Nomad agents to monitor"),
     "unknown value": ({"replica": 2}, r"replica\b"),
-    "wrong type": ({"replicas": "two"}, r"replicas.*integer"),
+    "wrong type": ({"replicaCount": "two"}, r"replicaCount.*integer"),
+    "empty section": ({**FLEET, "ingress": None}, r"\bingress\b.* required|missing property 'ingress'"),
+    "empty port": ({**FLEET, "service": {"port": None}}, r"service\b.*\bport\b"),
+    "empty regions": ({**FLEET, "scrapeConfig": {"regions": None}}, r"scrapeConfig\b.*\bregions\b"),
+    "empty automount": ({**FLEET, "serviceAccount": {"automountServiceAccountToken": None}}, r"\bautomountService"),
     "wrong key of an agent": ({"config": {"agents": [{"adress": "a"}]}}, r"adress"),
     "token in the ConfigMap": ({"config": {"agents": [{"address": "a", "token": "x"}]}}, r"\btoken\b"),
     "password in the ConfigMap": ({"config": {"defaults": {"http_auth": "a:b"}}}, r"\bhttp_auth\b"),

@@ -28,7 +28,7 @@ readinessProbe:
 {{- $web := include "nomad-exporter.web" . | fromJson }}
 {{- $probes := include "nomad-exporter.defaultProbes" . | fromYaml }}
 {{- range $name, $probe := $probes }}
-  {{- $changes := get $.Values $name }}
+  {{- $changes := get $.Values $name | default dict }}
   {{- /* The port for probes has no prefix and no TLS, so a probe with its own path or with HTTPS is meant for the main port. */}}
   {{- $request := $changes.httpGet | default dict }}
   {{- $isForMainPort := or $request.path (eq (get $request "scheme") "HTTPS") }}

@@ -4,6 +4,7 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
 */}}
 {{- define "nomad-exporter.rules" -}}
 {{- $values := .Values.prometheusRule -}}
+{{- $changes := $values.alerts | default dict -}}
 {{- $linkUrl := include "nomad-exporter.linkUrl" . -}}
 {{- $pod := `http://{{ . | first | label "instance" }}` -}}
 {{- $base := $linkUrl | default (print $pod (include "nomad-exporter.web" . | fromJson).routePrefix) -}}
@@ -18,11 +19,11 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
   {{- end }}
 {{- end }}
 {{- $_ := set $rules "groups" $groups -}}
-{{- range $name, $_ := pick $values.alertLabels "alert_source" "nomad_fault" "severity" }}
+{{- range $name, $_ := pick (default dict $values.alertLabels) "alert_source" "nomad_fault" "severity" }}
   {{- fail (printf "prometheusRule.alertLabels: the label %s must not be set, because the routes and inhibit rules of Alertmanager depend on it" $name) }}
 {{- end }}
 {{- $ofAll := dict "runbooks" $values.runbooks "labels" $values.alertLabels -}}
-{{- include "nomad-exporter.checkAlerts" (list $rules $values.alerts) -}}
+{{- include "nomad-exporter.checkAlerts" (list $rules $changes) -}}
 {{- range $group := $rules.groups }}
   {{- $kept := list }}
   {{- range $rule := $group.rules }}
@@ -40,7 +41,7 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
         {{- $_ := set $rule.annotations "runbook_url" (replace $pod $base $rule.annotations.runbook_url) }}
       {{- end }}
       {{- /* From the general to the special: the last change counts. */}}
-      {{- $ofAlert := get $values.alerts $rule.alert | default dict }}
+      {{- $ofAlert := get $changes $rule.alert | default dict }}
       {{- $ofSeverity := get $ofAlert $rule.labels.severity | default dict }}
       {{- range $change := list $ofAll $ofAlert $ofSeverity }}
         {{- if hasKey $change "enabled" }}

@@ -44,7 +44,7 @@ The lifetimes are a copy of LOOK_BACKS in nomad_exporter/problems/alerts/table.p
     {{- range $rule := $group.rules }}
       {{- if has $rule.alert $enabledNames }}
         {{- $severity := $rule.labels.severity }}
-        {{- $ofAlert := get $.Values.prometheusRule.alerts $rule.alert | default dict }}
+        {{- $ofAlert := get (default dict $.Values.prometheusRule.alerts) $rule.alert | default dict }}
         {{- $ofSeverity := get $ofAlert $severity | default dict }}
         {{- $isEnabled := dig "enabled" (dig "enabled" true $ofAlert) $ofSeverity }}
         {{- if $isEnabled }}

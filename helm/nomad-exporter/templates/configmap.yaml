@@ -1,4 +1,3 @@
-{{- include "nomad-exporter.setDefaults" . -}}
 {{- if not .Values.configSecret }}
 {{- if not (or .Values.config.discover .Values.config.agents) }}
 {{- fail "config.discover must have the address of one agent, such as {address: \"http://10.0.0.1:4646\"}, or config.agents must list the Nomad agents to monitor" }}

@@ -1,4 +1,3 @@
-{{- include "nomad-exporter.setDefaults" . -}}
 {{- if .Values.dashboards.enabled }}
 {{- include "nomad-exporter.requireFiles" (list . "dashboards" "files/grafana/*.json") }}
 {{- $runbooks := .Values.prometheusRule.runbooks }}

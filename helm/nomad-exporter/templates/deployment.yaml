@@ -1,11 +1,11 @@
-{{- include "nomad-exporter.setDefaults" . -}}
 {{- $web := include "nomad-exporter.web" . | fromJson -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   {{- include "nomad-exporter.metadata" (list . "" nil) | nindent 2 }}
 spec:
-  replicas: {{ include "nomad-exporter.replicaCount" . }}
+  {{- /* The function `default` would replace a user's 0. */}}
+  replicas: {{ kindIs "invalid" .Values.replicaCount | ternary 1 .Values.replicaCount }}
   selector:
     matchLabels:
       {{- include "nomad-exporter.selectorLabels" . | nindent 6 }}

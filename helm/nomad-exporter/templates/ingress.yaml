@@ -1,4 +1,3 @@
-{{- include "nomad-exporter.setDefaults" . -}}
 {{- if .Values.ingress.enabled }}
 {{- if not .Values.ingress.hosts }}
 {{- fail "ingress.hosts must have at least one entry, such as {host: nomad-exporter.example.org} (got none)" }}

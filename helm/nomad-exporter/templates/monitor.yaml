@@ -1,4 +1,3 @@
-{{- include "nomad-exporter.setDefaults" . -}}
 {{- if and .Values.serviceMonitor.enabled .Values.podMonitor.enabled }}
 {{- fail "enable serviceMonitor or podMonitor, not both: Prometheus would scrape each exporter twice" }}
 {{- end }}
@@ -6,7 +5,6 @@
 {{- range $kind, $monitor := $kinds }}
 {{- with index $monitor 0 }}
 {{- if .enabled }}
-{{- $labels := include "nomad-exporter.additionalLabels" . | fromJson }}
 {{- $endpoint := deepCopy (.endpoint | default dict) }}
 {{- include "nomad-exporter.setActions" $endpoint }}
 {{- /* Otherwise a label of the target, such as role, would replace ours, by which rules and dashboards select. */}}
@@ -23,7 +21,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: {{ $kind }}
 metadata:
-  {{- include "nomad-exporter.metadata" (list $ "" $labels) | nindent 2 }}
+  {{- include "nomad-exporter.metadata" (list $ "" .additionalLabels) | nindent 2 }}
 spec:
   selector:
     matchLabels:

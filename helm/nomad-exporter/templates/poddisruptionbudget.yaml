@@ -1,6 +1,5 @@
-{{- include "nomad-exporter.setDefaults" . -}}
 {{- /* One replica has no budget: a budget would block the drain of its node. */}}
-{{- if gt (include "nomad-exporter.replicaCount" . | int) 1 }}
+{{- if gt (int .Values.replicaCount) 1 }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,15 +1,13 @@
-{{- include "nomad-exporter.setDefaults" . -}}
 {{- with .Values.scrapeConfig }}
 {{- if .enabled }}
 {{- $values := . }}
-{{- $labels := include "nomad-exporter.additionalLabels" . | fromJson }}
-{{- range $key, $_ := pick .spec "authorization" "basicAuth" "oauth2" }}
+{{- $spec := deepCopy (.spec | default dict) }}
+{{- range $key, $_ := pick $spec "authorization" "basicAuth" "oauth2" }}
 {{- fail (printf "scrapeConfig.spec.%s: Nomad asks for no token there, and Prometheus would send it to every agent" $key) }}
 {{- end }}
-{{- range $key, $_ := pick .spec "httpSDConfigs" "tlsConfig" }}
+{{- range $key, $_ := pick $spec "httpSDConfigs" "tlsConfig" }}
 {{- fail (printf "scrapeConfig.spec.%s: the chart sets this field; TLS belongs in scrapeConfig.tlsConfig" $key) }}
 {{- end }}
-{{- $spec := deepCopy (.spec | default dict) }}
 {{- include "nomad-exporter.setActions" $spec }}
 {{- $prefix := (include "nomad-exporter.web" $ | fromJson).routePrefix }}
 {{- $exporter := printf "http://%s.%s.svc:%v%s" (include "nomad-exporter.fullname" $) $.Release.Namespace $.Values.service.port $prefix }}
@@ -21,7 +19,7 @@ apiVersion: monitoring.coreos.com/v1alpha1
 kind: ScrapeConfig
 metadata:
   {{- $suffix := regexReplaceAll "[^a-z0-9]" (printf "-%s-%ss" $region $role | lower) "-" }}
-  {{- include "nomad-exporter.metadata" (list $ $suffix $labels) | nindent 2 }}
+  {{- include "nomad-exporter.metadata" (list $ $suffix $values.additionalLabels) | nindent 2 }}
 spec:
   httpSDConfigs:
     - url: {{ printf "%s/sd?role=%s" $exporter $role | quote }}
@@ -31,7 +29,7 @@ spec:
       name: {{ printf "%s-empty-token" (include "nomad-exporter.fullname" $) | quote }}
       key: token
   tlsConfig:
-    {{- merge (deepCopy $values.tlsConfig) (dict "serverName" (printf "%s.%s.nomad" $role $region)) | toYaml | nindent 4 }}
+    {{- merge (deepCopy (default dict $values.tlsConfig)) (dict "serverName" (printf "%s.%s.nomad" $role $region)) | toYaml | nindent 4 }}
   relabelings:
     {{- if gt (len $values.regions) 1 }}
     - {sourceLabels: [__meta_nomad_region], regex: {{ regexQuoteMeta $region | quote }}, action: keep}

@@ -1,4 +1,3 @@
-{{- include "nomad-exporter.setDefaults" . -}}
 {{- if .Values.scrapeConfig.enabled }}
 # The token is empty on purpose. A ScrapeConfig that names no credentials inherits those of its scrape class, and
 # Prometheus would send them to every Nomad agent.

@@ -1,4 +1,3 @@
-{{- include "nomad-exporter.setDefaults" . -}}
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,3 @@
-{{- include "nomad-exporter.setDefaults" . -}}
 # helm test: polls every agent once, with the credentials and from the network of the exporter.
 apiVersion: v1
 kind: Pod
