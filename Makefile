@@ -14,7 +14,7 @@ INSTALL := PIP_COMPILE=false $(BIN)/pip install --quiet --disable-pip-version-ch
 # pytest caches the assertions that it rewrites as bytecode, which saves half a minute.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: demo unit test test-full test-image-python coverage system pythons libraries lint format docs public golden rules
+.PHONY: demo unit test test-full test-image-python coverage system pythons libraries lint format docs golden
 .PHONY: dashboards screenshot helm actionlint nomad extras schemas collect version dist fuzz soak simulate bench
 .PHONY: drill-systemd drill-nomad clean help
 
@@ -32,8 +32,6 @@ Generated files:
   dashboards         write the dashboards for Grafana
   docs               write the generated parts of the manual
   golden             write the expected metrics of the recorded agents
-  public             add new names to docs/public.txt
-  rules              point the runbook links of the alerts to RUNBOOKS
   screenshot         take the README's picture
   version            write the version into the Helm chart
 
@@ -166,17 +164,9 @@ format: $(DEV_TOOLS)
 docs: $(INSTALLED)
 	$(BIN)/python -m tools.docs.generate
 
-# Add new names to docs/public.txt. None is removed, because later releases keep them.
-public: $(INSTALLED)
-	$(BIN)/python -m tools.public.generate
-
 # Regenerate the expected pages of the recorded agents: read the difference before you commit it.
 golden: $(INSTALLED)
 	$(BIN)/python -m tests.regenerate
-
-# Change the links of the alerts. Set RUNBOOKS to the address at which you serve docs/runbooks.md.
-rules: $(INSTALLED)
-	$(BIN)/python -m tools.rules "$$RUNBOOKS"
 
 # Write the dashboards for Grafana from tools/dashboards.
 dashboards: $(INSTALLED)

@@ -1,8 +1,7 @@
-"""The rules for Prometheus, as values; ``python -m tools.rules ADDRESS`` changes where their runbooks are served."""
+"""The rules for Prometheus, as values."""
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -10,7 +9,6 @@ import yaml
 
 from nomad_exporter.cli.init.rules import Group as Group
 from nomad_exporter.cli.init.rules import Rule as Rule
-from nomad_exporter.cli.init.rules import RuleChanges, change_rules
 from nomad_exporter.cli.init.side_effects import JOB_ALERT
 
 RULES = Path(__file__).parent.parent / "prometheus" / "nomad.rules.yml"
@@ -23,9 +21,6 @@ JOB_RULES = RULES.with_name("nomad-jobs.rules.yml")
 """The rules for runs and deployments of jobs, and for jobs that cannot be read. They need ``RULES``."""
 
 FILES = (RULES, JOB_RULES, WORKLOAD_RULES)
-
-PRIVATE_PREFIX = "nomad_internal:"
-"""The start of the name of each record that a release may change or remove."""
 
 
 def parse_groups(text: str) -> Sequence[Group]:
@@ -60,14 +55,3 @@ def load_job_alerts() -> Sequence[Rule]:
         alert for alert in load_alerts([RULES]) if JOB_ALERT.search(alert["alert"]) or alert["alert"] in SHARED_BY_JOBS
     ]
     return [*with_causes, *load_alerts([JOB_RULES])]
-
-
-def link_runbooks(rules: str, address: str) -> str:
-    """Return the file's text with another address of the runbooks; its anchors are those of ``docs/runbooks.md``."""
-    return change_rules(rules, RuleChanges(runbooks=address))
-
-
-if __name__ == "__main__":
-    for runbooks in filter(None, sys.argv[1:]):
-        for path in FILES:
-            path.write_text(link_runbooks(path.read_text(), runbooks))

@@ -5,7 +5,7 @@ alerts independently. Only the daily run plays all cases, so play yours with a w
 ``.venv/bin/pytest tests/contract/alerts/test_server_rules.py -k WORD``.
 
 If the simulation cannot cause the fault, or the alert is about jobs, write a test in ``tests/contract/alerts/``
-instead. An alert needs no incident in the demo, where its name would stay public for ever.
+instead. An alert needs no incident in the demo.
 """
 
 from __future__ import annotations

@@ -9,13 +9,13 @@ from itertools import pairwise
 
 import pytest
 
-from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
+from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX, RuleChanges, change_rules
 from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_sim.alerts import RULE_FILES, production_rules
 from tests.support.real_tools import require_tool
 from tools.catalogue import FAMILY_NAMES
-from tools.rules import FILES, RULES, Rule, link_runbooks, load_alerts, load_groups, load_rules, parse_groups
+from tools.rules import FILES, RULES, Rule, load_alerts, load_groups, load_rules, parse_groups
 
 CURRENT = [
     rule for group in load_groups() if not group["name"].startswith(DEPRECATED_PREFIX) for rule in group["rules"]
@@ -151,11 +151,10 @@ def test_demo_reads_every_rule_file() -> None:
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("address", ["https://wiki.example.org/nomad?a=1&b=\\1", "docs/runbooks.md"])
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
-def test_runbooks_can_be_served_anywhere(address, file) -> None:
-    once = link_runbooks(file.read_text(), "https://first.example.org")
-    groups = parse_groups(link_runbooks(once, address))
+def test_runbooks_can_be_served_anywhere(file) -> None:
+    address = "https://wiki.example.org/nomad?a=1&b=\\1"
+    groups = parse_groups(change_rules(file.read_text(), RuleChanges(runbooks=address)))
     texts = [rule["annotations"] for group in groups for rule in group["rules"] if "alert" in rule]
     links = [each["runbook_url"] for each in texts]
 

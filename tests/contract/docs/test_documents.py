@@ -32,13 +32,13 @@ from nomad_exporter.output.reports.report import Report, to_dict
 from nomad_exporter.web.self_metrics import SelfMetrics
 from tests.support import fleets
 from tests.support.answers import FakeWire
+from tests.support.event_kinds import event_names
 from tests.support.markdown import links, prose
 from tests.support.pages import page_of
 from tests.support.queries import JOINS, QUERIES
 from tests.support.real_tools import require_tool
 from tools.catalogue import FAMILIES
 from tools.docs.generate import CHART, DOCS, PARTS, regenerate, served_runbooks
-from tools.public import declared
 
 ROOT = DOCS.parent
 DOCUMENTS = [ROOT / f"{name}.md" for name in ("README", "CONTRIBUTING", "SECURITY", "CHANGELOG")] + sorted(
@@ -258,8 +258,7 @@ def test_log_events_are_documented() -> None:
     table = TEXTS["docs/reference/metrics.md"].partition("| `event` |")[2].partition("\n\n")[0]
     events = {event for row in table.splitlines() for event in re.findall(r"`(\w+[a-z])`", row.split("|")[1])}
 
-    logged = set(declared.events())
-    assert events | {f"member_{status}" for status in MEMBER_STATUSES} == logged
+    assert events | {f"member_{status}" for status in MEMBER_STATUSES} == event_names()
 
 
 def test_queries_are_valid(tmp_path: Path) -> None:

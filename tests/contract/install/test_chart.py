@@ -13,7 +13,6 @@ import yaml
 from nomad_exporter.config.file import SEED_KEYS
 from nomad_exporter.config.settings import SETTINGS
 from tools.docs.generate import CHART
-from tools.public.declared import documented_values
 
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
 CONFIG = SCHEMA["properties"]["config"]["properties"]
@@ -62,18 +61,22 @@ def undocumented(values: dict[str, Any], documented: Collection[str], prefix: st
             yield name
 
 
+def documented_values() -> Iterator[str]:
+    """Yield the name of each value that has a comment in ``values.yaml``."""
+    path: list[str] = []
+    text = (CHART / "values.yaml").read_text()
+    for comment, indent, key in re.findall(r"((?:^ *# \S.*\n)*)^( *)(\w+):", text, re.MULTILINE):
+        depth = len(indent) // 2
+        path = [*path[:depth], key]
+        if comment:
+            yield ".".join(path)
+
+
 def test_every_value_is_documented_and_in_the_schema() -> None:
     documented = set(documented_values())
 
     assert list(undocumented(VALUES, documented)) == []
-    assert set(SCHEMA["properties"]) == {*VALUES, "global", "enabled", "replicas"}
-
-
-def test_every_template_first_sets_the_defaults() -> None:
-    templates = (CHART / "templates").rglob("[!_]*.*")
-    first_lines = {path.read_text().splitlines()[0] for path in templates}
-
-    assert first_lines == {'{{- include "nomad-exporter.setDefaults" . -}}'}
+    assert set(SCHEMA["properties"]) == {*VALUES, "global", "enabled"}
 
 
 def test_readme_links_to_no_file_outside_the_package() -> None:

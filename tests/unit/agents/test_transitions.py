@@ -30,7 +30,7 @@ from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
 from nomad_exporter.output.events.event import Event
 from nomad_exporter.output.events.limits import TRUNCATED
 from tests.support.answers import AGENT, GATEWAY, HEALTHY, REFUSED, START, health, self_answer
-from tools.public.declared import kinds_in
+from tests.support.event_kinds import kinds_in
 
 TIMED_OUT = Failure(FailureReason.TIMEOUT, "no complete response within 4s")
 REJECTED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403: token rejected")

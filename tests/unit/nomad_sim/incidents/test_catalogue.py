@@ -43,7 +43,6 @@ def cluster_for(incident: Incident) -> Cluster:
 
 
 def test_each_incident_has_its_own_name() -> None:
-    """docs/public.txt has the names, so another test notices if one is lost."""
     assert list(INCIDENTS.values()) == list(catalogue._ALL)
 
 

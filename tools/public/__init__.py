@@ -1,1 +1,0 @@
-"""The names that programs rely on, which later releases keep."""
