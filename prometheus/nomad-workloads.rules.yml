@@ -855,19 +855,3 @@ groups:
             Alerts that need this telemetry cannot fire. First look: the scrape job of Nomad's telemetry,
             which must set the labels agent, nomad_cluster and nomad_region from the exporter's /sd.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'
-
-  # DEPRECATED. No alert and no dashboard reads anything from here to the end of the file. The record stays for your own
-  # rules and queries. If you do not use it, set `deprecatedRecords: false` in --alerts-file or in the chart.
-  - name: nomad-deprecated-workloads
-    rules:
-      # Nomad's counter of restarts, also while a scrape fails.
-      - record: nomad:task_restarts:count
-        expr: |
-          max by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task, agent, alloc_id) (
-            label_replace(label_replace(
-              nomad_client_allocs_restart{agent!=""},
-              "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
-              "nomad_namespace", "$1", "namespace", "(.+)")
-          )
-          or on (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task, agent, alloc_id)
-            nomad:task_restarts:count and on (nomad_cluster, nomad_region, agent) up{agent!=""} == 0

@@ -79,8 +79,6 @@ prometheusRule:
     pools: []
     # Names of the node classes whose machines are expected to vanish.
     classes: []
-  # Keep the deprecated recording rules, which none of the project's alerts and dashboards read.
-  deprecatedRecords: true
   # Labels to add to all alerts, such as `{namespace: monitoring}` for the route of a namespace.
   alertLabels: {}
   # Changes to individual alerts. Each key is the name of an alert.

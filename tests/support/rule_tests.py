@@ -14,7 +14,6 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from tests.support.real_tools import require_tool
 from tests.support.staleness import Markers
 from tools.rules import FILES, RULES, Group, parse_groups
@@ -98,8 +97,8 @@ def shipped_rules(files: Files = FILES) -> list[str]:
 
 @cache
 def for_tests(text: str) -> str:
-    """Return a rule file without its deprecated groups, and with the ``RULER_LABELS`` on every rule."""
-    groups = [group for group in parse_groups(text) if not group["name"].startswith(DEPRECATED_PREFIX)]
+    """Return a rule file with the ``RULER_LABELS`` on every rule."""
+    groups = parse_groups(text)
     for group in groups:
         for rule in group["rules"]:
             rule["labels"] = {**RULER_LABELS, **rule.get("labels", {})}

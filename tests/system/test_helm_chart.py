@@ -575,10 +575,10 @@ def with_ephemeral(**names: Any) -> dict[str, Any]:
     return {**FLEET, "prometheusRule": {"enabled": True, "ephemeralNodes": names}}
 
 
-def condition_of(number: int, pool: str, node_class: str) -> dict[str, str]:
-    """Return the series of a ready node, as an input of ``promtool test rules``."""
-    labels = f'agent="{number}",condition="ready",node_pool={json.dumps(pool)},node_class={json.dumps(node_class)}'
-    return {"series": f"nomad_node_condition{{{labels}}}", "values": "1 1"}
+def lost_node(number: int, pool: str, node_class: str) -> dict[str, str]:
+    """Return the series from which ``NomadNodeDown`` selects, as an input of ``promtool test rules``."""
+    labels = f'agent="{number}",alert="NomadNodeDown",node_pool={json.dumps(pool)},node_class={json.dumps(node_class)}'
+    return {"series": f"nomad_internal:job_and_node_alerts:due{{{labels}}}", "values": "1 1"}
 
 
 @each_helm
@@ -589,13 +589,14 @@ def test_exactly_the_named_nodes_are_ephemeral(program: str, names: dict[str, li
     expected = [
         {"labels": f'{{agent="{number}"}}', "value": 1}
         for number, (pool, node_class) in enumerate(NODES)
-        if pool in names["pools"] or node_class in names["classes"]
+        if pool not in names["pools"] and node_class not in names["classes"]
     ]
-    query = {"expr": "group by (agent) (nomad:node_ephemeral:info)", "eval_time": "1m", "exp_samples": expected}
-    series = [condition_of(number, *node) for number, node in enumerate(NODES)]
+    rules = [rule for group in rendered["spec"]["groups"] for rule in group["rules"]]
+    [alert] = [rule for rule in rules if rule.get("alert") == "NomadNodeDown"]
+    query = {"expr": alert["expr"], "eval_time": "1m", "exp_samples": expected}
+    series = [lost_node(number, *node) for number, node in enumerate(NODES)]
     test = {"interval": "1m", "input_series": series, "promql_expr_test": [query]}
-    (tmp_path / "rules.yml").write_text(yaml.safe_dump(rendered["spec"]))
-    (tmp_path / "test.yml").write_text(yaml.safe_dump({"rule_files": ["rules.yml"], "tests": [test]}))
+    (tmp_path / "test.yml").write_text(yaml.safe_dump({"tests": [test]}))
 
     command = [require_tool("promtool"), "test", "rules", "test.yml"]
     tested = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
@@ -610,7 +611,7 @@ ONE_LINE_TEXTS = [text for text in ODD_TEXTS if text.isprintable() and "{{" not 
 SETTINGS_OF_BOTH: dict[str, dict[str, Any]] = {
     "some alerts": {"alerts": CHANGED_ALERTS},
     "labels for all": {"alertLabels": {"namespace": "007", "team": "c"}, "alerts": CHANGED_ALERTS},
-    "no deprecated records": {"deprecatedRecords": False},
+    "key without an effect": {"deprecatedRecords": False},
     "odd texts": {
         "runbooks": WIKI,
         "ephemeralNodes": {"pools": ["spot", "spot-2"], "classes": [*ONE_LINE_TEXTS, "[a]{1}^$*?"]},

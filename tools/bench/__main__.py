@@ -17,7 +17,6 @@ from functools import partial
 from pathlib import Path
 from statistics import median
 
-from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from tests.support import dashboards
 from tools import rules
 from tools.bench import (
@@ -170,12 +169,7 @@ def measure_rules(size: int, repeats: int, other: Path | None, program: str, dea
 
 def _measure_layout(name: str, histories: Mapping[Build, rule_cost.History], build: Build) -> Rows:
     reference_seconds = histories[build].measure_reference()
-    costs = histories[build].measure()
-    current = [cost for cost in costs if not cost.group["name"].startswith(DEPRECATED_PREFIX)]
-    return {
-        name: rule_cost.add_up(costs, reference_seconds),
-        f"{name}, no deprecated records": rule_cost.add_up(current, reference_seconds),
-    }
+    return {name: rule_cost.add_up(histories[build].measure(), reference_seconds)}
 
 
 def _print_dearest(layout: str, costs: Sequence[rule_cost.Cost], count: int) -> None:

@@ -12,13 +12,7 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
 {{- $rules := .Files.Get "files/prometheus/nomad.rules.yml" | fromYaml -}}
 {{- $jobs := .Files.Get "files/prometheus/nomad-jobs.rules.yml" | fromYaml -}}
 {{- $workloads := .Files.Get "files/prometheus/nomad-workloads.rules.yml" | fromYaml -}}
-{{- $groups := list -}}
-{{- range $group := concat $rules.groups $jobs.groups $workloads.groups }}
-  {{- if or $values.deprecatedRecords (not (hasPrefix "nomad-deprecated" $group.name)) }}
-    {{- $groups = append $groups $group }}
-  {{- end }}
-{{- end }}
-{{- $_ := set $rules "groups" $groups -}}
+{{- $_ := set $rules "groups" (concat $rules.groups $jobs.groups $workloads.groups) -}}
 {{- range $name, $_ := pick (default dict $values.alertLabels) "alert_source" "nomad_fault" "severity" }}
   {{- fail (printf "prometheusRule.alertLabels: the label %s must not be set, because the routes and inhibit rules of Alertmanager depend on it" $name) }}
 {{- end }}

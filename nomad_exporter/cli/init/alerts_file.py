@@ -4,7 +4,6 @@
 
     runbooks: https://wiki.example.org/nomad
     ephemeralNodes: {pools: [spot], classes: [preemptible]}
-    deprecatedRecords: false
     alertLabels: {namespace: monitoring}
     alerts:
       NomadVersionSkew: {enabled: false}
@@ -32,7 +31,9 @@ Entries = Mapping[str, YamlNode]
 Severities = Mapping[str, Collection[str]]
 """The severities of the rules of each alert, by the name of the alert."""
 
-KEYS = ("runbooks", "ephemeralNodes", "deprecatedRecords", "alertLabels", "alerts")
+KEYS = ("runbooks", "ephemeralNodes", "alertLabels", "alerts", "deprecatedRecords")
+"""The last key has no effect. The manual of 1.0.0 shows it, so users' files have it."""
+
 EPHEMERAL_KEYS = ("pools", "classes")
 ALERT_KEYS = ("enabled", "for", "severity", "labels", "runbooks")
 
@@ -59,7 +60,6 @@ def read_changes(file: Path, severities: Severities) -> RuleChanges:
         runbooks=_read_runbooks(top.get("runbooks")),
         ephemeral_pools=_read_names(ephemeral.get("pools"), _parse_pool),
         ephemeral_classes=_read_names(ephemeral.get("classes"), _parse_name),
-        has_deprecated_records="deprecatedRecords" not in top or top["deprecatedRecords"].parse(_parse_boolean),
         alert_labels=_read_labels_of_all_alerts(top.get("alertLabels")),
         alerts=_read_alerts(top.get("alerts"), severities),
     )

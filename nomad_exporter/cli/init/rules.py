@@ -20,9 +20,6 @@ Group = Mapping[str, Any]
 CHANGED_MARK = "# This file was written with --alerts-file. To update it, pass that option again."
 """The first line of each rule file, if the user has any changes. Earlier and later releases look for this line."""
 
-DEPRECATED_PREFIX = "nomad-deprecated"
-"""The start of the name of each group whose records no alert and no dashboard reads."""
-
 _PLACEHOLDER = re.compile(r'"EPHEMERAL_(POOLS|CLASSES)"')
 
 _REGEX_SYNTAX = re.compile(r"[\\.+*?()|\[\]{}^$]")
@@ -48,7 +45,6 @@ class RuleChanges:
     runbooks: str = ""
     ephemeral_pools: Sequence[str] = ()
     ephemeral_classes: Sequence[str] = ()
-    has_deprecated_records: bool = True
     alert_labels: Mapping[str, str] = field(default_factory=dict)
     """The labels to add to all alerts. Those of an ``AlertChange`` take precedence."""
     alerts: Mapping[tuple[str, str], AlertChange] = field(default_factory=dict)
@@ -78,9 +74,7 @@ def change_rules(text: str, changes: RuleChanges) -> str:
     return f"{CHANGED_MARK}\n# init does that for you if init.yml names the file.\n{edit_yaml(text, document)}"
 
 
-def _change_group(group: Group, changes: RuleChanges) -> Group | Removed:
-    if group["name"].startswith(DEPRECATED_PREFIX) and not changes.has_deprecated_records:
-        return Removed(f"The group {group['name']} is switched off by --alerts-file.")
+def _change_group(group: Group, changes: RuleChanges) -> Group:
     return {**group, "rules": [_change_rule(rule, changes) for rule in group["rules"]]}
 
 

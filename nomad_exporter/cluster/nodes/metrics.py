@@ -98,7 +98,6 @@ _OF_EACH_NODE: tuple[Family[InRegion[JudgedNode]], ...] = (
         "Whether Nomad may place allocations on the node.",
         "SchedulingEligibility",
         lambda judged: _flag(judged.node.eligible),
-        is_essential=True,
     ),
     _of_node(
         "draining",

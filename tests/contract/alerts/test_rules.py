@@ -9,7 +9,7 @@ from itertools import pairwise
 
 import pytest
 
-from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX, RuleChanges, change_rules
+from nomad_exporter.cli.init.rules import RuleChanges, change_rules
 from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_sim.alerts import RULE_FILES, production_rules
@@ -17,10 +17,7 @@ from tests.support.real_tools import require_tool
 from tools.catalogue import FAMILY_NAMES
 from tools.rules import FILES, RULES, Rule, load_alerts, load_groups, load_rules, parse_groups
 
-CURRENT = [
-    rule for group in load_groups() if not group["name"].startswith(DEPRECATED_PREFIX) for rule in group["rules"]
-]
-"""The rules that remain if a user switches the deprecated groups off."""
+ALL_RULES = load_rules()
 
 MAX_LINE_LENGTH = 120
 
@@ -38,42 +35,25 @@ def queries_of(rule: Rule) -> str:
 
 
 def test_only_one_rule_reads_alerts() -> None:
-    readers = [rule.get("alert") or rule["record"] for rule in CURRENT if "ALERTS" in rule["expr"]]
+    readers = [rule.get("alert") or rule["record"] for rule in ALL_RULES if "ALERTS" in rule["expr"]]
 
     assert readers == ["NomadAllocationsFailing"]  # Its comment says why.
 
 
 def test_no_record_reads_its_own_past() -> None:
     records = TopologicalSorter()
-    for rule in CURRENT:
+    for rule in ALL_RULES:
         if "record" in rule:
             records.add(rule["record"], *records_in(rule["expr"]))
 
     records.prepare()  # Raises CycleError, which names the records.
 
 
-def test_no_rule_reads_a_deprecated_or_missing_record() -> None:
-    read = {name for rule in CURRENT for name in records_in(queries_of(rule))}
+def test_no_rule_reads_a_missing_record() -> None:
+    read = {name for rule in ALL_RULES for name in records_in(queries_of(rule))}
 
     assert read
-    assert read - {rule.get("record") for rule in CURRENT} == set()
-
-
-def test_deprecated_rules_find_the_records_that_they_read() -> None:
-    rules = load_rules()
-
-    assert {name for rule in rules for name in records_in(rule["expr"])} <= {rule.get("record") for rule in rules}
-
-
-def test_no_alert_is_in_a_deprecated_group() -> None:
-    assert [rule for rule in CURRENT if "alert" in rule] == load_alerts()
-
-
-@pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
-def test_deprecated_groups_come_last(file) -> None:
-    are_deprecated = [group["name"].startswith(DEPRECATED_PREFIX) for group in load_groups([file])]
-
-    assert are_deprecated == sorted(are_deprecated)
+    assert read - {rule.get("record") for rule in ALL_RULES} == set()
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)

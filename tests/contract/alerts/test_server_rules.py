@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import shlex
 from collections.abc import Iterable, Mapping
@@ -13,7 +12,6 @@ from nomad_exporter.agents.judge.quorum.count import VoterCount
 from nomad_exporter.agents.judge.quorum.remedies import moved_voters_remedy
 from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.reasons import TASKS_STOP
-from nomad_exporter.cli.init.rules import DEPRECATED_PREFIX
 from nomad_exporter.problems.finders.servers import FLAPPING_ELECTIONS
 from tests.simulation.faults import killed
 from tests.simulation.lasting import (
@@ -34,7 +32,7 @@ from tests.simulation.scrapes import Span, told
 from tests.simulation.watched import WatchedCluster
 from tests.support.fleets import raft, rpc
 from tests.support.staleness import Markers
-from tools.rules import FILES, load_groups
+from tools.rules import FILES
 
 pytestmark = [
     pytest.mark.slow,
@@ -282,23 +280,10 @@ def test_outage_pages_under_the_new_name_of_its_scrape_job_and_is_held_under_the
 
 @pytest.mark.ci
 def test_unchanged_files_raise_the_same_alerts():
-    """All other tests switch the deprecated groups off, and let the ruler add a label."""
+    """All other tests let the ruler add a label."""
     steady = play(OUTAGE).steady
 
     assert told(steady.alerts(rules=[file.read_text() for file in FILES])) == alerts_of(steady)
-
-
-@pytest.mark.ci
-def test_deprecated_groups_still_record():
-    groups = [group for group in load_groups() if group["name"].startswith(DEPRECATED_PREFIX)]
-    names = {"nomad:alert:held", "nomad:agent_problem:confirmed", "nomad:exporter_settled:bool"}
-    rules = [{"alert": name, "expr": f"group({name})"} for name in names]
-    proof = json.dumps({"groups": [{"name": "proof", "rules": rules}]})
-
-    timeline = play(OUTAGE).steady.alerts(rules=[*(file.read_text() for file in FILES), proof])
-
-    assert names <= {rule["record"] for group in groups for rule in group["rules"]}
-    assert names <= {alert["alertname"] for alerts in timeline.values() for alert in alerts}
 
 
 @pytest.mark.ci

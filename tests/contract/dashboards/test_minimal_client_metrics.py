@@ -42,6 +42,12 @@ def test_no_rule_reads_what_is_left_out() -> None:
     assert names(str(load_rules())) & LEFT_OUT == set()
 
 
+def test_what_is_kept_about_nodes_is_read_by_a_rule_or_a_panel() -> None:
+    kept = {family.name for family in FAMILIES if family.is_essential and family.name.startswith("nomad_node_")}
+
+    assert kept - names(str([load_rules(), *map(load, DASHBOARDS)])) == set()
+
+
 def test_panels_that_read_what_is_left_out_say_so_and_no_others_do() -> None:
     for board in map(load, DASHBOARDS):
         if board["title"] == "Nomad / Server":  # Its queries select only servers.

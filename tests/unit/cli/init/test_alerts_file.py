@@ -10,7 +10,7 @@ import pytest
 from nomad_exporter.cli.init.alerts_file import read_changes
 from nomad_exporter.cli.init.rules import AlertChange, RuleChanges, change_rules, list_severities
 from nomad_exporter.config.errors import DocumentError
-from tools.rules import FILES, load_groups, load_rules, parse_groups
+from tools.rules import FILES, load_rules, parse_groups
 
 ROOT = Path(__file__).parents[4]
 
@@ -31,6 +31,11 @@ def read(tmp_path):
 )
 def test_empty_values_change_nothing(read, text):
     assert read(text) == RuleChanges()
+
+
+@pytest.mark.parametrize("value", ["true", "false"])
+def test_key_about_deprecated_records_changes_nothing(read, value):
+    assert read(f"deprecatedRecords: {value}") == RuleChanges()
 
 
 def test_keys_below_a_severity_override_those_of_the_alert(read):
@@ -57,7 +62,6 @@ def of_alert(text):
 
 WRONG = {
     "prometheusRule: {}": "prometheusRule: unknown key; known: alertLabels, alerts, deprecatedRecords, ephemeralNodes",
-    "deprecatedRecords: ": "deprecatedRecords: must be one of true, false",
     "alertLabels: [a]": "alertLabels: must be a mapping",
     "alertLabels: {severity: critical}": "alertLabels.severity: must not be set for all alerts",
     "alertLabels: {alert_source: mine}": "alertLabels.alert_source: must not be set",
@@ -149,11 +153,3 @@ def test_labels_are_added_to_all_alerts_and_to_no_record(read):
         if "alert" in rule:
             assert rule["labels"].pop("team") == ("shop" if rule["alert"] == "NomadJobDown" else "platform")
     assert rules == load_rules()
-
-
-@pytest.mark.ci
-@pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
-def test_only_the_deprecated_groups_are_switched_off(read, file):
-    changed = change_rules(file.read_text(), read("deprecatedRecords: false"))
-
-    assert parse_groups(changed) == [group for group in load_groups([file]) if "deprecated" not in group["name"]]
