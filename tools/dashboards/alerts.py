@@ -27,8 +27,7 @@ SEVERITIES: States = {
 SELECTED = 'alertname=~"Nomad.+", nomad_cluster=~"$nomad_cluster|", nomad_region=~"$nomad_region|"'
 """An alert without a cluster or a region, such as one about the exporter, concerns every selection.
 
-The alerts are selected by name, because older rule files do not set the label ``alert_source``. With such files, a
-selection by that label would be green while alerts fire.
+The alerts are selected by name, because a user's own alerts about Nomad lack the label ``alert_source``.
 """
 
 EVIDENCE = "nomad:region_agents:count and on (job, instance) nomad_exporter_build_info"

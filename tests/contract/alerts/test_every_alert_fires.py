@@ -62,7 +62,7 @@ JUDGED_BY_EXPORTER = [due(row, severity) for row in JUDGED for severity in row.s
 JUDGED_BY_PROMETHEUS = [
     case("NomadClientsNotPolled", dividing("e1") | ended(dividing("e2"), 6), 10),
     case("NomadExporterDown", ended(own_series("nomad_exporter_build_info"), 1) | own_series("up", 0), 12, BOTH),
-    case("NomadExporterStalled", own_series("nomad_exporter_build_info", version="0.5.0"), 3, BOTH),
+    case("NomadExporterStalled", own_series("nomad_exporter_build_info"), 8, BOTH),
     case("NomadExportersDisagree", seeing("e1", "ok") | seeing("e2", "degraded"), 12),
     case("NomadExporterReloadFailed", own_series("nomad_exporter_config_last_reload_successful", 0), 3),
     case(

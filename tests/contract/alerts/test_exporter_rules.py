@@ -10,7 +10,6 @@ from unittest.mock import patch
 
 import pytest
 
-from nomad_exporter import __version__
 from nomad_exporter.app.exporter import ReloadError
 from nomad_exporter.problems.record.recorder import Recorder
 from nomad_sim.api.acl import MANAGEMENT, Acl
@@ -306,14 +305,6 @@ def test_stalled_search_for_problems_pages_unless_a_partner_works():
     assert_lasting(scrapes + partner(), {"NomadExporterStalled e1:9441": 3})
 
 
-def test_exporter_that_is_too_old_for_the_rules_pages_unless_its_partner_is_new():
-    old = exporter().since(START + 1).without("nomad_alert_").renamed("version", __version__, "0.5.0")
-    warning = {"NomadExporterStalled e1:9441": 3}
-
-    assert_lasting(old, warning | {"NomadExporterStalled critical": 3})
-    assert_lasting(old + exporter("e2:9441"), warning)
-
-
 def test_prometheus_that_drops_the_metrics_of_alerts_pages_while_the_cluster_is_healthy():
     scrapes = exporter().since(START).without("nomad_alert_")
 
@@ -326,22 +317,12 @@ def test_new_pod_does_not_end_the_page_about_dropped_metrics(markers):
     assert alerts_of(scrapes, markers=markers)["NomadExporterStalled critical"].last == END
 
 
-@pytest.mark.parametrize(("version", "advice"), [(__version__, "add nomad_alert_.*"), ("0.5.0", "upgrade")])
-def test_exporter_without_the_metrics_of_alerts_gets_the_advice_for_its_cause(version, advice):
-    scrapes = exporter().without("nomad_alert_").renamed("version", __version__, version)
+def test_exporter_without_the_metrics_of_alerts_gets_the_advice_for_its_cause():
+    scrapes = exporter().without("nomad_alert_")
 
     descriptions = [texts["description"] for _, texts in scrapes.texts(["NomadExporterStalled"], END)]
 
-    assert [(advice in text, "Restart" in text) for text in descriptions] == [(True, False)] * 2
-
-
-def test_upgrade_from_a_release_without_the_metrics_of_alerts_pages_nobody():
-    old = exporter().until(7).without("nomad_alert_").renamed("version", __version__, "0.5.0")
-    starting = exporter().until(10).since(8).without("nomad_alert_")
-
-    alerts = alerts_of(old + starting + exporter().since(11))
-
-    assert {span.last for span in alerts.values()} == {7}
+    assert [("add nomad_alert_.*" in text, "Restart" in text) for text in descriptions] == [(True, False)] * 2
 
 
 def test_failed_reload_is_a_warning_that_ends_with_its_exporter():

@@ -29,8 +29,7 @@ HEALTHY = {
     selector("nomad_job_state", **EAST, nomad_job="api", condition="ok"): 1,
 }
 
-NEW_EXPORTER = {selector("nomad_exporter_build_info", version="0.10.0"): 1}
-OLD_EXPORTER = {selector("nomad_exporter_build_info", version="0.3.0"): 1}
+EXPORTER = {"nomad_exporter_build_info": 1}
 REGION_WITHOUT_JOBS = {selector("nomad_cluster_state", nomad_cluster="prod", nomad_region="west"): 1}
 
 
@@ -52,10 +51,8 @@ def expect(tmp_path):
 @pytest.mark.parametrize(
     ("series", "text"),
     [
-        (HEALTHY | OLD_EXPORTER, MISSING),
-        (NEW_EXPORTER, "No data"),
-        (HEALTHY | NEW_EXPORTER | OLD_EXPORTER, MISSING),
-        (HEALTHY | NEW_EXPORTER | REGION_WITHOUT_JOBS, MISSING),
+        (EXPORTER, "No data"),
+        (HEALTHY | EXPORTER | REGION_WITHOUT_JOBS, MISSING),
     ],
 )
 def test_empty_table_does_not_reassure_without_a_measurement(expect, query, series, text):
@@ -64,13 +61,13 @@ def test_empty_table_does_not_reassure_without_a_measurement(expect, query, seri
 
 @pytest.mark.parametrize("query", [FLEET, JOBS])
 def test_empty_table_reassures_if_all_is_measured(expect, query):
-    expect(query, HEALTHY | NEW_EXPORTER, [{"summary": "No problem was found"}])
+    expect(query, HEALTHY | EXPORTER, [{"summary": "No problem was found"}])
 
 
 def test_cluster_of_one_server_lacks_no_data(expect):
     as_planned = {selector("nomad_cluster_state", **EAST, state="no_tolerance"): 1}
 
-    expect(FLEET, HEALTHY | NEW_EXPORTER | as_planned, [{"summary": "No problem was found"}])
+    expect(FLEET, HEALTHY | EXPORTER | as_planned, [{"summary": "No problem was found"}])
 
 
 def test_causes_come_before_their_effects(tmp_path):
@@ -135,11 +132,11 @@ def test_exporter_that_is_cut_off_blames_nobody(expect):
     cut_off |= problem("jobs_unread", "monitoring", instance="b", nomad_region="unknown")
     seen = {selector("nomad_agent_ready", nomad_cluster="prod", agent="s1"): 1}
 
-    expect(FLEET, HEALTHY | NEW_EXPORTER | seen | cut_off, [{"summary": "No problem was found"}])
+    expect(FLEET, HEALTHY | EXPORTER | seen | cut_off, [{"summary": "No problem was found"}])
 
 
 def test_jobs_have_a_row_for_unknown_service_checks(expect):
-    expect(JOBS, HEALTHY | NEW_EXPORTER | problem("checks_unknown", "monitoring"), [{"summary": "checks_unknown"}])
+    expect(JOBS, HEALTHY | EXPORTER | problem("checks_unknown", "monitoring"), [{"summary": "checks_unknown"}])
 
 
 def test_jobs_have_only_the_shared_faults_that_affect_jobs(expect):

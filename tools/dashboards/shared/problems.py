@@ -245,12 +245,6 @@ _TEXT_COLUMNS = (
     Hidden("Job", "nomad_job"),
 )
 
-_OLD_EXPORTERS = 'nomad_exporter_build_info{version=~"0[.][0-3][.].*"}'
-"""The releases that do not export their problems, so that their silence proves nothing."""
-
-_NEW_EXPORTERS = f"nomad_exporter_build_info unless {_OLD_EXPORTERS}"
-
-
 _BROKEN_JOBS = f"{jobs.WITH_PROBLEM} unless on ({JOB}) nomad_job_muted{{{JOINED}}}"
 _BROKEN_NODES = f"{clusters.LOST_NODES} or nomad_node_driver_failing"
 
@@ -261,7 +255,7 @@ _BROKEN_AGENTS = f"nomad_agent_ready == 0 {OF_REGION} {clusters.UNLESS_RETIRED}"
 # A cluster of one server never has tolerance, and that is no problem.
 _BROKEN_CLUSTERS = 'nomad_cluster_state{state!~"ok|no_tolerance"} == 1'
 
-_GAPS: Parts = {"an exporter is older than 0.4": _OLD_EXPORTERS, **jobs.NOT_ALL_READ, **jobs.UNREPORTED_CHECKS}
+_GAPS: Parts = {**jobs.NOT_ALL_READ, **jobs.UNREPORTED_CHECKS}
 
 _NONE_FOUND = "No problem was found"
 
@@ -295,7 +289,7 @@ def all_problems_table(alerts: str) -> Builder[Panel]:
         **jobs.unreported({"an agent or a cluster is not OK": f"({_BROKEN_AGENTS} or {_BROKEN_CLUSTERS})"}),
         **missing("the problems", recent, {"an alert about a problem fires": alerts}),
     }
-    evidence = f"{_NEW_EXPORTERS} and on (job, instance) nomad_exporter_agent_info"
+    evidence = "nomad_exporter_build_info and on (job, instance) nomad_exporter_agent_info"
     return _table(
         "Problems",
         "What the exporters find wrong with clusters, agents, nodes, jobs and their own work.",
@@ -312,6 +306,6 @@ def job_problems_table() -> Builder[Panel]:
         "Problems of jobs",
         "What is wrong with the selected jobs, and the faults of servers, clients and the scheduler that affect jobs.",
         _JOB_ROWS,
-        AllClear(_NONE_FOUND, f"{_NEW_EXPORTERS} and on () ({jobs.EVIDENCE})", {**_GAPS, **unreported}),
+        AllClear(_NONE_FOUND, f"nomad_exporter_build_info and on () ({jobs.EVIDENCE})", {**_GAPS, **unreported}),
         height=11,
     )
