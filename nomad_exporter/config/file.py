@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Any
 
 from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.config import parsers
-from nomad_exporter.config.settings import AGENT, DISCOVER, FORMER, SECTIONS, SETTINGS, Setting, former_warning
+from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
 from nomad_exporter.http_server.listen import Listen
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER
 from nomad_exporter.nomad.models import Role
@@ -70,15 +70,11 @@ _NO_VALUE = ("", "~", "null")
 
 _LABEL_NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
 
-
-def _fields_by_key(settings: Mapping[str, Setting], section: str) -> Mapping[str, str]:
-    return {setting.key: field for field, setting in settings.items() if setting.section == section}
-
-
-FIELDS = {section: _fields_by_key(SETTINGS, section) for section in SECTIONS}
+FIELDS = {
+    section: {setting.key: field for field, setting in SETTINGS.items() if setting.section == section}
+    for section in SECTIONS
+}
 """The field of ``Settings`` that each key sets, by section and key."""
-
-_FORMER_FIELDS = {section: _fields_by_key(FORMER, section) for section in SECTIONS}
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,8 +89,6 @@ class File:
     """The entries of each agent, or None if the file lists no agents."""
     seeds: tuple[AgentEntries, ...] | None = None
     """The entries of each item of ``discover``, or None if the file lists no seeds."""
-    warnings: tuple[str, ...] = ()
-    """Warnings about keys that have a former name."""
 
     @property
     def has_agents_or_seeds(self) -> bool:
@@ -121,7 +115,7 @@ def read(path: Path | None) -> File:
     from nomad_exporter.config import yaml
 
     top = yaml.read(path).entries({"agents", DISCOVER, "defaults", *_SETTING_SECTIONS})
-    nodes, warnings = _find_settings(top)
+    nodes = _find_settings(top)
     lists = [key for key in ("agents", DISCOVER) if key in top]
     if "defaults" in top and not lists:
         top["defaults"].fail("has no effect without agents")
@@ -132,26 +126,18 @@ def read(path: Path | None) -> File:
     agents = _read_list(top, "agents", AGENT_KEYS) + named_seeds
     if lists and not agents and not seeds:
         top[lists[0]].fail("must list at least one agent")
-    return File(settings=settings, nodes=nodes, agents=agents or None, seeds=seeds or None, warnings=warnings)
+    return File(settings=settings, nodes=nodes, agents=agents or None, seeds=seeds or None)
 
 
-def _find_settings(top: Mapping[str, YamlNode]) -> tuple[Mapping[str, YamlNode], tuple[str, ...]]:
-    """Return the node of each setting by field, and a warning for each key that has a former name."""
-    current: dict[str, YamlNode] = {}
-    former: dict[str, YamlNode] = {}
+def _find_settings(top: Mapping[str, YamlNode]) -> Mapping[str, YamlNode]:
+    """Return the node of each setting by field."""
+    nodes = {}
     for section in _SETTING_SECTIONS:
         if section not in top:
             continue
-        entries = top[section].entries(known=FIELDS[section], hidden=_FORMER_FIELDS[section])
-        for key, node in entries.items():
-            if key in FIELDS[section]:
-                current[FIELDS[section][key]] = node
-            else:
-                former[_FORMER_FIELDS[section][key]] = node
-    warnings = tuple(
-        node.describe(former_warning(SETTINGS[field].key, has_both=field in current)) for field, node in former.items()
-    )
-    return former | current, warnings
+        for key, node in top[section].entries(FIELDS[section]).items():
+            nodes[FIELDS[section][key]] = node
+    return nodes
 
 
 def _read_list(top: Mapping[str, YamlNode], list_key: str, known_keys: Set[str]) -> tuple[AgentEntries, ...]:

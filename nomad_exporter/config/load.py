@@ -68,9 +68,7 @@ def load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, co
         reject_plain_http(settings.consul_address, raw)
         monitored = _build_monitored(raw, file, settings, host_name, get_node_name)
         first_warnings = (
-            *raw.warnings,
             *warnings.about_variables(raw.environment),
-            *file.warnings,
             *monitored.warnings,
             *warnings.about_exposed_credentials(monitored.agents, monitored.seeds),
         )

@@ -26,8 +26,6 @@ class RawSettings:
     file: Path | None = None
     file_origin: str = FILE_FLAG
     """The flag or the variable that names the file."""
-    warnings: tuple[str, ...] = ()
-    """Warnings about flags that were given under a former name."""
 
     def is_left_to_file(self, field: str) -> bool:
         """Return whether no flag and no variable sets ``field``, not even a variable of Consul."""

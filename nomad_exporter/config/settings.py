@@ -6,7 +6,7 @@ No setting reads ``NOMAD_REGION``, because Nomad would forward the polls, and an
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import dataclass, field, fields
 from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 from typing import Any, TypeVar, cast
@@ -537,19 +537,3 @@ CONSUL_SETTINGS: Mapping[str, Setting] = {
     field: setting for field, setting in SETTINGS.items() if setting.section == CONSUL
 }
 """The settings of the section ``CONSUL``, by field."""
-
-FORMER: Mapping[str, Setting] = {
-    field: replace(SETTINGS[field], name=name)
-    for field, name in (("failure_threshold", "verdict.attempts"), ("max_leader_contact", "verdict.max-contact"))
-}
-"""Settings under their former names, by field. The former flag, variable and key work, but no help lists them."""
-
-
-def former_warning(current: str, *, has_both: bool) -> str:
-    """Return the warning about a renamed flag, variable or key. The caller puts the former name before the text.
-
-    ``current`` is the new name. ``has_both`` says whether the user has set the new name, too.
-    """
-    if has_both:
-        return f"is ignored: its current name {current} is also set"
-    return f"is deprecated; use {current}"

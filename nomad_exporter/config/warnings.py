@@ -17,17 +17,7 @@ from nomad_exporter.config.jobs import JobsConfig
 from nomad_exporter.config.parsers import agent_url
 from nomad_exporter.config.quoting import suggest
 from nomad_exporter.config.raw import RawSettings, locate
-from nomad_exporter.config.settings import (
-    AGENT,
-    CONSUL_SETTINGS,
-    DISCOVER,
-    FILE_VARIABLE,
-    FORMER,
-    PREFIX,
-    SETTINGS,
-    Settings,
-    former_warning,
-)
+from nomad_exporter.config.settings import AGENT, CONSUL_SETTINGS, DISCOVER, FILE_VARIABLE, PREFIX, SETTINGS, Settings
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Issuer, shared_names, unique_name
 
 _VARIABLE_TO_SET: Mapping[str, str] = {
@@ -41,9 +31,6 @@ The two differ only for secrets: the exporter reads ``NOMAD_TOKEN``, and ignores
 
 _READ_VARIABLES = frozenset(_VARIABLE_TO_SET.values())
 
-_CURRENT_VARIABLES = {former.own_variable: SETTINGS[field].own_variable for field, former in FORMER.items()}
-"""The current name of each renamed variable, by its former name."""
-
 _SERVICE_VARIABLE = re.compile(
     r"(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)"
 )
@@ -54,12 +41,8 @@ _DEFAULT_PORTS = {80, 443}
 
 
 def about_variables(environment: Mapping[str, str]) -> Iterator[str]:
-    """Yield a warning for each unknown or renamed variable of the exporter, with the variable to set instead."""
+    """Yield a warning for each unknown variable of the exporter, with the variable to set instead."""
     for name, value in environment.items():
-        if name in _CURRENT_VARIABLES:
-            current = _CURRENT_VARIABLES[name]
-            yield f"{name} {former_warning(current, has_both=bool(environment.get(current)))}"
-            continue
         is_unknown = name.startswith(PREFIX) and name not in _READ_VARIABLES
         if is_unknown and not _is_set_by_kubernetes(name, value):
             yield _describe_unknown_variable(name)

@@ -302,7 +302,14 @@ def test_job_has_the_settings_and_listens_where_prometheus_scrapes(init, nomad, 
     monkeypatch.setenv("NOMAD_EXPORTER_NOMAD_DISCOVER_ALLOW", "10.0.0.0/16 fd00::/8")
     file = config_file(poll={"interval": "90s"}, web={"external_url": "https://example.org/x"})
 
-    init(*PLAIN_SEED, file, "--nomad.cluster=007", "--no-poll.jobs", "--verdict.attempts=5", "--exporter-address=a:81")
+    init(
+        *PLAIN_SEED,
+        file,
+        "--nomad.cluster=007",
+        "--no-poll.jobs",
+        "--verdict.failure-threshold=5",
+        "--exporter-address=a:81",
+    )
 
     assert yaml.safe_load(job_configuration()) == {
         "discover": [{"address": "http://10.0.0.1:4646", "cluster": "007", "allow": ["10.0.0.0/16", "fd00::/8"]}],
