@@ -26,7 +26,7 @@ from tests.support.scraping import Page, parse_page
 from tests.support.sim_requests import MONITOR
 
 COUNTS_TOKEN = "00000000-0000-4000-8000-000000000005"
-"""A token with the policy of release 0.3.0: it may read agents, nodes, the list of jobs and their counts."""
+"""A token that may read agents, nodes, the list of jobs and their counts."""
 
 SHOP_TOKEN = "00000000-0000-4000-8000-000000000006"
 """A token that may read agents, nodes, and the jobs of the namespace shop."""

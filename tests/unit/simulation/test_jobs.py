@@ -207,20 +207,14 @@ def test_missing_jobs_token_fails_no_poll_unless_jobs_were_asked_for(world: Clus
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize(
-    ("token", "reason", "states"),
-    [(MONITOR, "not_monitored", {}), (COUNTS_TOKEN, "unread", HEALTHY)],
-    ids=["agents and nodes", "counts"],
-)
-def test_rejected_jobs_token_is_reported_and_leaves_what_the_agent_token_shows(
-    world: ClusterWithJobs, token: str, reason: str, states: Mapping[str, str]
-) -> None:
+@pytest.mark.parametrize("token", [MONITOR, COUNTS_TOKEN], ids=["agents and nodes", "counts"])
+def test_rejected_jobs_token_is_reported_whatever_the_agent_token_may_read(world: ClusterWithJobs, token: str) -> None:
     exporter = world.start_exporter(token, UNKNOWN_TOKEN)
     world.pass_time(FIRST_RUN_SECONDS + 30)
 
-    assert exporter.probe("/health/jobs") == (503, reason)
+    assert exporter.probe("/health/jobs") == (503, "not_monitored")
     assert "--nomad.jobs-token-file" in exporter.get("/health/jobs")[1]
-    assert exporter.states() == states
+    assert exporter.states() == {}
 
 
 @pytest.mark.ci

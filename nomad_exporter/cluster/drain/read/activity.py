@@ -25,7 +25,7 @@ from nomad_exporter.cluster.drain.read.allocations import (
 from nomad_exporter.cluster.drain.read.deployments import DEPLOYMENTS, DeploymentEntry
 from nomad_exporter.cluster.jobs.read.endpoints.allocation_lists import read_filtered
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, Nanoseconds, escape, to_seconds
-from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
+from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_denied
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.dates import decode_date
@@ -116,7 +116,6 @@ _EVALUATIONS_BODY = BoundedDecoder(Decoder(list[Evaluation]))
 _EVALUATIONS = JobRequest(
     f"/v1/evaluations?namespace=*&filter={escape(_IS_OPEN)}",
     lambda reply: (_EVALUATIONS_BODY.decode(reply.body), decode_date(reply)),
-    Capability.READ_JOB,
     accepts_gzip=True,
 )
 
@@ -143,7 +142,7 @@ _RESTARTS_BODY = BoundedDecoder(Decoder(list[_Restarted]), ENTRIES_LIMIT)
 
 def _restarts_request(expression: str) -> JobRequest[Mapping[str, float]]:
     path = f"/v1/allocations?namespace=*&filter={escape(expression)}"
-    return JobRequest(path, _decode_restarts, Capability.READ_JOB, body_limit=BODY_LIMIT, accepts_gzip=True)
+    return JobRequest(path, _decode_restarts, body_limit=BODY_LIMIT, accepts_gzip=True)
 
 
 def _decode_restarts(reply: Reply) -> Mapping[str, float]:
@@ -172,5 +171,5 @@ def _decode_periodic(reply: Reply) -> list[OfJob]:
 # A filter cannot test the block Periodic, which most jobs lack.
 _MAY_BE_PERIODIC = 'Status == "running" and Type != "service"'
 _PERIODIC_JOBS = JobRequest(
-    f"/v1/jobs?namespace=*&filter={escape(_MAY_BE_PERIODIC)}", _decode_periodic, Capability.LIST_JOBS, accepts_gzip=True
+    f"/v1/jobs?namespace=*&filter={escape(_MAY_BE_PERIODIC)}", _decode_periodic, accepts_gzip=True
 )

@@ -20,7 +20,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import (
     to_seconds,
 )
 from nomad_exporter.cluster.jobs.read.endpoints.node import Cpu, MemoryAmount
-from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
+from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.sizes import MIB
@@ -187,7 +187,6 @@ _BODY = BoundedDecoder(Decoder(list[PlacedAllocation]), ENTRIES_LIMIT)
 ALLOCATIONS = JobRequest(
     f"{ALLOCATIONS_PATH}&resources=true&filter={escape(HAS_NOT_ENDED)}",
     lambda reply: _BODY.decode(reply.body),
-    Capability.READ_JOB,
     body_limit=BODY_LIMIT,
     accepts_gzip=True,
 )
@@ -201,7 +200,6 @@ def crashed_jobs_request(node_id: str) -> JobRequest[frozenset[JobKey]]:
     return JobRequest(
         f"{ALLOCATIONS_PATH}&filter={escape(expression)}",
         lambda reply: frozenset(each.job for each in _CRASHED_BODY.decode(reply.body)),
-        Capability.READ_JOB,
         accepts_gzip=True,
     )
 

@@ -10,7 +10,7 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.cluster.drain.read.allocations import BODY_LIMIT, ENTRIES_LIMIT, OfJob
-from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
+from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
@@ -70,7 +70,5 @@ def _decode(reply: Reply) -> Mapping[JobKey, Sequence[DeploymentEntry]]:
     return dict(by_job)
 
 
-DEPLOYMENTS = JobRequest(
-    "/v1/deployments?namespace=*", _decode, Capability.READ_JOB, body_limit=BODY_LIMIT, accepts_gzip=True
-)
+DEPLOYMENTS = JobRequest("/v1/deployments?namespace=*", _decode, body_limit=BODY_LIMIT, accepts_gzip=True)
 """The deployments of each job, the newest first."""

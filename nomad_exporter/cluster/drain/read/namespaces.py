@@ -6,7 +6,6 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, shown
-from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.bounded import BoundedDecoder
 
@@ -21,6 +20,5 @@ _BODY = BoundedDecoder(Decoder(list[_Namespace]))
 NAMESPACES_WITH_QUOTA = JobRequest(
     "/v1/namespaces?prefix=",
     lambda reply: frozenset(shown(each.name) for each in _BODY.decode(reply.body) if each.quota),
-    Capability.READ_JOB,
 )
 """The names of these namespaces. Nomad lists every namespace in which the token has any capability."""

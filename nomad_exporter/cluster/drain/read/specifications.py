@@ -11,7 +11,6 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, job_path
 from nomad_exporter.cluster.jobs.read.endpoints.specification import PeriodicBlock
 from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Constraint
 from nomad_exporter.cluster.jobs.read.endpoints.versions import NO_SUCH_JOB
-from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
@@ -148,7 +147,7 @@ _BODY = BoundedDecoder(Decoder(_VersionsBody))
 def versions_request(namespace: str, job_id: str) -> JobRequest[list[JobDemand]]:
     """Return the request for the versions of a job, the newest first. A job that was purged has no version."""
     path = job_path(namespace, job_id, "/versions")
-    return JobRequest(path, _decode, Capability.READ_JOB, statuses=(200, 404), accepts_gzip=True)
+    return JobRequest(path, _decode, statuses=(200, 404), accepts_gzip=True)
 
 
 def _decode(reply: Reply) -> list[JobDemand]:

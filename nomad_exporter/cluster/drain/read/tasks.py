@@ -12,7 +12,6 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.cluster.jobs.read.endpoints.fields import job_path
-from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
@@ -35,7 +34,7 @@ _BODY = BoundedDecoder(Decoder(list[_Entry]))
 
 def idle_tasks_request(namespace: str, job_id: str) -> JobRequest[IdleTasks]:
     """Return the request for the tasks of a job that do not run."""
-    return JobRequest(job_path(namespace, job_id, "/allocations"), _decode, Capability.READ_JOB, accepts_gzip=True)
+    return JobRequest(job_path(namespace, job_id, "/allocations"), _decode, accepts_gzip=True)
 
 
 def _decode(reply: Reply) -> IdleTasks:

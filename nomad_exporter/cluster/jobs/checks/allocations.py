@@ -24,7 +24,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.allocation_lists import (
 )
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, escape, job_key, shown, to_seconds
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import PATH as JOBS_PATH
-from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
+from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.cluster.jobs.read.troubles import Origin
@@ -112,14 +112,14 @@ def read_allocations(
 def is_provider_used(session: JobSession, provider: Provider) -> bool | Failure:
     """Return whether an allocation that should run has checks of a provider. The server scans until it finds one."""
     path = f"{ALLOCATIONS_PATH}&filter={escape(_allocation_filter(frozenset({provider})))}&per_page=1"
-    return session.get(JobRequest(path, _has_entries, Capability.READ_JOB))
+    return session.get(JobRequest(path, _has_entries))
 
 
 def may_jobs_have_checks(session: JobSession, providers: frozenset[Provider]) -> bool:
     """Return False if the server says that the newest version of no job has checks of these providers."""
     expression = f"Stop == false and {_has_checks(providers, job='')}"
     path = f"{JOBS_PATH}?namespace=*&filter={escape(expression)}&per_page=1"
-    outcome = session.get(JobRequest(path, _has_entries, Capability.LIST_JOBS))
+    outcome = session.get(JobRequest(path, _has_entries))
     return isinstance(outcome, Failure) or outcome
 
 
@@ -147,7 +147,7 @@ def _has_entries(reply: Reply) -> bool:
 def list_request(expression: str, providers: frozenset[Provider], options: JobOptions) -> JobRequest[AllocationList]:
     """Return the request for the allocations that match a filter."""
     path = f"{ALLOCATIONS_PATH}&filter={escape(expression)}"
-    return JobRequest(path, partial(_decode, providers, options), Capability.READ_JOB, accepts_gzip=True)
+    return JobRequest(path, partial(_decode, providers, options), accepts_gzip=True)
 
 
 class _CheckedEntry(AllocationEntry, kw_only=True):

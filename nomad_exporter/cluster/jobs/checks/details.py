@@ -23,7 +23,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.task_groups import (
     Lifecycle,
     ServiceBlock,
 )
-from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
+from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.cluster.jobs.read.troubles import DEFAULT_HEALTHY_DEADLINE
 from nomad_exporter.nomad.bounded import BoundedDecoder
@@ -147,7 +147,7 @@ def read_details(
 
 def _request(allocation: CheckedAllocation) -> JobRequest[AllocationDetails | None]:
     path = f"/v1/allocation/{escape(allocation.id)}?namespace={escape(allocation.namespace)}"
-    return JobRequest(path, partial(_decode, allocation), Capability.READ_JOB, statuses=(200, 404))
+    return JobRequest(path, partial(_decode, allocation), statuses=(200, 404))
 
 
 class _Job(Struct, gc=False, rename="pascal"):

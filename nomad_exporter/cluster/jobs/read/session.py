@@ -7,7 +7,6 @@ from dataclasses import KW_ONLY, dataclass, replace
 from functools import partial
 from typing import TypeVar
 
-from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.regions.headers import has_leader
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -38,9 +37,8 @@ _AFFECTS_ONE_REQUEST = (FailureReason.STATUS, FailureReason.DECODE, FailureReaso
 
 @dataclass(frozen=True, eq=False)
 class JobRequest(NomadRequest[T]):
-    """A request about jobs, and the capability that it needs. Its path must have a query."""
+    """A request about jobs. Its path must have a query."""
 
-    capability: Capability
     _: KW_ONLY
     body_limit: int = BODY_LIMIT
     out_of_time: Failure = _OUT_OF_TIME
@@ -49,8 +47,7 @@ class JobRequest(NomadRequest[T]):
 class JobSession:
     """Sends the requests of one read of jobs through a ``Session``.
 
-    If there is a jobs token, every request about jobs has the jobs token. If that token fails, a request for the list
-    or for counts is repeated with the agent token, whose policy may still be that of an earlier release.
+    If there is a jobs token, every request about jobs has the jobs token.
     """
 
     def __init__(self, session: Session, options: JobOptions) -> None:
@@ -63,21 +60,11 @@ class JobSession:
         self.began = session.began
         self.failure: Failure | None = None
         """The first failure that has left a gap in the answer."""
-        self._needs_agent_token: set[Capability] = set()
 
     def get(self, request: JobRequest[T]) -> T | Failure:
         """Send a request, and return its decoded reply. The reply of a server without a leader is a failure."""
-        if not self.has_jobs_token or request.capability in self._needs_agent_token:
-            return self._get(request, with_jobs_token=False)
-        outcome = self._get(request, with_jobs_token=True)
-        if request.capability is Capability.READ_JOB or not is_token_at_fault(outcome):
-            return outcome
-        fallback = self._get(request, with_jobs_token=False)
-        if is_token_at_fault(fallback):
-            return outcome  # The agent token is meant to be denied, so the jobs token is the one to repair.
-        if not isinstance(fallback, Failure):
-            self._needs_agent_token.add(request.capability)
-        return fallback
+        complete = replace(request, path=request.path + self._stale, decode=partial(_decode_current, request.decode))
+        return self._session.get(complete, with_jobs_token=self.has_jobs_token)
 
     def get_with_agent_token(self, request: NomadRequest[T]) -> T | Failure:
         """Send a request that is not about jobs, and so must not have the jobs token."""
@@ -107,10 +94,6 @@ class JobSession:
         """Record a failure that leaves a gap in the answer, but does not end the read."""
         if self.failure is None:
             self.failure = replace(failure, has_partial_response=True)
-
-    def _get(self, request: JobRequest[T], *, with_jobs_token: bool) -> T | Failure:
-        complete = replace(request, path=request.path + self._stale, decode=partial(_decode_current, request.decode))
-        return self._session.get(complete, with_jobs_token=with_jobs_token)
 
 
 def has_time_for_single(session: Session) -> bool:

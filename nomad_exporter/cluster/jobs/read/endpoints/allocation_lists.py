@@ -8,7 +8,6 @@ import msgspec
 from msgspec import Struct
 
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Name, Nanoseconds, shown, to_seconds
-from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.cluster.jobs.read.troubles import Origin
 from nomad_exporter.cluster.regions.headers import decode_index
@@ -18,7 +17,7 @@ T = TypeVar("T")
 
 ALLOCATIONS_PATH = "/v1/allocations?namespace=*&task_states=false"
 
-_INDEX = JobRequest(f"{ALLOCATIONS_PATH}&prefix=00000000", decode_index, Capability.READ_JOB)
+_INDEX = JobRequest(f"{ALLOCATIONS_PATH}&prefix=00000000", decode_index)
 
 
 def read_if_changed(

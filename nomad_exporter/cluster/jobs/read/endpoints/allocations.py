@@ -37,7 +37,6 @@ from nomad_exporter.cluster.jobs.read.endpoints.task_events import (
     read_history,
     was_killed,
 )
-from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, Origin, TaskError
 from nomad_exporter.nomad.bounded import BoundedDecoder
@@ -130,7 +129,7 @@ def allocations_request(job: ListedJob) -> JobRequest[Allocations]:
         # Only this list can leave out the tasks. It scans the namespace, which few jobs are large enough to need.
         expression = f'JobID == "{filter_text(job.id)}"'
         path = f"/v1/allocations?namespace={escape(job.namespace)}&task_states=false&filter={escape(expression)}"
-    return JobRequest(path, partial(_decode, job), Capability.READ_JOB, accepts_gzip=True)
+    return JobRequest(path, partial(_decode, job), accepts_gzip=True)
 
 
 def _has_tasks(job: ListedJob) -> bool:

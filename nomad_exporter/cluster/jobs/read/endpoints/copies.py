@@ -14,7 +14,6 @@ from msgspec.json import Decoder
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, escape, filter_text, job_path, shown
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.cluster.jobs.read.endpoints.versions import NO_SUCH_JOB
-from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_denied
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.failures import Failure
@@ -37,7 +36,7 @@ _VERSIONS = BoundedDecoder(Decoder(_Versions))
 def region_request(job: ListedJob) -> JobRequest[str]:
     """Return the request for the name of a job's region. Unlike an agent, a job tells it without ``agent:read``."""
     path = job_path(job.namespace, job.id, "/versions")
-    return JobRequest(path, _decode_region, Capability.READ_JOB, accepts_gzip=True)
+    return JobRequest(path, _decode_region, accepts_gzip=True)
 
 
 def _decode_region(reply: Reply) -> str:
@@ -48,11 +47,11 @@ def has_copy(session: JobSession, job_id: str, namespace: str) -> bool | Failure
     """Return whether a namespace has a job with this ID. Either ``list-jobs`` or ``read-job`` is enough."""
     expression = f'ID == "{filter_text(job_id)}"'
     path = f"/v1/jobs?namespace={escape(namespace)}&prefix={escape(job_id)}&filter={escape(expression)}"
-    listed = session.get(JobRequest(path, partial(_decode_listed, job_id), Capability.LIST_JOBS))
+    listed = session.get(JobRequest(path, partial(_decode_listed, job_id)))
     if not is_denied(listed):
         return listed
     path = job_path(namespace, job_id, "/versions")
-    return session.get(JobRequest(path, _decode_found, Capability.READ_JOB, statuses=(200, 404)))
+    return session.get(JobRequest(path, _decode_found, statuses=(200, 404)))
 
 
 def _decode_listed(job_id: str, reply: Reply) -> bool:

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Nanoseconds, escape, job_key, to_seconds
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
-from nomad_exporter.cluster.jobs.read.model import Capability, Deployment, DeploymentStatus, JobKey
+from nomad_exporter.cluster.jobs.read.model import Deployment, DeploymentStatus, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.cluster.regions.headers import decode_index
 from nomad_exporter.nomad.bounded import BoundedDecoder
@@ -23,7 +23,7 @@ from nomad_exporter.nomad.reply import Reply
 _PATH = "/v1/deployments"
 _NOT_FINISHED = 'Status != "successful" and Status != "cancelled"'
 
-DEPLOYMENTS_INDEX = JobRequest(f"{_PATH}?namespace=*&per_page=1", decode_index, Capability.READ_JOB)
+DEPLOYMENTS_INDEX = JobRequest(f"{_PATH}?namespace=*&per_page=1", decode_index)
 """The Raft index of all deployments. The request is denied only if the token has ``read-job`` in no namespace."""
 
 FAILURE_SECONDS = 3600.0
@@ -111,13 +111,13 @@ def _if_current(listed: ListedDeployment | None, job: ListedJob, version: int) -
 
 def access_request(namespace: str) -> JobRequest[int | None]:
     """Return a cheap request that is denied unless the token has ``read-job`` in this namespace."""
-    return JobRequest(f"{_PATH}?namespace={escape(namespace)}&prefix=00000000", decode_index, Capability.READ_JOB)
+    return JobRequest(f"{_PATH}?namespace={escape(namespace)}&prefix=00000000", decode_index)
 
 
 def deployments_request(namespaces: frozenset[str], previous: Deployments, now: float) -> JobRequest[Deployments]:
     """Return the request for the deployments, which is sent at the Unix time ``now``."""
     path = f"{_PATH}?namespace=*&filter={escape(_NOT_FINISHED)}"
-    return JobRequest(path, partial(_decode, namespaces, previous, now), Capability.READ_JOB, accepts_gzip=True)
+    return JobRequest(path, partial(_decode, namespaces, previous, now), accepts_gzip=True)
 
 
 class _GroupState(Struct, gc=False, rename="pascal"):

@@ -9,7 +9,6 @@ from msgspec import Struct
 
 from nomad_exporter.cluster.jobs.read.endpoints.fields import escape
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import PATH, ListedJob, decode_entries
-from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
 
@@ -63,7 +62,7 @@ def _request(job: ListedJob, condition: str, paging: str, kept: slice) -> JobReq
     if job.has_schedule:
         condition += ' and ID contains "/periodic-"'  # The dispatched copies launch runs, but are none.
     path = f"{PATH}?namespace={escape(job.namespace)}&prefix={prefix}&filter={escape(condition)}{paging}"
-    return JobRequest(path, partial(_decode, kept, is_paged=bool(paging)), Capability.LIST_JOBS, accepts_gzip=True)
+    return JobRequest(path, partial(_decode, kept, is_paged=bool(paging)), accepts_gzip=True)
 
 
 def _decode(kept: slice, reply: Reply, *, is_paged: bool) -> Page:

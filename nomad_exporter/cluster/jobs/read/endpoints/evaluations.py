@@ -14,7 +14,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.placement_errors import (
     PlacementMetrics,
     classify_placement,
 )
-from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
+from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
@@ -54,4 +54,4 @@ def placement_reasons_request(samples: Collection[str] | None) -> JobRequest[Pla
         selected = ['JobID not contains "/dispatch-"', *(f'JobID == "{filter_text(run)}"' for run in samples)]
         expression = f'Status == "blocked" and ({" or ".join(selected)})'
         path = f"/v1/evaluations?namespace=*&filter={escape(expression)}"
-    return JobRequest(path, _decode, Capability.READ_JOB, accepts_gzip=True)
+    return JobRequest(path, _decode, accepts_gzip=True)

@@ -22,7 +22,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import (
     shown,
     to_seconds,
 )
-from nomad_exporter.cluster.jobs.read.model import Capability, JobKey, JobKind
+from nomad_exporter.cluster.jobs.read.model import JobKey, JobKind
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.cluster.regions.headers import decode_index
 from nomad_exporter.nomad.bounded import SMALL_BODY_ENTRIES, BoundedDecoder, TooMany
@@ -44,7 +44,7 @@ MAX_LIST_AGE = 600.0
 
 PATH = "/v1/jobs"
 
-_INDEX = JobRequest(f"{PATH}?namespace=*&per_page=1", decode_index, Capability.LIST_JOBS)
+_INDEX = JobRequest(f"{PATH}?namespace=*&per_page=1", decode_index)
 
 # The list is not read in pages, because Nomad's pages repeat for ever if there are namespaces like team and team-a.
 _WHOLE_LIST = f"{PATH}?namespace=*&filter={escape('Dispatched == false')}"
@@ -149,7 +149,7 @@ def job_list_request(meta_keys: tuple[str, ...], requested: Instant, previous: J
     """Return the request for the whole list."""
     path = f"{_WHOLE_LIST}&meta=true" if meta_keys else _WHOLE_LIST
     decode = partial(decode_job_list, meta_keys, requested, previous=previous)
-    return JobRequest(path, decode, Capability.LIST_JOBS, accepts_gzip=True)
+    return JobRequest(path, decode, accepts_gzip=True)
 
 
 class _Children(Struct, gc=False, rename="pascal"):

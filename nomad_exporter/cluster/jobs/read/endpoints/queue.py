@@ -13,7 +13,7 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, Nanoseconds, job_key, to_seconds
-from nomad_exporter.cluster.jobs.read.model import EVALUATIONS_LIMIT, Capability, JobKey
+from nomad_exporter.cluster.jobs.read.model import EVALUATIONS_LIMIT, JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.cluster.regions.headers import decode_index
 from nomad_exporter.nomad.bounded import BoundedDecoder, TooMany
@@ -37,7 +37,7 @@ _REDELIVERY_SECONDS = 20.0
 _PATH = "/v1/evaluations?namespace=*"
 
 # Nomad looks a prefix up, but goes through all evaluations to find those with a status.
-_INDEX = JobRequest(f"{_PATH}&prefix=00000000", decode_index, Capability.READ_JOB)
+_INDEX = JobRequest(f"{_PATH}&prefix=00000000", decode_index)
 
 
 class PendingEvaluation(NamedTuple):
@@ -96,7 +96,7 @@ def read_pending(session: JobSession, namespaces: frozenset[str], previous: Pend
         if index == previous.index:
             return previous
     path = f"{_PATH}&status=pending&per_page={EVALUATIONS_LIMIT}"
-    return session.get(JobRequest(path, partial(_decode_pending, namespaces), Capability.READ_JOB, accepts_gzip=True))
+    return session.get(JobRequest(path, partial(_decode_pending, namespaces), accepts_gzip=True))
 
 
 class _EvaluationEntry(Struct, gc=False, kw_only=True, rename="pascal"):
@@ -215,7 +215,7 @@ def _decode_progress(reply: Reply) -> float:
 
 def _newest(status: str, count: int, decode: Callable[[Reply], T]) -> JobRequest[T]:
     path = f"{_PATH}&status={status}&reverse=true&per_page={count}"
-    return JobRequest(path, decode, Capability.READ_JOB, accepts_gzip=True)
+    return JobRequest(path, decode, accepts_gzip=True)
 
 
 FAILED = _newest("failed", FAILURES_LIMIT, _decode_failed)

@@ -9,7 +9,6 @@ from msgspec.json import Decoder
 
 from nomad_exporter.cluster.jobs.read.endpoints.fields import ExactCount, Name, job_path
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
-from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
@@ -63,7 +62,7 @@ _BODY = BoundedDecoder(Decoder(_ScaleBody))
 def scale_request(job: ListedJob) -> JobRequest[Scale]:
     """Return the request for the counts of a job."""
     path = job_path(job.namespace, job.id, "/scale")
-    return JobRequest(path, _decode, Capability.READ_JOB_SCALING, statuses=(200, 404))
+    return JobRequest(path, _decode, statuses=(200, 404))
 
 
 def _decode(reply: Reply) -> Scale:

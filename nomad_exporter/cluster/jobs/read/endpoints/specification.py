@@ -15,7 +15,7 @@ from nomad_exporter.cluster.jobs.read.check_results import Provider
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Name, Nanoseconds, job_path, shown, to_seconds
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.cluster.jobs.read.endpoints.task_groups import Constraint, GroupBlock, Lifecycle
-from nomad_exporter.cluster.jobs.read.model import Capability, PeriodicSchedule
+from nomad_exporter.cluster.jobs.read.model import PeriodicSchedule
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
@@ -117,9 +117,7 @@ _BODY = BoundedDecoder(Decoder(_SpecificationBody))
 
 def specification_request(job: ListedJob) -> JobRequest[Specification]:
     """Return the request for the specification of a job or a run."""
-    return JobRequest(
-        job_path(job.namespace, job.id), partial(_decode, job.id), Capability.READ_JOB, statuses=(200, 404)
-    )
+    return JobRequest(job_path(job.namespace, job.id), partial(_decode, job.id), statuses=(200, 404))
 
 
 def _decode(job_id: str, reply: Reply) -> Specification:

@@ -16,7 +16,6 @@ from nomad_exporter.cluster.jobs.read.client_symptoms import LastStarts, StartsB
 from nomad_exporter.cluster.jobs.read.endpoints.allocation_lists import AllocationEntry
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, escape, filter_text, to_seconds
 from nomad_exporter.cluster.jobs.read.endpoints.task_events import TaskState, first_start
-from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.failures import Failure
@@ -50,7 +49,7 @@ def read_starts(session: JobSession, candidates: Sequence[str], index: int | Non
         return previous
     expression = " or ".join(f'NodeID == "{filter_text(node_id)}"' for node_id in sorted(node_ids))
     path = f"/v1/allocations?namespace=*&resources=true&filter={escape(expression)}"
-    outcome = session.get_single(JobRequest(path, _decode, Capability.READ_JOB, accepts_gzip=True))
+    outcome = session.get_single(JobRequest(path, _decode, accepts_gzip=True))
     return previous if isinstance(outcome, Failure) else Starts(outcome, node_ids, index)
 
 

@@ -19,7 +19,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.cluster.jobs.read.endpoints.allocation_lists import ALLOCATIONS_PATH, read_if_changed
 from nomad_exporter.cluster.jobs.read.endpoints.fields import escape, job_key
-from nomad_exporter.cluster.jobs.read.model import Capability, JobKey
+from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.cluster.regions.headers import decode_index
 from nomad_exporter.nomad.bounded import BoundedDecoder
@@ -62,7 +62,7 @@ def read_unstable(session: JobSession, namespaces: frozenset[str], previous: Uns
 
 def _request(expression: str, namespaces: frozenset[str]) -> JobRequest[UnstableJobs]:
     path = f"{ALLOCATIONS_PATH}&filter={escape(expression)}"
-    return JobRequest(path, partial(_decode, namespaces), Capability.READ_JOB, accepts_gzip=True)
+    return JobRequest(path, partial(_decode, namespaces), accepts_gzip=True)
 
 
 class _UnstableEntry(Struct, gc=False, kw_only=True, rename="pascal"):

@@ -9,7 +9,6 @@ from msgspec.json import Decoder
 
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Nanoseconds, job_path, to_seconds
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
-from nomad_exporter.cluster.jobs.read.model import Capability
 from nomad_exporter.cluster.jobs.read.session import JobRequest
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
@@ -45,7 +44,7 @@ _BODY = BoundedDecoder(Decoder(_VersionsBody))
 def version_request(job: ListedJob) -> JobRequest[Version]:
     """Return the request for the version that a job had when it was listed."""
     path = job_path(job.namespace, job.id, "/versions")
-    return JobRequest(path, partial(_decode, job.spec_index), Capability.READ_JOB, accepts_gzip=True)
+    return JobRequest(path, partial(_decode, job.spec_index), accepts_gzip=True)
 
 
 def _decode(spec_index: int, reply: Reply) -> Version:

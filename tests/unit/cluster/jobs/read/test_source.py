@@ -342,47 +342,25 @@ def test_every_request_has_the_jobs_token_whatever_the_agent_token_may_read(serv
     assert all(with_jobs_token for _, with_jobs_token in server.requests)
 
 
-def test_agent_token_lists_the_jobs_if_the_jobs_token_may_not(server):
-    server.put("web")
-    server.token = {"*": CORE}
-    server.jobs_token = {"*": {"read-job"}}
-    assert server.read_job("web", has_jobs_token=True).has_details
-    assert [path for path, with_jobs_token in server.requests if not with_jobs_token] == server.paths_with("/jobs")[1:]
-
-
-def test_rejected_jobs_token_is_not_tried_for_each_job(server):
-    put_many(server, 10)
-    server.token = {"*": CORE}
-    assert unread(server.read(has_jobs_token=True)) == []
-    assert len(server.paths_with("/scale")) == 11
-
-
-def test_agent_token_never_stands_in_for_read_job(server):
+def test_agent_token_never_stands_in_for_the_jobs_token(server):
     server.put("web")
     server.token = {"*": EVERYTHING}
-    assert not server.read_job("web", has_jobs_token=True).has_details
+
+    assert server.read(has_jobs_token=True).obstacle is Obstacle.PERMISSION
+    assert all(with_jobs_token for _, with_jobs_token in server.requests)
 
 
-def test_unusable_file_of_the_jobs_token_is_the_failure_unless_the_agent_token_may_list(server, monkeypatch):
+def test_unusable_file_of_the_jobs_token_is_the_failure(server):
     missing = Failure(FailureReason.CREDENTIALS, "file is missing")
-    send = server.send
+    server.faults = {"/jobs": missing}
 
-    def send_without_file(*arguments, with_jobs_token, **options):
-        return missing if with_jobs_token else send(*arguments, **options)
-
-    monkeypatch.setattr(server, "send", send_without_file)
-    server.put("web")
-    server.token = {}
     assert server.read(has_jobs_token=True) == missing
-    server.token = {"*": CORE}
-    jobs = server.read(has_jobs_token=True)
-    assert unread(jobs) == []
-    assert jobs.failure.reason is FailureReason.CREDENTIALS
 
 
 @pytest.mark.parametrize("faults", [{}, {"deployments": Failure(FailureReason.CREDENTIALS, "file is missing")}])
-def test_useless_jobs_token_is_reported_and_leaves_the_counts(server, faults):
+def test_jobs_token_without_read_job_is_reported_and_leaves_the_counts(server, faults):
     server.put("web")
+    server.jobs_token = {"*": CORE}
     server.faults = faults
     jobs = server.read(has_jobs_token=True)
     assert unread(jobs) == []
