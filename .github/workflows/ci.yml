@@ -23,7 +23,6 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # The tests of upgrades take earlier releases from the history, and skip without them.
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v3 # for actionlint, Helm, Nomad and the Python of the image
         with:

@@ -4,7 +4,7 @@
 ``plan.py`` runs steps 1 to 3, and ``report.py`` prints the results of step 5.
 
 1. ``choice.py`` adds the settings of earlier runs, with the rules of precedence in ``saved.py``.
-   They come from ``saved_file.py``, or else ``recovery.py`` finds them in the old rules.
+   They come from ``saved_file.py``.
    ``settings.py`` loads and checks the settings. ``endpoint.py`` works out how others reach the exporter.
    ``alerts_file.py`` reads the user's changes to the alerts.
 2. ``survey.py`` asks each cluster for its regions, and whether it has ACLs. No other module uses the network.

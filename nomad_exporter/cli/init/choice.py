@@ -8,7 +8,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from nomad_exporter.cli.init import files, saved
-from nomad_exporter.cli.init.recovery import recover_links
 from nomad_exporter.cli.init.saved_file import SAVED_FILE, Saved, Values, read_saved
 from nomad_exporter.config.errors import DocumentError
 from nomad_exporter.config.file import File
@@ -66,8 +65,8 @@ class Choice:
         return saved.format_flag(name, self.values) != saved.format_flag(name, self.old.values)
 
 
-def choose_settings(request: InitRequest, old_rules: str) -> Choice:
-    """Return the settings for a directory whose rule files have the text ``old_rules``. Raises one of ``ERRORS``."""
+def choose_settings(request: InitRequest) -> Choice:
+    """Return the settings of this run. Raises one of ``ERRORS``."""
     given_file = read_file(request.raw)
     given = saved.list_given(request.raw, given_file, request.parameters)
     if request.is_forced:
@@ -79,10 +78,8 @@ def choose_settings(request: InitRequest, old_rules: str) -> Choice:
 
     if os.path.lexists(request.directory / SAVED_FILE):
         old = read_saved(request.directory)
-    elif "external_url" in {*given, *given_file.settings}:
-        old = Saved()
     else:
-        old = Saved(values=recover_links(old_rules))
+        old = Saved()
     keeps_config = request.is_update and os.path.lexists(request.directory / files.PROMETHEUS_CONFIG)
     if keeps_config:
         given = saved.without_foreign_variables(given, request.raw)

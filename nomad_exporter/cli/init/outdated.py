@@ -7,12 +7,11 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from nomad_exporter.base.paths import is_file
 from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cli.init.routes import (
     Section,
@@ -41,8 +40,6 @@ _WITHOUT_TEXT = ("webhook_configs", "incidentio_configs")
 _WITHOUT_ALL_CLEAR = ("email_configs", "slack_configs", "wechat_configs", "rocketchat_configs")
 """The integrations whose ``send_resolved`` is false by default."""
 
-_NAMESPACE_RULE = re.compile(rb"^\s*namespace\b", re.MULTILINE)
-
 _ONCE_OR_ITS_MARK = re.compile(rb"\bonce\s*=\s*true|Nomad 1\.10\.2\+")
 """On an older Nomad, the user deletes the lines with ``once``, and the top of the job's file still names their mark."""
 
@@ -56,41 +53,19 @@ class Review:
     warnings: Sequence[str] = ()
 
 
-def check_policy(file: Path) -> Iterator[str]:
-    """Yield a warning if the policy of the token that clients receive has a rule for a namespace."""
-    return _check_file(file, _warn_of_policy)
-
-
 def check_job(file: Path) -> Iterator[str]:
     """Yield a warning if the exporter's job keeps watching its Nomad variable, and so depends on the servers."""
-    return _check_file(file, _warn_of_job)
-
-
-def _check_file(file: Path, warn: Callable[[Path, bytes], Iterator[str]]) -> Iterator[str]:
-    """Yield the warnings about a file's content, or why it cannot be read. A missing file has no warning."""
     try:
-        content = file.read_bytes() if is_file(file) else b""
+        content = file.read_bytes()
+    except FileNotFoundError:
+        return
     except OSError as error:
         yield f"{file} could not be checked ({error.strerror})."
         return
-    yield from warn(file, content)
-
-
-def _warn_of_job(file: Path, content: bytes) -> Iterator[str]:
     if b"nomadVar" in content and not _ONCE_OR_ITS_MARK.search(content):
         yield (
             f"By default, Nomad kills the job in {file} after five minutes without any server. "
             f"If you run this job, follow {UpgradeStep.NOMAD_JOB}. Otherwise, delete the file."
-        )
-
-
-def _warn_of_policy(file: Path, content: bytes) -> Iterator[str]:
-    if _NAMESPACE_RULE.search(content):
-        yield (
-            f"The policy that init has found in {file} is unsafe, because it has a rule for a namespace. "
-            "Every monitored client receives the token, and list-jobs or read-job reveals the env of your jobs. "
-            'If you have applied this policy, follow the steps under "Security" of 0.4.0 in the changelog. '
-            "To get the safe policy, delete the file and run init again."
         )
 
 

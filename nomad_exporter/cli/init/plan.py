@@ -15,9 +15,9 @@ from nomad_exporter.cli.init import files, saved
 from nomad_exporter.cli.init.choice import Choice, InitRequest, choose_settings
 from nomad_exporter.cli.init.endpoint import Endpoint, find_endpoint
 from nomad_exporter.cli.init.job import ExporterJob, NoJob, plan_job
-from nomad_exporter.cli.init.outdated import Review, check_job, check_policy, review_alertmanager
-from nomad_exporter.cli.init.recovery import check_links, read_old_rules, refuse_losses
+from nomad_exporter.cli.init.outdated import Review, check_job, review_alertmanager
 from nomad_exporter.cli.init.routes import checksum_routes
+from nomad_exporter.cli.init.rules import CHANGED_MARK
 from nomad_exporter.cli.init.saved_file import SAVED_FILE, Saved, format_saved
 from nomad_exporter.cli.init.settings import check_paths, load_without_token
 from nomad_exporter.cli.init.survey import Cluster, survey_clusters
@@ -48,24 +48,21 @@ class Plan:
     job: ExporterJob | NoJob
     texts: Mapping[Path, str]
     saved_text: str
-    has_old_rules: bool
     warnings: Sequence[str]
 
 
 def make_plan(request: InitRequest) -> Plan:
     """Choose the settings, ask Nomad if necessary, and build the files. Raises one of ``ERRORS``."""
     directory = request.directory
-    old_rules = "" if request.is_forced else read_old_rules(directory, files.list_rule_files())
-    choice = choose_settings(request, old_rules)
-    if request.is_update:
-        _require_something_to_update(request, choice)
+    choice = choose_settings(request)
     alerts_file = choice.values.get("alerts_file")
+    if request.is_update:
+        _require_settings(request, choice)
+    if request.is_update and not request.is_forced and alerts_file is None:
+        _require_unchanged_rules(directory)
     with _naming_saved_file(directory, choice):
         exporter = _load_exporter(request, choice)
         changes = files.read_rule_changes(alerts_file)
-    if request.is_update:
-        flags = list(saved.to_flags(saved.select_savable(choice.given)))
-        refuse_losses(directory, old_rules, choice.values, exporter.config.server, flags)
 
     texts = files.build_release_files(directory, exporter.endpoint, changes)
     clusters: Sequence[Cluster] = ()
@@ -78,12 +75,7 @@ def make_plan(request: InitRequest) -> Plan:
     saved_text = format_saved(directory, choice.old, Saved(values=choice.values_to_save, routes=review.routes))
 
     warnings = [f"{alerts_file}: {warning}" for warning in files.check_rule_changes(changes)]
-    if request.is_update and not choice.given.keys() & {"external_url", "route_prefix"}:
-        new_rules = "".join(texts[path] for path in files.list_rule_files())
-        warnings += check_links(old_rules, new_rules)
     warnings += review.warnings
-    # The old file is checked, because --force replaces the file, but not the policy that Nomad has.
-    warnings += check_policy(directory / files.POLICY)
     if not request.is_forced:
         warnings += check_job(directory / files.JOB)
     return Plan(
@@ -93,23 +85,36 @@ def make_plan(request: InitRequest) -> Plan:
         job=job,
         texts=texts,
         saved_text=saved_text,
-        has_old_rules=bool(old_rules),
         warnings=warnings,
     )
 
 
-def _require_something_to_update(request: InitRequest, choice: Choice) -> None:
+def _require_settings(request: InitRequest, choice: Choice) -> None:
     """Raise ClickException if an update would write a default set-up, as in a mistyped directory."""
     directory = request.directory
-    has_our_files = any(os.path.lexists(directory / name) for name in (SAVED_FILE, *files.list_rule_files()))
-    if has_our_files or saved.without_foreign_variables(choice.given, request.raw):
+    if os.path.lexists(directory / SAVED_FILE) or saved.without_foreign_variables(choice.given, request.raw):
         return
-    command = shlex.join(["nomad-exporter", "init", str(directory)])
+    command = shlex.join(["nomad-exporter", "init", str(directory), "--update"])
     raise click.ClickException(
-        f"--update requires a directory with {SAVED_FILE} or {files.RULE_FILES} (got {directory}). "
+        f"--update requires a directory with {SAVED_FILE} (got {directory}). "
         "Pass the directory that you first gave to init, such as /etc/nomad-exporter/setup. "
-        f"To write a new set-up instead, add the exporter's settings to this command: {command}"
+        f"If that file is lost, or for a new set-up, add all your settings to this command: {command}"
     )
+
+
+def _require_unchanged_rules(directory: Path) -> None:
+    """Raise ClickException if the rules have the changes of an alerts file, such as a pipe, that is not saved."""
+    for name in files.list_rule_files():
+        file = directory / name
+        try:
+            has_changes = os.path.isfile(file) and CHANGED_MARK.encode() in file.read_bytes()
+        except OSError as error:
+            raise click.ClickException(f"cannot read {file}: {error.strerror}") from None
+        if has_changes:
+            raise click.ClickException(
+                f"--update requires --alerts-file, because the rules in {directory} have changes from such a file. "
+                "If you no longer want these changes, pass /dev/null as its path."
+            )
 
 
 @contextmanager
@@ -118,7 +123,7 @@ def _naming_saved_file(directory: Path, choice: Choice) -> Iterator[None]:
     try:
         yield
     except (ConfigError, DocumentError) as error:
-        if not choice.remembered or not choice.old.text:
+        if not choice.remembered:
             raise
         hint = f"init also uses the settings in {directory / SAVED_FILE}. To remove a setting, delete its line there."
         raise DocumentError(f"{error} ({hint})") from None

@@ -33,8 +33,7 @@ def report(request: InitRequest, plan: Plan, outcomes: Mapping[Path, FileOutcome
         click.echo(_format_first_steps(request, plan))
     # The rest comes last, so that it has not scrolled out of sight.
     comments = list(_describe_remembered(request, plan))
-    saving = outcomes.get(SAVED_FILE)
-    if saving is FileOutcome.REPLACED or (saving is FileOutcome.CREATED and plan.has_old_rules):
+    if outcomes.get(SAVED_FILE) is FileOutcome.REPLACED:
         comments += _describe_changes(directory, plan.choice, is_config_written=is_config_written)
     for comment in comments:
         click.echo(f"# {printable(comment)}")
@@ -66,17 +65,14 @@ def _describe_remembered(request: InitRequest, plan: Plan) -> Iterator[str]:
     """Yield a sentence about the settings that the user has not given in this run."""
     choice = plan.choice
     file = request.directory / SAVED_FILE
-    if choice.old.text and choice.remembered_in_use:
+    if choice.remembered_in_use:
         flags = [saved.format_flag(name, choice.remembered) for name in choice.remembered_in_use]
         yield f"These settings are from {file}: {' '.join(flags)}"
-    if not choice.old.text and plan.has_old_rules and request.is_update:
-        yield f"{file} was missing. Before you renew prometheus.yml or the job, pass all your settings once."
 
 
 def _describe_changes(directory: Path, choice: Choice, *, is_config_written: bool) -> Iterator[str]:
-    """Yield a sentence for each saved setting that has changed. A recovered setting counts as new."""
-    before = choice.old.values if choice.old.text else {}
-    changes = list(saved.describe_changes(directory, before, choice.values_to_save))
+    """Yield a sentence for each saved setting that has changed."""
+    changes = list(saved.describe_changes(directory, choice.old.values, choice.values_to_save))
     yield from changes
     about_exporter = choice.given.keys() - {"alerts_file", "alertmanager_file"}
     if changes and not is_config_written and any(map(choice.is_changed, about_exporter)):

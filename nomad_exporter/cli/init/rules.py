@@ -18,7 +18,7 @@ Group = Mapping[str, Any]
 """A group as in the file, with the keys ``name``, ``rules`` and perhaps ``interval``."""
 
 CHANGED_MARK = "# This file was written with --alerts-file. To update it, pass that option again."
-"""The first line of each rule file, if the user has any changes. Earlier and later releases look for this line."""
+"""The first line of each rule file, if the user has any changes. ``--update`` looks for this line."""
 
 _PLACEHOLDER = re.compile(r'"EPHEMERAL_(POOLS|CLASSES)"')
 

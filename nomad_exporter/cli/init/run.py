@@ -31,19 +31,13 @@ def run(request: InitRequest) -> None:
 def _write_and_report(request: InitRequest, plan: Plan) -> None:
     outcomes = write_files(request.directory, plan.texts, replaceable=_select_replaceable(request, plan))
     try:
-        outcomes |= _save_settings(request.directory, plan.saved_text)
+        outcomes |= write_files(request.directory, {SAVED_FILE: plan.saved_text}, replaceable=[SAVED_FILE])
     except click.ClickException as error:
         # A run that only compares the files, or prints the steps again, needs no permission to write.
         if {FileOutcome.CREATED, FileOutcome.REPLACED}.intersection(outcomes.values()):
             raise
         plan = replace(plan, warnings=[*plan.warnings, f"{error.message}. The settings of this run are not saved."])
     report(request, plan, outcomes)
-
-
-def _save_settings(directory: Path, text: str) -> dict[Path, FileOutcome]:
-    # After one run with sudo or a strict umask, the owner of the other files must still be able to run init.
-    model = directory / files.list_rule_files()[0]
-    return write_files(directory, {SAVED_FILE: text}, replaceable=[SAVED_FILE], model=model)
 
 
 def _select_replaceable(request: InitRequest, plan: Plan) -> list[Path]:

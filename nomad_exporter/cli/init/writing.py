@@ -26,18 +26,17 @@ class FileOutcome(StrEnum):
 
 
 def write_files(
-    directory: Path, files: Mapping[Path, str], *, replaceable: Collection[Path], model: Path | None = None
+    directory: Path, files: Mapping[Path, str], *, replaceable: Collection[Path]
 ) -> dict[Path, FileOutcome]:
     """Write ``files`` below ``directory``, but keep each existing file that is not ``replaceable``.
 
-    A new file gets the permissions of the file ``model``, if that exists.
     Raises ClickException for the first file that cannot be written.
     """
     outcomes = {}
     for name, text in sorted(files.items()):
         path = directory / name
         try:
-            outcomes[name] = _write(path, text.encode(), model, can_replace=name in replaceable)
+            outcomes[name] = _write(path, text.encode(), can_replace=name in replaceable)
         except OSError as error:
             raise click.ClickException(f"cannot write {path}: {error.strerror}") from None
     return outcomes
@@ -70,15 +69,15 @@ def describe_replaced_links(links: Mapping[Path, Path]) -> Iterator[str]:
             )
 
 
-def _write(path: Path, content: bytes, model: Path | None, *, can_replace: bool) -> FileOutcome:
+def _write(path: Path, content: bytes, *, can_replace: bool) -> FileOutcome:
     if not os.path.lexists(path):
-        _write_atomically(path, content, model)
+        _write_atomically(path, content)
         return FileOutcome.CREATED
     if _has_content(path, content):
         return FileOutcome.UNCHANGED
     if not can_replace:
         return FileOutcome.KEPT
-    _write_atomically(path, content, model=path)
+    _write_atomically(path, content)
     return FileOutcome.REPLACED
 
 
@@ -86,15 +85,15 @@ def _has_content(path: Path, content: bytes) -> bool:
     return os.path.isfile(path) and path.stat().st_size == len(content) and path.read_bytes() == content
 
 
-def _write_atomically(path: Path, content: bytes, model: Path | None) -> None:
-    """Put a whole file at ``path``, with the permissions of ``model``. Replace a link, and not its target."""
+def _write_atomically(path: Path, content: bytes) -> None:
+    """Put a whole file at ``path``, with the permissions of the old file. Replace a link, and not its target."""
     path.parent.mkdir(parents=True, exist_ok=True)
     # Unlike a temporary file, a file in a temporary directory gets the usual mode, so that Prometheus can read it.
     with TemporaryDirectory(prefix=".", dir=path.parent) as temporary:
         draft = Path(temporary, "draft")
         draft.write_bytes(content)
-        if model and os.path.isfile(model):
-            _copy_permissions(model, draft)
+        if os.path.isfile(path):
+            _copy_permissions(path, draft)
         draft.replace(path)
 
 

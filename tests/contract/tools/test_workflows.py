@@ -46,10 +46,10 @@ def test_tests_may_call_unshare() -> None:
         assert "--privileged" in job["container"]["options"].split()
 
 
-def test_clones_whose_history_the_tests_read_are_not_shallow() -> None:
-    for job in (CI["run"], FULL["full"]):
-        checkout = job["steps"][0]
-        assert checkout["with"]["fetch-depth"] == 0
+def test_clone_from_which_pip_installs_is_not_shallow() -> None:
+    checkout = FULL["full"]["steps"][0]
+
+    assert checkout["with"]["fetch-depth"] == 0
 
 
 def test_nothing_is_published_before_the_full_tests_have_passed() -> None:

@@ -574,7 +574,7 @@ def test_update_replaces_only_the_files_that_need_no_edits(init):
 )
 def test_update_without_the_alerts_file_writes_nothing(init, changes):
     init(alerts_file(**changes))
-    Path("setup/init.yml").unlink()
+    Path("setup/init.yml").write_text("version: 1")
     Path("setup/grafana/dashboards/nomad-fleet.json").write_text("old")
     before = written()
 
@@ -781,15 +781,6 @@ def test_update_names_a_new_rule_file(init):
     Path("setup/prometheus/nomad-jobs.rules.yml").unlink()
 
     assert re.findall(r"(\S+) is new", init("--update").out) == ["setup/prometheus/nomad-jobs.rules.yml"]
-
-
-@pytest.mark.ci
-@pytest.mark.parametrize("flags", [[], ["--update"], ["--force"]])
-def test_policy_that_reveals_jobs_is_called_unsafe(init, flags):
-    init()
-    Path("setup/nomad/policy.hcl").write_text('namespace "*" {\n  capabilities = ["list-jobs"]\n}\n')
-
-    assert "setup/nomad/policy.hcl is unsafe" in init(*flags).err
 
 
 def job_that_watches_its_variable(init):

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from nomad_exporter.cli.init.outdated import check_job, check_policy, review_alertmanager
+from nomad_exporter.cli.init.outdated import check_job, review_alertmanager
 from nomad_exporter.cli.init.routes import checksum_routes
 from tests.support.job_files import without_marked_lines
 from tests.support.permissions import denied
@@ -172,13 +172,13 @@ def test_broken_file_has_a_warning_that_does_not_quote_it(check, text):
     assert "secret" not in "".join(warnings)
 
 
-def test_policy_in_a_forbidden_directory_does_not_pass_as_safe(tmp_path):
+def test_job_in_a_forbidden_directory_does_not_pass_as_safe(tmp_path):
     (tmp_path / "nomad").mkdir()
 
     with denied(tmp_path, "nomad"):
-        warnings = list(check_policy(Path("nomad/policy.hcl")))
+        warnings = list(check_job(Path("nomad/job.hcl")))
 
-    assert warnings == ["nomad/policy.hcl could not be checked (Permission denied)."]
+    assert warnings == ["nomad/job.hcl could not be checked (Permission denied)."]
 
 
 WITH_SECRETS = (ROOT / "deploy/nomad/servers.nomad.hcl").read_text()

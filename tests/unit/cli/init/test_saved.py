@@ -1,4 +1,4 @@
-"""The settings that ``init`` saves. tests/system/test_init_upgrade.py updates the directories of earlier releases."""
+"""The settings that ``init`` saves."""
 
 import errno
 import json
@@ -194,10 +194,9 @@ def test_deleted_line_ends_its_setting(init):
     init(EXTERNAL_URL)
     SAVED.write_text(re.sub(r"web.external-url.*\n", "", SAVED.read_text()))
 
-    output = init("--update")
+    init("--update")
 
     assert "old.example" not in RULES.read_text()
-    assert "To get the old links back, add --web.external-url https://old.example.org" in output.err
 
 
 @pytest.mark.ci
@@ -304,7 +303,7 @@ def test_each_run_names_the_saved_settings_that_it_uses(init):
 def test_update_of_a_mistyped_directory_writes_nothing(init, monkeypatch, flags):
     monkeypatch.setenv("NOMAD_ADDR", "http://10.0.0.1:4646")
 
-    with pytest.raises(ERRORS, match=r"--update requires a directory with init\.yml .*: nomad-exporter init 'set up'$"):
+    with pytest.raises(ERRORS, match=r"--update requires a directory with init\.yml .* init 'set up' --update$"):
         init("--update", *flags, directory="set up")
 
     assert not Path("set up").exists()
@@ -334,23 +333,15 @@ def test_update_writes_a_new_set_up_if_it_has_a_setting(init, monkeypatch, sourc
 
 
 @pytest.mark.ci
-def test_update_of_an_old_directory_says_that_settings_are_missing(init):
-    init(*PLAIN_SEED)
+def test_update_without_the_saved_file_does_not_replace_the_links_with_defaults(init):
+    init(EXTERNAL_URL)
     SAVED.unlink()
+    before = written()
 
-    assert "pass all your settings once" in init("--update").out
+    with pytest.raises(ERRORS, match="--update requires a directory with init"):
+        init("--update")
 
-
-@pytest.mark.ci
-def test_file_that_is_new_in_an_old_directory_gets_the_mode_of_the_rules(init):
-    init()
-    SAVED.unlink()
-    for rules in RULES.parent.glob("*.rules.yml"):
-        rules.chmod(0o660)
-
-    init("--update")
-
-    assert SAVED.stat().st_mode & 0o777 == 0o660
+    assert written() == before
 
 
 @pytest.mark.ci
@@ -405,12 +396,3 @@ def test_force_names_the_settings_that_it_deletes(init):
 
     assert "no longer has --web.external-url https://old.example.org" in init("--force").out
     assert set(saved()) == {"version", "routes"}
-
-
-def test_run_without_update_saves_the_links_of_an_old_directory_too(init):
-    init(EXTERNAL_URL)
-    SAVED.unlink()
-
-    init()
-
-    assert saved()["web.external-url"] == "https://old.example.org"

@@ -1,0 +1,7 @@
+runbooks: https://wiki.example.org/nomad-runbooks
+ephemeralNodes: {pools: [spot]}
+deprecatedRecords: false
+alertLabels: {team: platform}
+alerts:
+  NomadAclOff: {enabled: false}
+  NomadDeploymentFailed: {labels: {team: shop}, critical: {for: 10m}}
