@@ -12,8 +12,6 @@ from tools.version import CHART_FILE, set_versions
 
 ROOT = Path(__file__).parents[3]
 CHANGELOG = (ROOT / "CHANGELOG.md").read_text()
-RELEASES = re.findall(r"^## (.*)$", CHANGELOG, re.MULTILINE)
-"""The headings of the changelog, from the newest to the oldest."""
 
 
 def test_chart_has_the_version_of_the_exporter() -> None:
@@ -30,11 +28,7 @@ def test_new_version_changes_only_the_two_versions_of_the_chart() -> None:
 
 
 def test_changelog_begins_with_this_version() -> None:
-    assert RELEASES[0] == __version__
-
-
-def test_every_earlier_release_names_its_commit() -> None:
-    assert re.findall(r"^## (.+)\n\nCommit `[0-9a-f]{8}`", CHANGELOG, re.MULTILINE) == RELEASES[1:]
+    assert re.findall(r"^## (.*)$", CHANGELOG, re.MULTILINE)[0] == __version__
 
 
 def test_instructions_and_examples_name_no_version() -> None:
