@@ -18,7 +18,7 @@ from nomad_exporter.cli.init.rules import RuleChanges, change_rules, list_alerts
 from nomad_exporter.cli.init.scrape_jobs import plan_scrape_jobs
 from nomad_exporter.cli.init.side_effects import list_side_effects
 from nomad_exporter.cli.init.survey import Cluster
-from nomad_exporter.cli.init.yaml_edit import parse_yaml
+from nomad_exporter.cli.init.yaml_text import parse_yaml
 
 POLICY = Path("nomad/policy.hcl")
 JOBS_POLICY = Path("nomad/jobs-policy.hcl")

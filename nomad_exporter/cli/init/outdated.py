@@ -26,8 +26,7 @@ from nomad_exporter.cli.init.routes import (
     words,
 )
 from nomad_exporter.cli.init.saved_file import SAVED_FILE
-from nomad_exporter.cli.init.yaml_edit import parse_yaml
-from nomad_exporter.cli.init.yaml_text import parse_edited_yaml
+from nomad_exporter.cli.init.yaml_text import parse_edited_yaml, parse_yaml
 
 _NOT_OUR_ALERTS = "alert_source!=nomad-exporter"
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from textwrap import indent
 from typing import Any
 from urllib.parse import urlencode
 
@@ -45,9 +46,14 @@ def format_prometheus_config(endpoint: Endpoint, jobs: Sequence[ScrapeJob], rule
         format_yaml({"global": intervals}, _ABOUT_FILE),
         format_yaml({"rule_files": list(rule_files)}),
         format_yaml({"alerting": {"alertmanagers": [alertmanager]}}),
-        format_yaml({"scrape_configs": scrape_configs}, _ABOUT_SCRAPE_JOBS),
+        _format_scrape_configs(scrape_configs),
     ]
     return "\n".join(sections)
+
+
+def _format_scrape_configs(configs: list[dict[str, Any]]) -> str:
+    # Users copy these jobs into their own file, whose list is indented as in the documentation of Prometheus.
+    return f"{indent(_ABOUT_SCRAPE_JOBS, '# ')}\nscrape_configs:\n{indent(format_yaml(configs), '  ')}"
 
 
 def _exporter_config(endpoint: Endpoint) -> dict[str, Any]:

@@ -10,10 +10,10 @@ import hashlib
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from copy import copy
 from typing import Any
 
-from nomad_exporter.cli.init.yaml_edit import parse_yaml
-from nomad_exporter.cli.init.yaml_text import format_yaml
+from nomad_exporter.cli.init.yaml_text import format_yaml, parse_yaml
 
 Section = Mapping[str, Any]
 
@@ -40,7 +40,7 @@ def list_edits(kept: Section, shipped: Section) -> Iterator[str]:
     theirs = find_route(routes, ours)
     if not theirs:
         yield "Add this route at the top of route.routes, in place of our old routes, and define its receivers:"
-        yield from _as_added([ours])
+        yield from _as_added([_outline(ours)])
     elif not _has_route(theirs, ours):
         yield 'Change the route for alert_source="nomad-exporter", and delete any other old routes of ours below it:'
         yield from _compare_lines(_outline(theirs), _outline(_merge(theirs, ours)))
@@ -117,7 +117,8 @@ def _join_matchers(route: Section) -> str:
 
 def _outline(route: Section) -> Section:
     """Return only the keys that our routes have, so that a misplaced secret is not shown."""
-    outline = {key: route[key] for key in _SHOWN_KEYS if key in route}
+    # For a list that occurs twice, PyYAML would write an alias, whose anchor the user's file lacks.
+    outline = {key: copy(route[key]) for key in _SHOWN_KEYS if key in route}
     if subroutes(route):
         outline["routes"] = [_outline(each) for each in subroutes(route)]
     return outline

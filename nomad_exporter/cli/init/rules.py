@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from nomad_exporter.cli.init.yaml_edit import Removed, edit_yaml, parse_yaml
+from nomad_exporter.cli.init.yaml_text import format_yaml, parse_yaml
 
 Rule = Mapping[str, Any]
 """A rule as in the file: an alert has the key ``alert``, a recording rule the key ``record``."""
@@ -19,6 +19,10 @@ Group = Mapping[str, Any]
 
 CHANGED_MARK = "# This file was written with --alerts-file. To update it, pass that option again."
 """The first line of each rule file, if the user has any changes. ``--update`` looks for this line."""
+
+_ABOUT_CHANGED_FILE = """\
+init does that for you if init.yml names the file.
+The rule files in the folder prometheus of the exporter's source have comments that explain these rules."""
 
 _PLACEHOLDER = re.compile(r'"EPHEMERAL_(POOLS|CLASSES)"')
 
@@ -66,23 +70,24 @@ def list_severities(rule_files: Iterable[str]) -> Mapping[str, Sequence[str]]:
 
 
 def change_rules(text: str, changes: RuleChanges) -> str:
-    """Return the text of a rule file with its comments, and with the ``changes`` and their mark if there are any."""
+    """Return the text of a rule file with the ``changes``. If there are any, a mark replaces its comments."""
     if changes == RuleChanges():
         return text
-    document = parse_yaml(text)
-    document["groups"] = [_change_group(group, changes) for group in document["groups"]]
-    return f"{CHANGED_MARK}\n# init does that for you if init.yml names the file.\n{edit_yaml(text, document)}"
+    groups = [_change_group(group, changes) for group in parse_yaml(text)["groups"]]
+    return f"{CHANGED_MARK}\n{format_yaml({'groups': groups}, _ABOUT_CHANGED_FILE)}"
 
 
 def _change_group(group: Group, changes: RuleChanges) -> Group:
-    return {**group, "rules": [_change_rule(rule, changes) for rule in group["rules"]]}
-
-
-def _change_rule(rule: Rule, changes: RuleChanges) -> Rule | Removed:
-    rule = {**rule, "expr": _name_ephemeral_nodes(rule["expr"], changes)}
-    if "alert" in rule:
-        return _change_alert(rule, changes)
-    return rule
+    rules = []
+    for original in group["rules"]:
+        rule = {**original, "expr": _name_ephemeral_nodes(original["expr"], changes)}
+        if "alert" not in rule:
+            rules.append(rule)
+            continue
+        change = changes.alerts.get((rule["alert"], rule["labels"]["severity"]), AlertChange())
+        if change.is_enabled:
+            rules.append(_change_alert(rule, change, changes))
+    return {**group, "rules": rules}
 
 
 def _name_ephemeral_nodes(expression: str, changes: RuleChanges) -> str:
@@ -100,19 +105,14 @@ def _name_ephemeral_nodes(expression: str, changes: RuleChanges) -> str:
     return _PLACEHOLDER.sub(fill, expression)
 
 
-def _change_alert(rule: Rule, changes: RuleChanges) -> Rule | Removed:
-    alert = rule["alert"]
-    severity = rule["labels"]["severity"]
-    change = changes.alerts.get((alert, severity), AlertChange())
-    if not change.is_enabled:
-        return Removed(f"{alert} ({severity}) is switched off by --alerts-file.")
+def _change_alert(rule: Rule, change: AlertChange, changes: RuleChanges) -> Rule:
     # The labels and annotations are copied, because rules may share them through an alias.
     changed = {**rule, "labels": {**rule["labels"], **changes.alert_labels, **change.labels}}
     if change.wait:
         changed["for"] = change.wait
     runbooks = change.runbooks or changes.runbooks
     if runbooks:
-        changed["annotations"] = _with_runbooks(rule["annotations"], runbooks, alert)
+        changed["annotations"] = _with_runbooks(rule["annotations"], runbooks, rule["alert"])
     return changed
 
 

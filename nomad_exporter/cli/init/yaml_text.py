@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
 from textwrap import indent
+from typing import Any
 
 import yaml
 
@@ -31,42 +31,15 @@ _Dumper.add_representer(str, _represent_text)
 
 def format_yaml(value: object, comment: str = "") -> str:
     """Return ``value`` as YAML, below the lines of ``comment``."""
-    text = yaml.dump(_unshared(value), Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=math.inf)
-    text = _indent_lists(text)
+    text = yaml.dump(value, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=math.inf)
     if not comment:
         return text
     return f"{indent(comment, '# ')}\n{text}"
 
 
-def _unshared(value: object) -> object:
-    """Return a copy in which no list or mapping occurs twice. PyYAML would write an alias for the second one."""
-    if isinstance(value, dict):
-        return {key: _unshared(each) for key, each in value.items()}
-    if isinstance(value, list):
-        return [_unshared(item) for item in value]
-    return value
-
-
-def _indent_lists(text: str) -> str:
-    """Indent the lists below their keys, as the documentation of Prometheus does. PyYAML has no option for that."""
-    lines = text.splitlines(keepends=True)
-    for node in _unindented_lists(yaml.compose(text, Loader=yaml.SafeLoader)):
-        for number in range(node.start_mark.line, node.end_mark.line):
-            if lines[number] != "\n":
-                lines[number] = "  " + lines[number]
-    return "".join(lines)
-
-
-def _unindented_lists(node: yaml.Node | None) -> Iterator[yaml.Node]:
-    """Yield the lists within ``node`` that begin in the same column as their key."""
-    if isinstance(node, yaml.SequenceNode):
-        for item in node.value:
-            yield from _unindented_lists(item)
-    elif isinstance(node, yaml.MappingNode):
-        for _, value in node.value:
-            if isinstance(value, yaml.SequenceNode) and value.start_mark.column == node.start_mark.column:
-                yield value
-            yield from _unindented_lists(value)
+def parse_yaml(text: str) -> Any:
+    """Return the value of a file of this package."""
+    return yaml.load(text, Loader=yaml.CSafeLoader)
 
 
 def parse_edited_yaml(content: bytes) -> object:

@@ -108,18 +108,16 @@ def test_advice_for_equal_severities_keeps_both_rules(read):
     assert [(each.is_enabled, each.labels["severity"]) for each in changes.alerts.values()] == [(True, "critical")] * 2
 
 
-def test_example_of_the_manual_keeps_the_comments_of_the_rules(read):
+def test_example_of_the_manual_switches_its_alert_off(read):
     example = re.search(
         r"## Change the alerts\n.*?```yaml\n(.*?)```", (ROOT / "docs/reference/init.md").read_text(), re.DOTALL
     )
     texts = [file.read_text() for file in FILES]
     changes = read(example[1], list_severities(texts))
 
-    changed = "".join(change_rules(text, changes) for text in texts)
+    changed = list_severities(change_rules(text, changes) for text in texts)
 
-    comments = re.findall(r"^ *# .*", "".join(texts), re.MULTILINE)
-    assert [comment for comment in comments if comment not in changed] == []
-    assert "# NomadVersionSkew (info) is switched off" in changed
+    assert list_severities(texts).keys() - changed.keys() == {"NomadVersionSkew"}
 
 
 def test_placeholders_are_replaced_once_in_records_and_alerts():

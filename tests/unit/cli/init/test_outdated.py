@@ -1,4 +1,4 @@
-"""What ``init --update`` says about a kept ``alertmanager.yml``, policy or Nomad job."""
+"""What ``init --update`` says about a kept ``alertmanager.yml`` or Nomad job."""
 
 import re
 from pathlib import Path
@@ -107,6 +107,14 @@ def test_shown_lines_leave_the_receivers_and_the_routes_of_teams_alone(check):
         '- - matchers: [nomad_fault=~"servers|clients|drivers|capacity|scheduler|registry|vault"]',
         '+ - matchers: [nomad_fault=~"servers|clients|drivers|capacity|scheduler|registry|vault|csi"]',
     ]
+
+
+def test_missing_route_is_shown_whole_and_without_aliases(check):
+    _, _, *lines = check(changed(route={"receiver": "tickets"}))
+    text = "\n".join(line.removeprefix("+") for line in lines)
+
+    assert yaml.safe_load(text) == CONFIG["route"]["routes"]
+    assert not any(isinstance(event, yaml.AliasEvent) for event in yaml.parse(text))
 
 
 def test_missing_inhibit_rules_can_be_pasted(check):
