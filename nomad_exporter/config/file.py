@@ -172,15 +172,8 @@ def parse_value(field: str, node: YamlNode) -> Any:
     if setting.is_repeatable:
         return tuple(_parse_text(setting, item) for item in node.one_or_more())
     if setting.is_switch:
-        return _parse_switch(node)
+        return node.parse(parsers.boolean)
     return _parse_text(setting, node)
-
-
-def _parse_switch(node: YamlNode) -> bool:
-    text = node.text()
-    if text.lower() not in ("true", "false"):
-        node.fail(f"must be true or false (got {text!r})")
-    return text.lower() == "true"
 
 
 def _parse_text(setting: Setting, node: YamlNode) -> Any:

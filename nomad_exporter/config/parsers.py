@@ -222,8 +222,10 @@ def key_of(choices: Mapping[str, T]) -> Callable[[str], T]:
 
 
 def boolean(text: str) -> bool:
-    """Return the value of ``true`` or ``false``, which must be in lower case."""
-    return key_of({"true": True, "false": False})(text)
+    """Return the value of ``true`` or ``false``, in any case."""
+    if text.lower() not in ("true", "false"):
+        raise ValueError("must be true or false")
+    return text.lower() == "true"
 
 
 def go_boolean(text: str) -> bool:

@@ -112,7 +112,6 @@ GIVEN_UP = judge_job(given_up(), NOW.wall).explanation
 
 # The exporter produces these sentences only with files, requests or a process, so they are copied here, and only here.
 
-NO_ALIASES = "aliases are not supported"
 NO_ADDRESS = "must have an address"
 NOT_A_LIST = "must be a list"
 NOT_A_SINGLE_VALUE = "must be a single value"

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import trustme
 
-from tests.support.sentences import NO_ALIASES, NOT_A_CA, NOT_A_COUNT, OTHER_KEY, missing_file
+from tests.support.sentences import NOT_A_CA, NOT_A_COUNT, OTHER_KEY, missing_file
 
 HASH = "$2y$04$STBYFMeoACeR1BKA2E8v7OxFdnC6b3K.tlTvcpxc2ZBlfcixOad7G"
 """The bcrypt hash of ``PASSWORD``, of the least cost."""
@@ -58,6 +58,8 @@ FILES: Mapping[str, WebFile] = {
     "users without TLS": WebFile(f"basic_auth_users: {{alice: {HASH}}}"),
     "headers": WebFile("http_server_config: {headers: {X-Frame-Options: deny, X-XSS-Protection: 1}}"),
     "HTTP/2": WebFile("http_server_config: {http2: true}"),
+    "boolean in upper case": WebFile("http_server_config: {http2: FALSE}"),
+    "alias": WebFile(f"basic_auth_users: {{a: &x {HASH}, b: *x}}"),
     # Bad.
     "unknown section": bad(
         "tls_config: {}",
@@ -105,7 +107,6 @@ FILES: Mapping[str, WebFile] = {
     "version without certificate": WebFile("tls_server_config: {min_version: TLS13}", "must have a cert_file"),
     "no version": tls("min_version: TLS13, max_version: TLS12", "max_version: must be at least min_version"),
     "CA file without a CA": tls("client_auth_type: RequireAndVerifyClientCert, client_ca_file: /dev/null", NOT_A_CA),
-    "alias": WebFile(f"basic_auth_users: {{a: &x {HASH}, b: *x}}", f"web.yml:1: {NO_ALIASES}"),
     # What protects the pages, and is empty.
     "no users": WebFile("basic_auth_users: {}", "1: basic_auth_users: must have a value; remove the key to require no"),
     "missing users": WebFile("\nbasic_auth_users:", "web.yml:2: basic_auth_users: must have a value"),

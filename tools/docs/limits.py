@@ -136,6 +136,11 @@ LIMITS = (
 
 INTERNAL_LIMITS = (
     Limit("size of a configuration file", format_size(yaml.MAX_BYTES), "the file is refused"),
+    Limit(
+        "keys and values of a configuration file, with each alias written out",
+        f"{yaml.MAX_VALUES:,}",
+        "the file is refused",
+    ),
     Limit("size of a credential file", format_size(credential_files.MAX_BYTES), "the file cannot be used"),
     Limit(
         "headers of a response from Nomad",

@@ -126,7 +126,7 @@ def _override(change: AlertChange, entries: Entries) -> AlertChange:
     if "severity" in entries:
         labels["severity"] = entries["severity"].parse(_parse_label_value)
     if "enabled" in entries:
-        change = replace(change, is_enabled=entries["enabled"].parse(_parse_boolean))
+        change = replace(change, is_enabled=entries["enabled"].parse(parsers.boolean))
     if "for" in entries:
         change = replace(change, wait=entries["for"].parse(_parse_duration))
     runbooks = _read_runbooks(entries.get("runbooks")) or change.runbooks
@@ -166,11 +166,6 @@ def _parse_runbooks(text: str) -> str:
         raise ValueError("must end before the #, because the name of the alert follows there")
     _reject_template(text)
     return text
-
-
-def _parse_boolean(text: str) -> bool:
-    # Helm accepts False and FALSE, too.
-    return parsers.boolean(text.lower())
 
 
 def _parse_duration(text: str) -> str:

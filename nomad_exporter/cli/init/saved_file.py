@@ -22,10 +22,9 @@ from pathlib import Path
 from typing import Any
 
 from nomad_exporter.base import durations
-from nomad_exporter.base.file_formats import decode
 from nomad_exporter.cli.init.endpoint import parse_address
 from nomad_exporter.cli.init.routes import as_section
-from nomad_exporter.cli.init.yaml_text import format_yaml, parse_edited_yaml
+from nomad_exporter.cli.init.yaml_text import decode_yaml, format_yaml, parse_edited_yaml
 from nomad_exporter.config import parsers, yaml
 from nomad_exporter.config.file import parse_value
 from nomad_exporter.config.parsers import AgentUrl, ExternalUrl
@@ -82,7 +81,7 @@ def read_saved(directory: Path) -> Saved:
     return Saved(
         values={name: _parse(name, entries[key]) for name, key in KEYS.items() if key in entries},
         routes=entries["routes"].text() if "routes" in entries else "",
-        text=decode(file.read_bytes()),
+        text=decode_yaml(file.read_bytes()),
     )
 
 

@@ -49,3 +49,9 @@ def parse_edited_yaml(content: bytes) -> object:
     except yaml.YAMLError:
         # PyYAML's message quotes the line, which may hold a secret.
         raise ValueError("must be valid YAML") from None
+
+
+def decode_yaml(content: bytes) -> str:
+    """Return the text of a valid YAML file, which is UTF-8 or UTF-16, without its byte order mark."""
+    start_of_stream = next(yaml.scan(content, Loader=yaml.CBaseLoader))
+    return content.decode(start_of_stream.encoding).removeprefix("\ufeff")

@@ -583,9 +583,7 @@ def test_error_in_flag_names_flag(load: LoadText) -> None:
         load(ONE, timeout=9.0)
 
 
-@pytest.mark.parametrize(
-    "keys", ['cluster: "\\uD800"', 'cluster: "a\\nb"', 'region: "\\u0007"', 'labels: {rack: "\\uDFFF"}']
-)
+@pytest.mark.parametrize("keys", ['cluster: "a\\nb"', 'region: "\\u0007"', 'labels: {rack: "\\u0007"}'])
 def test_unprintable_label_value_is_refused(error_of: ErrorOf, keys: str) -> None:
     error = error_of(f'agents: [{{address: "http://nomad:4646", {keys}}}]')
 

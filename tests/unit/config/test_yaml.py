@@ -1,7 +1,4 @@
-"""The strict YAML reader: values stay texts, and every error is one line with file, line and key.
-
-Each test runs with libyaml's parser and without it.
-"""
+"""The strict YAML reader: values stay texts, and every error is one line with file, line and key."""
 
 from __future__ import annotations
 
@@ -9,18 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.config import yaml, yaml_syntax
+from nomad_exporter.config import yaml
 from nomad_exporter.config.errors import DocumentError
 from nomad_exporter.config.yaml import MAX_BYTES, YamlNode
-from tests.support.sentences import NO_ALIASES, NOT_A_LIST, NOT_A_SINGLE_VALUE
-
-
-@pytest.fixture(autouse=True, params=["libyaml", "python"])
-def _parser(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    if request.param == "python":
-        monkeypatch.setattr(yaml_syntax, "FAST_LOADER", None)
-    elif not yaml_syntax.FAST_LOADER:
-        pytest.skip("PyYAML was built without libyaml")
+from tests.support.sentences import NOT_A_LIST, NOT_A_SINGLE_VALUE
 
 
 @pytest.fixture
@@ -41,80 +30,83 @@ def error_of(file: Path, content: bytes) -> str:
     return str(raised.value).removeprefix(f"{file.parent}/")
 
 
+def test_syntax_error_has_the_words_of_the_parser_and_a_hint(file: Path) -> None:
+    assert error_of(file, b"a: 1\nb: 'x\nc: 1\n") == (
+        "fleet.yml:4: not valid YAML: while scanning a quoted scalar in line 2, found unexpected end of stream. "
+        "Indent with spaces instead of tabs, and put a value with special characters in single quotes."
+    )
+
+
 @pytest.mark.parametrize(
-    ("content", "line"),
+    "line",
     [
-        pytest.param(b"b:\n  a: [1", "fleet.yml:2: missing ',' or ']'", id="an open list"),
-        pytest.param(b"a: {b: 1\n", "fleet.yml:1: missing ',' or '}'", id="an open mapping"),
-        pytest.param(b"a: 1\n\tb: 2", "fleet.yml:2: tab in the indentation; indent with spaces", id="a tab"),
-        pytest.param(b"a:\n\tb: 2", "fleet.yml:2: tab in the indentation; indent with spaces", id="a tab below a key"),
-        pytest.param(
-            b"\na: b: c",
-            "fleet.yml:2: unexpected ': '; check the indentation, and put a value with ': ' in quotes",
-            id="two colons",
-        ),
-        pytest.param(
-            b"- a: 1\n   b: 2",
-            "fleet.yml:2: unexpected ': '; check the indentation, and put a value with ': ' in quotes",
-            id="a key too far to the right",
-        ),
-        pytest.param(
-            b"a:\n  b: 1\n c: 2",
-            "fleet.yml:3: wrong indentation, or text after a closing quote; keys of a mapping begin in one column",
-            id="a key too far to the left",
-        ),
-        pytest.param(b"a: 1\nb\nc: 1", "fleet.yml:2: missing ':' after a key", id="no colon"),
-        pytest.param(b"a: 'x\nb: 1\n", "fleet.yml:1: closing quote is missing", id="an open quote"),
-        pytest.param(b"a: @x", "fleet.yml:1: a value that begins with @ must be in quotes", id="an at"),
-        pytest.param(
-            b'a: "\\q"',
-            "fleet.yml:1: invalid escape sequence after \\ in double quotes; use single quotes",
-            id="an escape sequence",
-        ),
-        pytest.param(
-            b"%x", "fleet.yml:1: unexpected text; the file must be a mapping of keys to values", id="a percent sign"
-        ),
-        pytest.param(b"a: 1\nb: *x", f"fleet.yml:2: {NO_ALIASES}", id="an undefined alias"),
-        pytest.param(b"a: &x 1\nb: *x", f"fleet.yml:2: {NO_ALIASES}", id="an alias"),
-        pytest.param(
-            b"a: *pass&word", "fleet.yml:1: a value that begins with & or * must be in quotes", id="an asterisk"
-        ),
-        pytest.param(b"a: &x [*x]", f"fleet.yml:1: {NO_ALIASES}", id="a recursive alias"),
-        pytest.param(b"a: &x 1\n*x : 2", f"fleet.yml:2: {NO_ALIASES}", id="an alias as a key"),
-        *(
-            pytest.param(
-                b"a: 1\nb: " + tagged,
-                "fleet.yml:2: tags are not supported; put a value that begins with ! in quotes",
-                id=f"the tag in {tagged.decode()}",
-            )
-            for tagged in (
-                *(b"!vault x", b"! x", b"!!str 1", b"!env {c: 1}", b"!!python/object/apply:os.getcwd [x]"),
-                *(b"!pass!word", b"!pass%word", b"!<password"),
-            )
-        ),
-        pytest.param(
-            b"a: 1\n---\nb: 2",
-            "fleet.yml:2: must have one document, without a second line '---'",
-            id="two documents",
-        ),
-        pytest.param(b"a: 1\nb: 2\na: 3", "fleet.yml:3: a: duplicate key", id="a duplicate key"),
-        pytest.param(b"a: 1\n'a': 3", "fleet.yml:2: a: duplicate key", id="a duplicate key in quotes"),
-        pytest.param(b"# none\n- a", "fleet.yml:2: must be a mapping of keys to values", id="a list"),
-        pytest.param(b"hello", "fleet.yml:1: must be a mapping of keys to values", id="a text"),
-        pytest.param(b"a: \xff", "fleet.yml: not valid UTF-8", id="not UTF-8"),
-        pytest.param(b"a: " + b"[" * 20_000, "fleet.yml:1: not valid YAML: nested too deeply", id="lists in lists"),
-        pytest.param(
-            b"a: " + b"{a: " * 20_000, "fleet.yml:1: not valid YAML: nested too deeply", id="mappings in mappings"
-        ),
-        pytest.param(b"- " * 20_000 + b"a", "fleet.yml:1: not valid YAML: nested too deeply", id="dashes after dashes"),
+        "\tb: secret",
+        "b: secret: c",
+        "b: @secret",
+        'b: "\\secret"',
+        'b: "secret\\uD800"',
+        "b: *secret",
+        "b: *secret&",
+        "b: !secret!",
+        "b: !<secret",
+        "--- secret",
     ],
 )
-def test_invalid_document_is_refused_in_one_line(file: Path, content: bytes, line: str) -> None:
-    assert error_of(file, content) == line
+def test_syntax_error_names_its_line_and_quotes_nothing(file: Path, line: str) -> None:
+    error = error_of(file, f"a: 'x'\n{line}\n".encode())
+
+    assert error.startswith("fleet.yml:2: not valid YAML: ")
+    assert "secret" not in error
 
 
-def test_control_characters_are_refused(file: Path) -> None:
-    assert error_of(file, b"a: 1\nb: \x00") == "fleet.yml:2: not valid YAML: control characters are not allowed"
+TAGGED = (b"!vault x", b"! x", b"!!str 1", b"!env {c: 1}", b"!!python/object/apply:os.getcwd [x]")
+NO_TAGS = "tags are not supported; put a value that begins with ! in quotes"
+NO_BREAK_SPACE = "no-break space (U+00A0); replace it with a space"
+NOT_A_MAPPING = "must be a mapping of keys to values"
+TOO_MANY = "must have at most 1,000,000 keys and values, including those that aliases repeat"
+
+REFUSED = {
+    **{f"the tag in {tagged.decode()}": (b"a: 1\nb: " + tagged, NO_TAGS) for tagged in TAGGED},
+    "a duplicate key": (b"a: 1\na: 3", "a: duplicate key"),
+    "a duplicate key in quotes": (b"a: 1\n'a': 3", "a: duplicate key"),
+    "a merge key": (b"a: &x {b: 1}\n<<: *x", "the merge key << is not supported; repeat the keys instead"),
+    "a list": (b"# none\n- a", NOT_A_MAPPING),
+    "a text": (b"\nhello", NOT_A_MAPPING),
+    "Latin-1": (b"a: 1\n# \xfc\n", "must be UTF-8 text (invalid leading UTF-8 octet)"),
+    "a control character": (b"a: 1\nb: \x00", "must be UTF-8 text (control characters are not allowed)"),
+    "a no-break space after a key": ("a:\n  - b:\xa0c\n    d: e".encode(), NO_BREAK_SPACE),
+    "a no-break space after a dash": ("a:\n  -\xa0b".encode(), NO_BREAK_SPACE),
+    "no-break spaces as indentation": ("a:\n\xa0\xa0b: c".encode(), NO_BREAK_SPACE),
+    "lists in lists": (b"a:\n " + b"[" * 500, "nested too deeply"),
+    "mappings in mappings": (b"a:\n " + b"{a: " * 200_000, "nested too deeply"),
+    "dashes after dashes": (b"a:\n" + b"- " * 200_000, "nested too deeply"),
+    "a recursive alias": (b"a: &x\n- *x", TOO_MANY),
+    "aliases of aliases": (b"a: &x [" + b"1," * 100 + b"]\nb: [&y [" + b"*x," * 100 + b"]" + b",*y" * 100, TOO_MANY),
+    "aliases of a long text": (b"a: &x " + b"x" * 100_000 + b"\nb: [" + b"*x," * 1000, TOO_MANY),
+}
+"""The content of a file, and what is wrong in its second line."""
+
+
+@pytest.mark.parametrize(("content", "problem"), REFUSED.values(), ids=REFUSED)
+def test_file_is_refused_with_the_cause_and_the_line(file: Path, content: bytes, problem: str) -> None:
+    assert error_of(file, content) == f"fleet.yml:2: {problem}"
+
+
+def test_alias_has_the_value_of_its_anchor(file: Path) -> None:
+    top = parse(file, "a: &shared {rack: a1}\nb: *shared").entries()
+
+    assert top["b"].entries()["rack"].text() == "a1"
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+def test_file_from_windows_is_read(file: Path, encoding: str) -> None:
+    file.write_bytes("\ufeffa: grün\r\n".encode(encoding))
+
+    assert yaml.read(file).entries()["a"].text() == "grün"
+
+
+def test_comment_and_quoted_value_may_have_a_no_break_space(file: Path) -> None:
+    assert parse(file, "# note:\xa0c\n'a\xa0b'").text() == "a\xa0b"
 
 
 @pytest.mark.parametrize("end", [b"", b"\xff"])
@@ -129,9 +121,9 @@ def test_largest_file_is_read(file: Path, monkeypatch: pytest.MonkeyPatch) -> No
 
 
 def test_file_with_too_many_values_is_refused(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(yaml_syntax, "MAX_EVENTS", 100)
+    monkeypatch.setattr(yaml, "MAX_VALUES", 100)
 
-    assert error_of(file, b"a: [\n" + b"1, " * 100) == "fleet.yml:2: more keys and values than a configuration can have"
+    assert error_of(file, b"a: [\n" + b"1, " * 100).startswith("fleet.yml:2: must have at most 100 keys")
 
 
 def test_device_without_an_end_is_refused() -> None:
@@ -158,10 +150,6 @@ def test_empty_file_is_empty_mapping(file: Path, text: str) -> None:
     assert parse(file, text).entries() == {}
 
 
-def test_byte_order_mark_is_skipped(file: Path) -> None:
-    assert [*parse(file, "\ufeffa: 1").entries()] == ["a"]
-
-
 @pytest.mark.parametrize(
     "text", ["no", "false", "Yes", "on", "null", "~", "12:30:00", "007", "1e3", "0x1F", "2026-11-24", "1.10", "=", "<<"]
 )
@@ -175,10 +163,6 @@ def test_keys_stay_texts(file: Path) -> None:
 
 def test_missing_value_is_empty_text(file: Path) -> None:
     assert parse(file, "a:").entries()["a"].text() == ""
-
-
-def test_merge_key_is_an_ordinary_key(file: Path) -> None:
-    assert [*parse(file, "<<: {a: 1}").entries()] == ["<<"]
 
 
 def test_unknown_key_is_refused_with_line_and_known_keys(file: Path) -> None:

@@ -71,7 +71,7 @@ WRONG = {
     "alerts: {NomadSomethingElseAltogether: {}}": "unknown alert NomadSomethingElseAltogether (the exporter lists all",
     "alerts: {NomadExporterCertificateExpiring: {info: {}}}": "NomadExporterCertificateExpiring.info: unknown key",
     of_alert("critical: {enable: false}"): "critical.enable: unknown key (did you mean enabled?)",
-    of_alert("enabled: "): "enabled: must be one of true, false",
+    of_alert("enabled: "): "enabled: must be true or false",
     of_alert("for: 5"): "for: must be a duration such as 0s, 5m or 1h30m (got '5')",
     of_alert("for: 30s1m"): "for: must be a duration",
     of_alert("for: 300y"): "for: must be a duration",
