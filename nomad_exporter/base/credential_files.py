@@ -11,8 +11,6 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
-from nomad_exporter.base.file_formats import CERTIFICATE, PRIVATE_KEY, decode, find_pem_cause
-
 EXHAUSTED = {errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS}
 """The error numbers for a lack of open files or memory. They are not the fault of an agent or of a file."""
 
@@ -33,12 +31,12 @@ _EXPECTED_CONTENTS: Mapping[str, str] = {
 }
 """What the path in each setting must lead to."""
 
-_PEM_BLOCKS: Mapping[str, tuple[str, bytes]] = {
-    "ca_file": ("a CA certificate", CERTIFICATE),
-    "cert_file": ("a certificate", CERTIFICATE),
-    "key_file": ("a private key", PRIVATE_KEY),
+_PEM_CONTENTS: Mapping[str, str] = {
+    "ca_file": "a CA certificate",
+    "cert_file": "a certificate",
+    "key_file": "a private key",
 }
-"""The block that the PEM file of each setting must contain: its name in messages, and its label in the file."""
+"""What the PEM file of each setting must contain."""
 
 _CERTIFICATE_PROBLEMS: Mapping[str, str] = {
     "KEY_VALUES_MISMATCH": "does not belong to {key}",
@@ -90,27 +88,27 @@ def read(path: Path, setting: str = "token_file") -> str:
     """Return the text of a token file without leading and trailing white space. Raise CredentialError."""
     content = _read_bytes(path, setting)
     try:
-        return decode(content).strip()
+        return content.decode("utf-8-sig").strip()
     except UnicodeDecodeError:
-        raise CredentialError(path, "not UTF-8 text") from None
+        raise CredentialError(path, "not UTF-8 text; save the file as UTF-8") from None
 
 
 def load_ca_file(context: ssl.SSLContext, path: Path) -> None:
     """Make ``context`` trust the CA certificates in a PEM file. Raise CredentialError."""
     # This checks the size first. OpenSSL would read a device such as /dev/zero forever.
-    content = _read_bytes(path, "ca_file")
+    _read_bytes(path, "ca_file")
     try:
         context.load_verify_locations(path)
     except ssl.SSLError:
-        raise _not_pem_error(path, content, "ca_file") from None
+        raise _not_pem_error(path, "ca_file") from None
     except OSError as error:
         raise _read_error(path, error, "ca_file") from None
 
 
 def load_key_pair(context: ssl.SSLContext, cert_file: Path, key_file: Path) -> None:
     """Make ``context`` use a certificate and its private key, both in PEM format. Raise CredentialError."""
-    certificate = _read_pem(cert_file, "cert_file")
-    key = check_key(key_file)
+    _read_bytes(cert_file, "cert_file")
+    check_key(key_file)
     try:
         context.load_cert_chain(cert_file, key_file, password=_no_passphrase)
     except ssl.SSLError as error:
@@ -119,18 +117,19 @@ def load_key_pair(context: ssl.SSLContext, cert_file: Path, key_file: Path) -> N
             raise CredentialError(cert_file, problem.format(key=_describe_key(key_file))) from None
         # OpenSSL does not say which of the two files it cannot parse.
         if _has_certificates(cert_file):
-            raise _not_pem_error(key_file, key, "key_file") from None
-        raise _not_pem_error(cert_file, certificate, "cert_file") from None
+            raise _not_pem_error(key_file, "key_file") from None
+        raise _not_pem_error(cert_file, "cert_file") from None
     except OSError as error:
         raise _read_error(cert_file, error, "cert_file") from None
 
 
-def check_key(path: Path) -> bytes:
-    """Return the content of a key file. Raise CredentialError unless it is a PEM private key without a passphrase."""
-    content = _read_pem(path, "key_file")
+def check_key(path: Path) -> None:
+    """Raise CredentialError unless a file has a PEM private key without a passphrase."""
+    content = _read_bytes(path, "key_file")
+    if b"PRIVATE KEY-----" not in content:
+        raise _not_pem_error(path, "key_file")
     if b"BEGIN ENCRYPTED" in content or b"4,ENCRYPTED" in content:
         raise CredentialError(path, "key is encrypted; remove its passphrase (openssl pkey -in FILE -out NEW_FILE)")
-    return content
 
 
 @contextmanager
@@ -141,8 +140,7 @@ def as_file(credential: Path | str) -> Iterator[Path]:
         return
     # Python loads certificates and keys only from files, but a key must not be written to a disk.
     with _open_file_in_memory() as file:
-        # No valid credential has a character that cannot be encoded. The checks of the file will name the mistake.
-        file.write(credential.encode(errors="replace"))
+        file.write(credential.encode())
         file.flush()
         yield _MEMORY_FOLDER / str(file.fileno())
 
@@ -176,15 +174,6 @@ def _read_bytes(path: Path, setting: str) -> bytes:
     return content
 
 
-def _read_pem(path: Path, setting: str) -> bytes:
-    """Return the content of a file. Raise CredentialError unless it has the PEM block that ``setting`` needs."""
-    content = _read_bytes(path, setting)
-    _, label = _PEM_BLOCKS[setting]
-    if label not in content:
-        raise _not_pem_error(path, content, setting)
-    return content
-
-
 def _has_certificates(path: Path) -> bool:
     try:
         load_ca_file(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), path)
@@ -193,13 +182,8 @@ def _has_certificates(path: Path) -> bool:
     return True
 
 
-def _not_pem_error(path: Path, content: bytes, setting: str) -> CredentialError:
-    """Return the error for a file without a usable PEM block, with the cause if ``content`` shows one."""
-    name, label = _PEM_BLOCKS[setting]
-    problem = f"not {name} in PEM format"
-    cause = find_pem_cause(content, label)
-    if cause:
-        problem += f": {cause}"
+def _not_pem_error(path: Path, setting: str) -> CredentialError:
+    problem = f"not {_PEM_CONTENTS[setting]} in PEM format (ASCII lines from -----BEGIN to -----END, not indented)"
     return CredentialError(path, problem, setting)
 
 

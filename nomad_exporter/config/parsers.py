@@ -149,8 +149,8 @@ def secret(text: str) -> Secret:
 
 
 def token(text: str) -> Secret:
-    """Return a token. Remove a byte order mark and surrounding white space, as the reader of token files does."""
-    stripped = text.removeprefix("\ufeff").strip()
+    """Return a token without surrounding white space."""
+    stripped = text.strip()
     if not (stripped.isascii() and stripped.isprintable()):
         raise ValueError("must be one line of printable ASCII")
     return Secret(stripped)

@@ -153,7 +153,7 @@ FILES: Mapping[str, WebFile] = {
     },
     # Newer keys.
     "certificate and key in the file": WebFile("tls_server_config:\n  cert: |\nCERT\n  key: |\nKEY", promtool=None),
-    "key that is no text": WebFile(r'tls_server_config: {cert: a, key: "\uD800"}', "not a private key", promtool=None),
+    "key that is no text": WebFile(r'tls_server_config: {cert: a, key: "\uD800"}', "invalid Unicode", promtool=None),
     "key that is none": WebFile("tls_server_config: {cert: a, key: b}", "key: not a private key in PEM", promtool=None),
     "names of clients": tls(
         "client_auth_type: RequireAndVerifyClientCert, client_allowed_sans: [prometheus]", promtool=None

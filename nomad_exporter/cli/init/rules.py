@@ -78,7 +78,7 @@ def change_rules(text: str, changes: RuleChanges) -> str:
 
 
 def _change_group(group: Group, changes: RuleChanges) -> Group:
-    rules = []
+    rules: list[Rule] = []
     for original in group["rules"]:
         rule = {**original, "expr": _name_ephemeral_nodes(original["expr"], changes)}
         if "alert" not in rule:

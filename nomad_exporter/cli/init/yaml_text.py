@@ -53,5 +53,5 @@ def parse_edited_yaml(content: bytes) -> object:
 
 def decode_yaml(content: bytes) -> str:
     """Return the text of a valid YAML file, which is UTF-8 or UTF-16, without its byte order mark."""
-    start_of_stream = next(yaml.scan(content, Loader=yaml.CBaseLoader))
+    start_of_stream: Any = next(yaml.scan(content, Loader=yaml.CBaseLoader))
     return content.decode(start_of_stream.encoding).removeprefix("\ufeff")

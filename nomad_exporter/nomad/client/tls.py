@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import ssl
+import stat
 import sys
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -12,7 +14,6 @@ from nomad_exporter.base import logs
 from nomad_exporter.base.certificates import Chain, read_chain
 from nomad_exporter.base.credential_files import CredentialError, load_ca_file, load_key_pair
 from nomad_exporter.base.fingerprints import Fingerprint, fingerprint
-from nomad_exporter.base.paths import DirectoryContent, is_file, list_below
 from nomad_exporter.nomad.agent import Tls
 
 _log = logs.get_logger(__name__)
@@ -70,31 +71,26 @@ def _load_roots(ssl_context: ssl.SSLContext, tls: Tls) -> None:
     if tls.ca_file:
         load_ca_file(ssl_context, tls.ca_file)
     elif tls.ca_path:
-        listing = _list_cas(tls.ca_path)
-        for denial in listing.denials:
-            _log.warning("no permission to look for CA certificates", path=str(denial.filename))
-        for path in listing.files:
+        for path in _list_cas(tls.ca_path):
             load_ca_file(ssl_context, path)
     else:
         ssl_context.load_default_certs()
 
 
-def _list_cas(directory: Path) -> DirectoryContent:
+def _list_cas(directory: Path) -> list[Path]:
     """List a CA directory. Raises CredentialError if it cannot be listed, or if no file is found in it.
 
     Like the command ``nomad``, include subdirectories, and accept the path of one file in place of a directory.
     """
     try:
-        if is_file(directory):
-            return DirectoryContent([directory], [])
-        listing = list_below(directory)
+        if stat.S_ISREG(directory.stat().st_mode):
+            return [directory]
+        files = sorted(path for path in directory.rglob("*") if os.path.isfile(path))
     except OSError as error:
         raise CredentialError(directory, f"{error.strerror}", "ca_path") from None
-    if listing.files:
-        return listing
-    if listing.denials:
-        raise CredentialError(directory, f"{listing.denials[0].strerror}", "ca_path")
-    raise CredentialError(directory, "no CA certificate in this directory", "ca_path")
+    if not files:
+        raise CredentialError(directory, "no readable CA certificate in this directory", "ca_path")
+    return files
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,7 +110,7 @@ def load_trust(tls: Tls, previous: Trust | None = None) -> Trust:
     """Return ``previous`` if no file has changed, and otherwise a new context for ``tls``. Raises CredentialError."""
     paths = [path for path in (tls.ca_file, tls.cert_file, tls.key_file) if path]
     if tls.ca_path and not tls.ca_file:
-        paths += _list_cas(tls.ca_path).files
+        paths += _list_cas(tls.ca_path)
     files = fingerprint(paths)
     if previous and previous.files == files:
         return previous

@@ -1,4 +1,4 @@
-"""Reads a token file, and recognizes what people save in place of a token by mistake."""
+"""Reads a token file, and warns of a text that does not have the form of a token."""
 
 from __future__ import annotations
 
@@ -15,19 +15,7 @@ CONSUL_SETTING = "consul_token_file"
 _TOKEN = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}|eyJ[\w-]+\.[\w-]+\.[\w-]+")
 """The Secret ID of an ACL token, or a workload identity."""
 
-_MISTAKES: Mapping[str, str] = {
-    r"[\"']": "remove the quotes",
-    r"[{\[]": "use only the SecretID of the JSON",
-    r"(?i)bearer ": "remove the word Bearer",
-    r"[\w $:-]+[=:][^=]": "remove the name before the value, such as {variable}=",
-    r"[A-Za-z0-9+/]{48}(Cg==)?$": "decode it from base64",
-    r"": "use the Secret ID of the token",
-}
-"""The remedy for each pattern with which a wrong token can begin. The first pattern that matches counts."""
-
-
 _FORMS: Mapping[Issuer, str] = {"Nomad": "UUID or JWT", "Consul": "UUID"}
-_VARIABLES: Mapping[Issuer, str] = {"Nomad": "NOMAD_TOKEN", "Consul": "CONSUL_HTTP_TOKEN"}
 
 
 def issuer_of(setting: str) -> Issuer:
@@ -64,5 +52,4 @@ def token_warning(token: str, issuer: Issuer = "Nomad") -> str:
     # This is only a warning, because a proxy may replace the token, and an agent without ACLs ignores the token.
     if not token or looks_like_token(token):
         return ""
-    remedy = next(remedy for pattern, remedy in _MISTAKES.items() if re.match(pattern, token))
-    return f"does not look like a {issuer} token ({_FORMS[issuer]}); {remedy.format(variable=_VARIABLES[issuer])}"
+    return f"does not look like a {issuer} token ({_FORMS[issuer]}); use the Secret ID, without quotes or other text"

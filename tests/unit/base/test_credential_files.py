@@ -24,7 +24,7 @@ def test_error_names_binary_credential_file_without_quote(tmp_path: Path) -> Non
     with pytest.raises(CredentialError) as caught:
         read(tmp_path / "token")
 
-    assert str(caught.value) == f"{tmp_path}/token: not UTF-8 text"
+    assert str(caught.value) == f"{tmp_path}/token: not UTF-8 text; save the file as UTF-8"
 
 
 def test_error_names_credential_directory(tmp_path: Path) -> None:

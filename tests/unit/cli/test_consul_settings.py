@@ -15,6 +15,7 @@ from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.settings import CONSUL_SETTINGS
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
+from tests.support.sentences import USE_SECRET_ID
 
 TOKEN = "c0ffee00-70ce-4aaa-bbbb-0123456789ab"
 HTTP = "--consul.address=http://consul:8500"
@@ -234,7 +235,7 @@ WARNINGS = [
     (["--poll.jobs", HTTPS, "--consul.skip-verify"], []),
     (
         ["--poll.jobs", HTTPS, f"CONSUL_HTTP_TOKEN='{TOKEN}'"],
-        ["CONSUL_HTTP_TOKEN does not look like a Consul token (UUID); remove the quotes"],
+        [f"CONSUL_HTTP_TOKEN does not look like a Consul token (UUID); {USE_SECRET_ID}"],
     ),
     (
         ["--poll.jobs", "--consul.address=https://user:password@consul:8501"],

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from typing import Any
 
@@ -61,7 +62,7 @@ def test_error_names_invalid_ca_file_without_quoting_it(tmp_path: Path) -> None:
     ca = tmp_path / "ca.pem"
     ca.write_text("hidden\n")
 
-    with pytest.raises(ConfigError, match=rf"^--nomad\.ca-file {ca}: {NOT_A_CA}$"):
+    with pytest.raises(ConfigError, match=rf"^--nomad\.ca-file {ca}: {re.escape(NOT_A_CA)}$"):
         check_credentials(https_agent(ca_file=ca))
 
 

@@ -13,6 +13,7 @@ from nomad_exporter.config.credentials import check_credentials
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.jobs import MAX_META_KEYS, JobsConfig
 from nomad_exporter.config.model import Config
+from tests.support.sentences import USE_SECRET_ID
 
 Load = Callable[..., Config]
 
@@ -193,4 +194,4 @@ def test_jobs_token_in_quotes_causes_a_warning(load: Load, tmp_path: Path) -> No
 
     warnings = check_credentials(load(jobs_token_file=file).agents, with_jobs_token=True)
 
-    assert warnings == [f"{file} does not look like a Nomad token (UUID or JWT); remove the quotes"]
+    assert warnings == [f"{file} does not look like a Nomad token (UUID or JWT); {USE_SECRET_ID}"]

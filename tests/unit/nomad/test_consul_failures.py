@@ -17,6 +17,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.statuses import classify_status
 from tests.support.agents import RecordedAgent
+from tests.support.sentences import USE_SECRET_ID
 from tests.support.transports import SERVER, TOKEN, fresh_credentials, https
 from tests.support.waiting import PATIENCE
 
@@ -76,7 +77,7 @@ def test_wrong_token_files_speak_of_consul(tmp_path: Path) -> None:
     request(replace(CONSUL, credentials=Credentials(token_file=tmp_path / "variable"), tls=Tls(ca_file=MISSING)), files)
 
     assert detail_of(outcome) == "Consul: output: must hold only the Secret ID, not the whole output of consul acl"
-    problem = "does not look like a Consul token (UUID); remove the name before the value, such as CONSUL_HTTP_TOKEN="
+    problem = f"does not look like a Consul token (UUID); {USE_SECRET_ID}"
     assert warnings == [f"{tmp_path / 'variable'} {problem}"]
 
 

@@ -224,16 +224,14 @@ def test_key_of_another_type_is_rejected(tmp_path: Path, client_files: tuple[Pat
 
 def test_swapped_certificate_and_key_are_rejected(client_files: tuple[Path, Path]) -> None:
     cert_file, key_file = client_files
-    with pytest.raises(CredentialError, match=f"^{key_file}: not a certificate in PEM format: it holds a private key$"):
+    with pytest.raises(CredentialError, match=f"^{cert_file}: not a private key in PEM format"):
         context(Tls(skip_verify=True, cert_file=key_file, key_file=cert_file))
 
 
-def test_file_that_is_no_key_is_rejected(client_files: tuple[Path, Path]) -> None:
-    cert_file, _ = client_files
-    with pytest.raises(
-        CredentialError, match=f"^{cert_file}: not a private key in PEM format: it holds a certificate$"
-    ):
-        context(Tls(skip_verify=True, cert_file=cert_file, key_file=cert_file))
+def test_file_that_is_no_certificate_is_rejected(client_files: tuple[Path, Path]) -> None:
+    _, key_file = client_files
+    with pytest.raises(CredentialError, match=f"^{key_file}: not a certificate in PEM format"):
+        context(Tls(skip_verify=True, cert_file=key_file, key_file=key_file))
 
 
 @pytest.mark.parametrize("form", [serialization.PrivateFormat.PKCS8, serialization.PrivateFormat.TraditionalOpenSSL])
@@ -303,16 +301,16 @@ def test_expiry_is_none_without_client_certificate() -> None:
     assert load_trust(Tls(skip_verify=True)).own == ()
 
 
-@pytest.mark.parametrize("forbidden", ["tls", "tls/cas"])
-def test_error_names_ca_directory_without_permission(tmp_path: Path, forbidden: str) -> None:
+@pytest.mark.parametrize(("forbidden", "cause"), [("tls", "Permission denied"), ("tls/cas", NO_CA_IN_DIRECTORY)])
+def test_error_names_ca_directory_without_permission(tmp_path: Path, forbidden: str, cause: str) -> None:
     (tmp_path / "tls/cas").mkdir(parents=True)
     (tmp_path / "tls/cas/ca.pem").touch()
 
-    with denied(tmp_path, forbidden, 0o444), pytest.raises(CredentialError, match="Permission denied"):
+    with denied(tmp_path, forbidden, 0o444), pytest.raises(CredentialError, match=cause):
         context(Tls(ca_path=Path("tls/cas")))
 
 
-def test_forbidden_entry_of_a_ca_directory_is_logged_and_the_other_cas_count(tmp_path, ca, server_context, caplog):
+def test_forbidden_entry_of_a_ca_directory_leaves_the_other_cas(tmp_path, ca, server_context):
     (tmp_path / "cas").mkdir()
     (tmp_path / "private").mkdir()
     (tmp_path / "cas/ca.pem").write_bytes(ca.cert_pem.bytes())
@@ -322,7 +320,6 @@ def test_forbidden_entry_of_a_ca_directory_is_logged_and_the_other_cas_count(tmp
         client = context(Tls(ca_path=Path("cas")))
 
     assert shake_hands(client, server_context())
-    assert [record.fields for record in caplog.records] == [{"path": "cas/other.pem"}]
 
 
 def test_text_becomes_a_file_in_a_python_without_memfd(monkeypatch):

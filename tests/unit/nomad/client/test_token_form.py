@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from base64 import b64encode
 from pathlib import Path
 
 import pytest
@@ -16,7 +15,7 @@ from nomad_exporter.nomad.client.token_form import read_token, token_warning
 from tests.support.waiting import PATIENCE
 
 UUID = "b64f2a6e-7d1c-4a51-9f50-0d6c1f0e9a11"
-QUOTES = "does not look like a Nomad token (UUID or JWT); remove the quotes"
+WARNING = "does not look like a Nomad token (UUID or JWT); use the Secret ID, without quotes or other text"
 
 
 @pytest.mark.parametrize("token", ["", UUID, UUID.upper(), "eyJhbGciOiJSUzI1NiJ9.eyJhIjoxfQ.c2ln-_"])
@@ -24,20 +23,9 @@ def test_uuid_and_workload_identity_are_tokens(token: str) -> None:
     assert token_warning(token) == ""
 
 
-@pytest.mark.parametrize(
-    ("token", "remedy"),
-    [
-        (f"'{UUID}'", "quotes"),
-        (f"export NOMAD_TOKEN={UUID}", "name before"),
-        (f"Secret ID    = {UUID}", "name before"),
-        (f'{{"SecretID": "{UUID}"}}', "JSON"),
-        (f"Bearer {UUID}", "Bearer"),
-        (b64encode(f"{UUID}\n".encode()).decode(), "base64"),
-        (UUID[:-1], "use the Secret ID"),
-    ],
-)
-def test_warning_has_the_remedy(token: str, remedy: str) -> None:
-    assert remedy in token_warning(token)
+@pytest.mark.parametrize("token", [f"'{UUID}'", f"NOMAD_TOKEN={UUID}", f"Bearer {UUID}", UUID[:-1]])
+def test_other_text_gets_a_warning(token: str) -> None:
+    assert token_warning(token) == WARNING
 
 
 @pytest.mark.parametrize(
@@ -57,7 +45,7 @@ def test_commands_warn_once(line: str, place: str, tmp_path: Path, monkeypatch: 
 
     ended = CliRunner().invoke(command(), line, env={"NOMAD_TOKEN": f'"{UUID}"', "NOMAD_ADDR": f"unix://{tmp_path}/s"})
 
-    assert [each for each in ended.stderr.splitlines() if QUOTES in each] == [f"nomad-exporter: {place} {QUOTES}"]
+    assert [each for each in ended.stderr.splitlines() if WARNING in each] == [f"nomad-exporter: {place} {WARNING}"]
     assert UUID not in ended.output
 
 
@@ -68,7 +56,7 @@ def test_file_in_use_warns_once_for_each_content(tmp_path: Path) -> None:
         file.write_text(content)
         assert shared.token(file, time.monotonic() + PATIENCE, force=True) == content
 
-    assert warnings == [f"{file} {QUOTES}"] * 2
+    assert warnings == [f"{file} {WARNING}"] * 2
 
 
 def test_whole_output_of_nomad_is_named(tmp_path: Path) -> None:
