@@ -190,8 +190,8 @@ def dependency(problem: Problem, context: Context) -> Iterator[AlertSubject]:
 
 
 def unread_jobs(problem: Problem, context: Context) -> Iterator[AlertSubject]:
-    """Yield a region whose jobs are out of date, or are not monitored because the requested reads fail."""
-    if any(each.kind in (Kind.JOBS_UNREAD, Kind.JOBS_NOT_MONITORED) for each in problem.with_causes()):
+    """Yield a region whose jobs are out of date, or cannot be read."""
+    if any(each.kind is Kind.JOBS_UNREAD for each in problem.with_causes()):
         yield AlertSubject()
 
 

@@ -256,8 +256,7 @@ def _may_be_normal_work(judged: JudgedJob) -> bool:
 
 
 def _gap_problem(entry: RegionJobs, gap: JobsGap) -> Problem:
-    # A token that stops working after a read is a fault, and does not mean that jobs are not monitored.
-    is_monitored = gap.reason is not GapReason.NOT_MONITORED or entry.was_read
+    is_monitored = gap.reason is not GapReason.NOT_MONITORED or entry.is_expected
     kind = Kind.JOBS_UNREAD if is_monitored else Kind.JOBS_NOT_MONITORED
     message = f"The jobs have no verdicts, because {gap.cause}."
     return Problem(kind=kind, region=entry.region, message=message, remedy=gap.remedy)

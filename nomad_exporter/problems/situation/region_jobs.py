@@ -44,17 +44,18 @@ def of_clusters(regions: Iterable[RegionJobs], clusters: Collection[str]) -> lis
 def region_jobs(region: RegionKey, agents: Store[Any], regions: RegionStore[Any], now: Instant) -> RegionJobs:
     """Return the verdicts about the jobs of a region, or why there are none. Jobs must be switched on there."""
     listing = regions.get(region, JOBS)
+    # An obstacle fails the read only if the user has asked for jobs. Otherwise the obstacle is the read's answer.
     if listing is None:
-        return RegionJobs(region, _explain_gap(GapReason.UNREAD, agents.servers_of(region)))
+        return RegionJobs(region, _explain_gap(GapReason.UNREAD, agents.servers_of(region)), is_expected=True)
     age = now.since(listing.answered)
     if listing.answer.obstacle:
         memory = listing.answer.memory
         was_read = memory is not None and memory.answers is not None
-        return RegionJobs(region, obstacle_gap(listing.answer.obstacle), age, was_read=was_read)
+        return RegionJobs(region, obstacle_gap(listing.answer.obstacle), age, is_expected=was_read)
     skew = listing.skew_at(now)
     if not listing.is_fresh(now):
         gap = _explain_gap(GapReason.OUTDATED, agents.servers_of(region))
-        return RegionJobs(region, gap, age, listing.judgement, skew=skew)
+        return RegionJobs(region, gap, age, listing.judgement, is_expected=True, skew=skew)
     return RegionJobs(region, listing.judgement, age, checks_age=checks_age(region, regions, now), skew=skew)
 
 

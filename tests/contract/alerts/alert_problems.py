@@ -21,7 +21,7 @@ _OTHER_THAN_IN_ROWS = {
     "NomadPollFailing": [Kind.POLL_FAILING, Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD],
     "NomadAllPollsFailing": [Kind.NO_LEADER, Kind.AGENT_UNKNOWN],
     "NomadDeploymentFailed": [Kind.DEPLOYMENT_FAILING, Kind.JOB_ROLLED_BACK, Kind.JOB_DOWN],
-    "NomadJobsUnread": [Kind.JOBS_UNREAD, Kind.JOBS_NOT_MONITORED],
+    "NomadJobsUnread": [Kind.JOBS_UNREAD],
 }
 """The alerts whose confirmed problem has other kinds than their rows, or whose rows have no kinds."""
 

@@ -202,6 +202,8 @@ def test_missing_jobs_token_fails_no_poll_unless_jobs_were_asked_for(world: Clus
     assert failing_polls(explicit) == {("jobs", "unauthorized")}
     assert explicit.get("/health/jobs")[0] == 503
     assert "list-jobs" in explicit.get("/health/jobs")[1]
+    assert upgraded.probe("/health/problems") == (200, "ok")
+    assert explicit.probe("/health/problems") == (503, "unknown")
     assert upgraded.states() == explicit.states() == {}
     assert agent_verdicts(upgraded) == agent_verdicts(explicit) == {200}
 
@@ -215,6 +217,7 @@ def test_rejected_jobs_token_is_reported_whatever_the_agent_token_may_read(world
     assert exporter.probe("/health/jobs") == (503, "not_monitored")
     assert "--nomad.jobs-token-file" in exporter.get("/health/jobs")[1]
     assert exporter.states() == {}
+    assert exporter.probe("/health/problems")[0] == 503
 
 
 @pytest.mark.ci

@@ -53,8 +53,8 @@ class RegionJobs:
     checks_age: float | None = None
     """The seconds since the oldest known result of a service check was read, or None if no result is known."""
 
-    was_read: bool = False
-    """Whether the jobs could be read before an obstacle appeared."""
+    is_expected: bool = False
+    """Whether an obstacle is a fault, because the user has asked for jobs, or because they could be read before."""
 
     skew: int = 0
     """By how many seconds Nomad's clock, which dates the verdicts, is ahead of the exporter's clock."""

@@ -115,9 +115,9 @@ def test_gap_has_its_cause_and_its_remedy(reason):
     assert (problem.message, problem.remedy.advice) == ("The jobs have no verdicts, because the cause.", "The remedy.")
 
 
-@pytest.mark.parametrize(("was_read", "kind"), [(False, Kind.JOBS_NOT_MONITORED), (True, Kind.JOBS_UNREAD)])
-def test_token_that_may_not_list_jobs_is_a_fault_if_it_could_before(was_read, kind):
-    [problem] = problems_of(jobs=[replace(gap(GapReason.NOT_MONITORED), was_read=was_read)])
+@pytest.mark.parametrize(("is_expected", "kind"), [(False, Kind.JOBS_NOT_MONITORED), (True, Kind.JOBS_UNREAD)])
+def test_token_that_may_not_list_jobs_is_a_fault_if_jobs_are_expected(is_expected, kind):
+    [problem] = problems_of(jobs=[replace(gap(GapReason.NOT_MONITORED), is_expected=is_expected)])
 
     assert problem.kind is kind
 
