@@ -18,7 +18,7 @@ from nomad_exporter.cli.init.job import ExporterJob, NoJob, plan_job
 from nomad_exporter.cli.init.outdated import Review, check_job, review_alertmanager
 from nomad_exporter.cli.init.routes import checksum_routes
 from nomad_exporter.cli.init.rules import CHANGED_MARK
-from nomad_exporter.cli.init.saved_file import SAVED_FILE, Saved, format_saved
+from nomad_exporter.cli.init.saved_file import SAVED_FILE, VERSION, Saved, format_saved
 from nomad_exporter.cli.init.settings import check_paths, load_without_token
 from nomad_exporter.cli.init.survey import Cluster, survey_clusters
 from nomad_exporter.config.errors import ConfigError, DocumentError
@@ -56,6 +56,8 @@ def make_plan(request: InitRequest) -> Plan:
     directory = request.directory
     choice = choose_settings(request)
     alerts_file = choice.values.get("alerts_file")
+    if not request.is_forced:
+        _require_saved_file_beside_rules(directory)
     if request.is_update:
         _require_settings(request, choice)
     if request.is_update and not request.is_forced and alerts_file is None:
@@ -89,16 +91,26 @@ def make_plan(request: InitRequest) -> Plan:
     )
 
 
+def _require_saved_file_beside_rules(directory: Path) -> None:
+    """Raise ClickException if the settings of existing rules are lost, because an update would then drop them."""
+    has_rules = any(os.path.lexists(directory / name) for name in files.list_rule_files())
+    if has_rules and not os.path.lexists(directory / SAVED_FILE):
+        raise click.ClickException(
+            f"{directory} has our rules, but no {SAVED_FILE} with their settings. Restore that file. "
+            f"If it is lost, create it with the line 'version: {VERSION}', and pass all your settings to the next run."
+        )
+
+
 def _require_settings(request: InitRequest, choice: Choice) -> None:
     """Raise ClickException if an update would write a default set-up, as in a mistyped directory."""
     directory = request.directory
     if os.path.lexists(directory / SAVED_FILE) or saved.without_foreign_variables(choice.given, request.raw):
         return
-    command = shlex.join(["nomad-exporter", "init", str(directory), "--update"])
+    command = shlex.join(["nomad-exporter", "init", str(directory)])
     raise click.ClickException(
         f"--update requires a directory with {SAVED_FILE} (got {directory}). "
         "Pass the directory that you first gave to init, such as /etc/nomad-exporter/setup. "
-        f"If that file is lost, or for a new set-up, add all your settings to this command: {command}"
+        f"To write a new set-up instead, add the exporter's settings to this command: {command}"
     )
 
 

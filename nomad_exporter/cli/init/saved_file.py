@@ -88,9 +88,12 @@ def read_saved(directory: Path) -> Saved:
 def _check_version(document: YamlNode) -> None:
     version = document.entries().get("version")
     if version is None:
-        document.fail(f"must have the line 'version: {VERSION}'. If the file is damaged, restore it or delete it.")
+        document.fail(f"must have the line 'version: {VERSION}'. If the file is damaged, restore it.")
     if version.text() != str(VERSION):
-        version.fail(f"must be {VERSION}. If a later release has written this file, delete it, and pass your flags.")
+        version.fail(
+            f"must be {VERSION}. If a later release has written this file, "
+            f"replace its content with 'version: {VERSION}', and pass your flags."
+        )
 
 
 def _parse(name: str, node: YamlNode) -> Any:

@@ -303,7 +303,7 @@ def test_each_run_names_the_saved_settings_that_it_uses(init):
 def test_update_of_a_mistyped_directory_writes_nothing(init, monkeypatch, flags):
     monkeypatch.setenv("NOMAD_ADDR", "http://10.0.0.1:4646")
 
-    with pytest.raises(ERRORS, match=r"--update requires a directory with init\.yml .* init 'set up' --update$"):
+    with pytest.raises(ERRORS, match=r"--update requires a directory with init\.yml .*: nomad-exporter init 'set up'$"):
         init("--update", *flags, directory="set up")
 
     assert not Path("set up").exists()
@@ -333,13 +333,14 @@ def test_update_writes_a_new_set_up_if_it_has_a_setting(init, monkeypatch, sourc
 
 
 @pytest.mark.ci
-def test_update_without_the_saved_file_does_not_replace_the_links_with_defaults(init):
+@pytest.mark.parametrize("flags", [[], ["--update"], ["--update", "--log.level=debug"]])
+def test_rules_without_their_saved_settings_are_refused(init, flags):
     init(EXTERNAL_URL)
     SAVED.unlink()
     before = written()
 
-    with pytest.raises(ERRORS, match="--update requires a directory with init"):
-        init("--update")
+    with pytest.raises(ERRORS, match=r"setup has our rules, but no init\.yml"):
+        init(*flags)
 
     assert written() == before
 
