@@ -31,12 +31,12 @@ _EXPECTED_CONTENTS: Mapping[str, str] = {
 }
 """What the path in each setting must lead to."""
 
-_PEM_CONTENTS: Mapping[str, str] = {
-    "ca_file": "a CA certificate",
-    "cert_file": "a certificate",
-    "key_file": "a private key",
+_PEM_BLOCKS: Mapping[str, tuple[str, str]] = {
+    "ca_file": ("a CA certificate", "CERTIFICATE"),
+    "cert_file": ("a certificate", "CERTIFICATE"),
+    "key_file": ("a private key", "... PRIVATE KEY"),
 }
-"""What the PEM file of each setting must contain."""
+"""The block that the PEM file of each setting must contain: its name in messages, and its label in the file."""
 
 _CERTIFICATE_PROBLEMS: Mapping[str, str] = {
     "KEY_VALUES_MISMATCH": "does not belong to {key}",
@@ -183,7 +183,8 @@ def _has_certificates(path: Path) -> bool:
 
 
 def _not_pem_error(path: Path, setting: str) -> CredentialError:
-    problem = f"not {_PEM_CONTENTS[setting]} in PEM format (ASCII lines from -----BEGIN to -----END, not indented)"
+    name, label = _PEM_BLOCKS[setting]
+    problem = f"not {name} in PEM format, which is ASCII text with -----BEGIN {label}----- alone on a line"
     return CredentialError(path, problem, setting)
 
 

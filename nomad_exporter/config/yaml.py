@@ -32,7 +32,7 @@ MAX_VALUES = 1_000_000
 _CHARACTERS_PER_VALUE = 64
 """A long text counts as several values, so that its aliases reach the limit, too."""
 
-_SYNTAX_HINT = "Indent with spaces instead of tabs, and put a value with special characters in single quotes."
+_SYNTAX_HINT = "Check the indentation and the quotes, and replace tabs and no-break spaces with spaces."
 """The parser says what it has expected, but not what to change."""
 
 

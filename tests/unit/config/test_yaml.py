@@ -33,7 +33,7 @@ def error_of(file: Path, content: bytes) -> str:
 def test_syntax_error_has_the_words_of_the_parser_and_a_hint(file: Path) -> None:
     assert error_of(file, b"a: 1\nb: 'x\nc: 1\n") == (
         "fleet.yml:4: not valid YAML: while scanning a quoted scalar in line 2, found unexpected end of stream. "
-        "Indent with spaces instead of tabs, and put a value with special characters in single quotes."
+        "Check the indentation and the quotes, and replace tabs and no-break spaces with spaces."
     )
 
 
