@@ -140,7 +140,7 @@ def test_roots_of_the_system_are_read_once(write: WriteFleet, monkeypatch: pytes
 def test_file_is_parsed_once_for_a_check_of_the_configuration(
     write: WriteFleet, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    parsed = count_calls(monkeypatch, yaml, "compose")
+    parsed = count_calls(monkeypatch, yaml, "read")
 
     config_check(write(2))
 
@@ -152,7 +152,7 @@ def test_file_is_parsed_once_for_a_start_that_fails(write: WriteFleet, monkeypat
         raise ConfigError("listen", ":1: Permission denied")
 
     monkeypatch.setattr("nomad_exporter.app.process.run", run)
-    parsed = count_calls(monkeypatch, yaml, "compose")
+    parsed = count_calls(monkeypatch, yaml, "read")
     path = write(2, end="web: {listen_address: [':1']}\n")
 
     with pytest.raises(DocumentError, match=r"fleet-2\.yml:4: web\.listen_address: :1: Permission denied$"):
@@ -164,7 +164,7 @@ def test_file_is_parsed_once_for_a_start_that_fails(write: WriteFleet, monkeypat
 def test_file_is_parsed_once_for_a_check_of_agents_that_waits(
     write: WriteFleet, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    parsed = count_calls(monkeypatch, yaml, "compose")
+    parsed = count_calls(monkeypatch, yaml, "read")
 
     arguments = ["--config.file", write(2, {"token_file": "/no/token"}), "--wait=5m"]
 

@@ -218,7 +218,7 @@ INVALID = [
     ("polls: {}", r":4: polls: unknown key"),
     ("poll: {}", r":4: poll: duplicate key"),
     ("- {name: s1, address: http://a}", r":4: agents\[1\]\.name: duplicate agent name s1 "),
-    ("web: [", r":5: not valid YAML: expected"),
+    ("web: [", r":5: not valid YAML: .* did not find expected node content"),
 ]
 """The last line of an invalid file, and its error."""
 
