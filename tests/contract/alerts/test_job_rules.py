@@ -333,7 +333,10 @@ TOKENS = {
         lambda of: of.never_allowed,
         {"NomadPollFailing": Once(6, 26), "NomadJobsUnread": Once(16, 26)},
     ),
-    "rejected jobs token": (lambda of: of.rejected, DOWN | REFUSED | {"NomadJobsIncomplete": Once(16, 26)}),
+    "rejected jobs token beside an agent token that may list jobs": (
+        lambda of: of.rejected,
+        REFUSED | {"NomadPollFailing": Once(3, 26), "NomadJobsUnread": Once(16, 26)},
+    ),
     "lost permission": (lambda of: pair(of.demoted, of.demoted), DOWN_AND_UNREAD),
     "lost permission and a restart": (lambda of: restart(of.demoted, of.restarted_demoted), DOWN_AND_UNREAD),
     "partner has lost its permission": (lambda of: pair(of.reading, of.demoted), DOWN | REFUSED),
