@@ -28,6 +28,6 @@ def node_subject(config: Config, discoveries: Iterable[Discovery] = ()) -> Subje
         max_age=config.poll.max_age,
         metrics=MINIMAL_NODE_METRICS if config.settings.minimal_client_metrics else NODE_METRICS,
         annotate=partial(with_names, node_names(discoveries)),
-        judge=judge_nodes,
+        judge=partial(judge_nodes, ephemeral=config.ephemeral_nodes),
         shift=shift_nodes,
     )

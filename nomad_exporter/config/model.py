@@ -10,6 +10,7 @@ from pathlib import Path
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.cluster.discovery.trust import Seed, needs_allow
+from nomad_exporter.cluster.nodes.judge.ephemeral import EphemeralNodes
 from nomad_exporter.config.checks import ChecksConfig, build_checks_config
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.intervals import PollConfig, build_poll_config, find_long_intervals, limit_requests
@@ -83,6 +84,12 @@ class Config:
     def has_large_fleet(self) -> bool:
         """Whether the fleet has so many discovered clients that the healthy ones are polled less often."""
         return self.poll.long_intervals is not None
+
+    @property
+    def ephemeral_nodes(self) -> EphemeralNodes:
+        """The pools and classes whose machines are expected to vanish, in all clusters."""
+        settings = self.settings
+        return EphemeralNodes(pools=frozenset(settings.ephemeral_pools), classes=frozenset(settings.ephemeral_classes))
 
     @property
     def ui_urls(self) -> Mapping[RegionKey, str]:

@@ -25,6 +25,8 @@ _MUST_BE_AGENT_URL = "must be a URL such as http://127.0.0.1:4646, https://host:
 _PLACEHOLDER = re.compile(r"\$\{\w+[^}]*\}|\$\(\w+\)|\{\{.*?\}\}")
 """Matches ``${NAME}`` of shells, ``$(NAME)`` of Kubernetes, and the templates of Nomad, Consul and Helm."""
 
+_POOL_NAME = re.compile(r"[A-Za-z0-9_-]+")
+
 _NAMESPACE_PATTERN = re.compile(r"([A-Za-z0-9_*?-]|\[[^\]]+\])+")
 """Matches the characters of a namespace's name, and the wildcards of a shell."""
 
@@ -197,6 +199,21 @@ def job_pattern(text: str) -> str:
     if _LIST_OF_PATTERNS.search(job_id):
         raise ValueError("must be one pattern, not a list with commas; write a comma in an ID as [,]")
     return text
+
+
+def node_pool(text: str) -> str:
+    """Return the name of a node pool."""
+    if not _POOL_NAME.fullmatch(text):
+        raise ValueError("must be the whole name of one node pool, such as spot, and not a pattern or a list")
+    return text
+
+
+def node_class(text: str) -> str:
+    """Return the name of a node class. Nomad allows any text, so a comma or a wildcard is part of the name."""
+    if not text:
+        # An empty name would select every node without a class.
+        raise ValueError("must be the whole name of one node class, such as preemptible")
+    return name(text)
 
 
 def one_of(choices: Sequence[str]) -> Callable[[str], str]:

@@ -433,6 +433,18 @@ class Settings:
         metavar="PATTERN",
         has_check_flag=False,
     )
+    ephemeral_pools: tuple[str, ...] = _repeated(
+        "verdict.ephemeral-pools",
+        "Node pool whose machines are expected to vanish; repeatable.",
+        parsers.node_pool,
+        metavar="POOL",
+    )
+    ephemeral_classes: tuple[str, ...] = _repeated(
+        "verdict.ephemeral-classes",
+        "Node class whose machines are expected to vanish; repeatable.",
+        parsers.node_class,
+        metavar="CLASS",
+    )
     listen: tuple[Listen, ...] = _repeated(
         "web.listen-address",
         "Address to listen on, host:port or unix:path; repeatable.",

@@ -6,6 +6,7 @@ from typing import Any
 
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.cluster.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import Driver, Node
@@ -33,9 +34,11 @@ def with_docker_down(name: str, **fields: Any) -> Node:
     return node(name, drivers=(Driver("docker", False, "Failed to connect"), Driver("exec", True)), **fields)
 
 
-def judged(*nodes: Node, after: JudgedNodes | None = None, ago: float = 0.0) -> JudgedNodes:
+def judged(
+    *nodes: Node, after: JudgedNodes | None = None, ago: float = 0.0, ephemeral: EphemeralNodes = NO_EPHEMERAL_NODES
+) -> JudgedNodes:
     """Return the judgement of a list that was read ``ago`` seconds before ``NOW``."""
-    return judge_nodes(Nodes(nodes), after, NOW.wall - ago)
+    return judge_nodes(Nodes(nodes), after, NOW.wall - ago, ephemeral)
 
 
 def site_with_nodes(*nodes: Node) -> Site:

@@ -33,6 +33,8 @@ DEFAULTS: dict[str, Any] = {
     "trust_gossip": False,
     "critical_jobs": (),
     "muted_jobs": (),
+    "ephemeral_pools": (),
+    "ephemeral_classes": (),
     "listen": (Listen("", 9441),),
     "probe_listen": (),
     "probe_details": False,

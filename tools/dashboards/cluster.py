@@ -24,7 +24,7 @@ from tools.dashboards.states import (
     worst_state,
 )
 
-IN_ORDER = (NodeCondition.READY, NodeCondition.REPLACED, NodeCondition.DRAINED)
+IN_ORDER = (NodeCondition.READY, NodeCondition.REPLACED, NodeCondition.DRAINED, NodeCondition.VANISHED)
 """The conditions of nodes that need no attention."""
 
 NOT_IN_ORDER = [condition for condition in NODE_CONDITIONS if condition not in IN_ORDER]

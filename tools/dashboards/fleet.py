@@ -55,7 +55,7 @@ TO_JOBS = cluster_link("Show the jobs", "jobs")
 CLUSTERS = table(
     "Clusters, the worst first",
     "Click a name or a count to see the cause. Since is when the control plane was last OK. "
-    "Lost counts the lost and disconnected clients, but not drained or replaced ones. "
+    "Lost counts the lost and disconnected clients, but not drained, replaced or vanished ones. "
     "Impaired counts the degraded and faulty jobs. Alerts needs the rule files.",
     [
         Label("Cluster", "nomad_cluster", link=TO_CLUSTER),

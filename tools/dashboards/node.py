@@ -75,7 +75,7 @@ def in_condition(condition: NodeCondition) -> str:
     """Return the nodes that are down in this way, unless another exporter knows better."""
     return (
         f'nomad_node_condition{{condition="{condition}"}} '
-        f'unless on ({AGENT}) nomad_node_condition{{condition=~"ready|drained|replaced"}}'
+        f'unless on ({AGENT}) nomad_node_condition{{condition=~"ready|drained|replaced|vanished"}}'
     )
 
 

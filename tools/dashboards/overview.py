@@ -58,9 +58,9 @@ _NO_CLIENTS = f"sum(nomad_cluster_nodes) == 0 unless on () {with_role_now('clien
 
 _CLIENTS_TILE = text_tile(
     "Clients ready",
-    "The clients that can do their work, without those that were drained and stopped, or replaced. If only the "
-    'servers\' list of nodes is monitored in a region, the tile adds "nodes", and is never green. '
-    "Click for heartbeats and allocations.",
+    "The clients that can do their work, without those that were drained and stopped, were replaced or have "
+    'vanished. If only the servers\' list of nodes is monitored in a region, the tile adds "nodes", and is never '
+    "green. Click for heartbeats and allocations.",
     {
         **share_words(_CLIENTS),
         "no client is polled": word("part", "nodes", _ONLY_LISTED),

@@ -88,6 +88,7 @@ NODE_CONDITIONS: States = {
     NodeCondition.READY: State("Ready", Color.GOOD),
     NodeCondition.REPLACED: State("Replaced", Color.NONE),
     NodeCondition.DRAINED: State("Drained", Color.NONE),
+    NodeCondition.VANISHED: State("Vanished", Color.NONE),
     NodeCondition.INITIALIZING: State("Initializing", Color.NOTICE),
     NodeCondition.DRAINING: State("Draining", Color.NOTICE),
     NodeCondition.INELIGIBLE: State("Ineligible", Color.NOTICE),

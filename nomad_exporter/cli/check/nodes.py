@@ -15,6 +15,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.cluster.discovery.cluster import Discovery
 from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
 from nomad_exporter.cluster.nodes.judge.conditions import GONE, MISSING, NodeCondition
+from nomad_exporter.cluster.nodes.judge.ephemeral import EphemeralNodes
 from nomad_exporter.cluster.nodes.judge.texts import (
     describe_driver,
     describe_node,
@@ -39,7 +40,9 @@ _CUT_OFF_REMEDY = Remedy(
 ListedNodes = Mapping[RegionKey, JudgedNodes]
 
 
-def list_nodes(discoveries: Iterable[Discovery], now: float, *, only_current: bool = True) -> ListedNodes:
+def list_nodes(
+    discoveries: Iterable[Discovery], ephemeral: EphemeralNodes, now: float, *, only_current: bool = True
+) -> ListedNodes:
     """Return the judged nodes of each region at the Unix time ``now``.
 
     A list is current if it was read in this attempt, from a server that knew a leader.
@@ -49,7 +52,7 @@ def list_nodes(discoveries: Iterable[Discovery], now: float, *, only_current: bo
         for name, region in discovery.regions.items():
             if region.inventory.is_current or not only_current:
                 listed = Nodes(region.inventory.clients.nodes, names=region.node_names)
-                nodes[RegionKey(discovery.cluster, name)] = judge_nodes(listed, None, now)
+                nodes[RegionKey(discovery.cluster, name)] = judge_nodes(listed, None, now, ephemeral)
     return nodes
 
 
@@ -67,7 +70,7 @@ def note_lines(nodes: ListedNodes, names: Collection[str], polled: Iterable[Snap
     """Yield a line for each kind of node that needs attention. With ``names``, only these nodes count."""
     responding = {node_id_of(each) for each in polled if each[HEALTH].answer and not each.other_agent}
     for region, listed in nodes.items():
-        missing = _select(listed.with_condition(*MISSING), names)
+        missing = _select(listed.with_condition(*MISSING, NodeCondition.VANISHED), names)
         cut_off = {judged.node.name for judged in missing if judged.node.id in responding}
         if cut_off:
             yield _note(region, "running clients that reach no server", sorted(cut_off), _CUT_OFF_REMEDY)

@@ -28,7 +28,7 @@ def run_check(
     # The start-up counts against the timeout. It consists mostly of imports, so the CPU time approximates its length.
     attempt_seconds = polling_seconds(timeout, time.process_time())
     sources = reports.required_sources(question, thresholds)
-    search = Search(selection.listed, selection.seeds, question, selection.names)
+    search = Search(selection.listed, selection.seeds, question, selection.names, selection.ephemeral)
     discovered = {seed.agent.cluster for seed in selection.seeds}
     warn_once = cache(print_line)
 

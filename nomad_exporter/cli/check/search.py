@@ -24,6 +24,7 @@ from nomad_exporter.cluster.discovery.plain_http import PLAIN_HTTP_REMEDY, agent
 from nomad_exporter.cluster.discovery.refresh import refresh
 from nomad_exporter.cluster.discovery.round import RoundContext
 from nomad_exporter.cluster.discovery.trust import Seed
+from nomad_exporter.cluster.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.network import Network
@@ -46,7 +47,14 @@ class Search:
     ``names`` holds the given names, with the label of an agent in place of its name in Nomad.
     """
 
-    def __init__(self, listed: Sequence[Agent], seeds: Iterable[Seed], question: str, names: Collection[str]) -> None:
+    def __init__(
+        self,
+        listed: Sequence[Agent],
+        seeds: Iterable[Seed],
+        question: str,
+        names: Collection[str],
+        ephemeral: EphemeralNodes = NO_EPHEMERAL_NODES,
+    ) -> None:
         self.agents = listed
         self.nodes: ListedNodes = {}
         self.names = names
@@ -57,6 +65,7 @@ class Search:
         # agents. Only the quorum depends on other agents.
         self._question = Question.QUORUM if question == Question.QUORUM else Question.READY
         self._given_names = names
+        self._ephemeral = ephemeral
         self._seeds = tuple(seeds)
         self._discoveries = [with_seeds(None, cluster_seeds) for cluster_seeds in by_cluster(self._seeds).values()]
         self._distinct = self._discoveries
@@ -108,7 +117,7 @@ class Search:
             self._discover_for_quorum(context)
         else:
             self._discover(self._seeds, context)
-            self.nodes = list_nodes(self._distinct, now().wall)
+            self.nodes = list_nodes(self._distinct, self._ephemeral, now().wall)
 
     def _discover_for_quorum(self, context: RoundContext) -> None:
         """Discover the servers, and no more clients than it takes to find the named agents."""
@@ -185,7 +194,8 @@ class Search:
 
     def _explain_unknown(self, name: str) -> Verdict:
         """Return a verdict with the most likely reason why no agent has this name."""
-        gone = explain_unpolled(self._question, list_nodes(self._distinct, now().wall, only_current=False), name)
+        nodes = list_nodes(self._distinct, self._ephemeral, now().wall, only_current=False)
+        gone = explain_unpolled(self._question, nodes, name)
         if gone:
             return gone
         gap = find_gap(Question.READY, self._distinct, [name])

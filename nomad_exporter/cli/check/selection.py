@@ -10,6 +10,7 @@ import click
 from nomad_exporter.agents.judge.reasons import DEPLOYMENT_QUESTION, DRAIN_QUESTION, JOBS_QUESTION, Question
 from nomad_exporter.base.text import list_known
 from nomad_exporter.cluster.discovery.trust import Seed
+from nomad_exporter.cluster.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
 from nomad_exporter.config.model import Config
 from nomad_exporter.nomad.agent import Agent, shared_names
 
@@ -30,6 +31,7 @@ class Selection:
     seeds: Sequence[Seed]
     names: frozenset[str]
     """The names of the agents to report on. If there are no names, the check is about all agents."""
+    ephemeral: EphemeralNodes = NO_EPHEMERAL_NODES
 
 
 def select(config: Config, names: Collection[str], clusters: Collection[str]) -> Selection:
@@ -39,8 +41,8 @@ def select(config: Config, names: Collection[str], clusters: Collection[str]) ->
     listed = [agent for agent in config.agents if not clusters or agent.cluster in clusters]
     seeds = [seed for seed in config.seeds if not clusters or seed.agent.cluster in clusters]
     if config.own_agent and not names and not clusters:
-        return Selection(listed, seeds, frozenset({config.own_agent}))
-    return Selection(listed, seeds, frozenset(names))
+        return Selection(listed, seeds, frozenset({config.own_agent}), config.ephemeral_nodes)
+    return Selection(listed, seeds, frozenset(names), config.ephemeral_nodes)
 
 
 def job_option_value(question: str, flag: str, values: Sequence[str]) -> str:

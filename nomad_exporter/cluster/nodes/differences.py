@@ -17,6 +17,7 @@ _ABSENCES: Mapping[NodeCondition, EventKind] = {
     NodeCondition.LOST: NodeChange.LOST,
     NodeCondition.DISCONNECTED: NodeChange.DISCONNECTED,
     NodeCondition.REPLACED: NodeChange.REPLACED,
+    NodeCondition.VANISHED: NodeChange.VANISHED,
 }
 """The kind of event with which a node enters each condition that is logged."""
 

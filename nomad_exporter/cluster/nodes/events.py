@@ -17,8 +17,9 @@ class NodeChange:
     LOST = EventKind("node_lost", "node lost", logging.WARNING)
     DISCONNECTED = EventKind("node_disconnected", "node disconnected", logging.WARNING)
     REPLACED = EventKind("node_replaced", "node replaced")
+    VANISHED = EventKind("node_vanished", "ephemeral node vanished")
     BACK = EventKind("node_back", "node back")
-    """A node that was lost, disconnected or replaced sends heartbeats again."""
+    """A node that was lost, disconnected, replaced or vanished sends heartbeats again."""
     DRIVER_UNHEALTHY = EventKind("driver_unhealthy", "driver unhealthy", logging.WARNING)
     DRIVER_HEALTHY = EventKind("driver_healthy", "driver healthy again")
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from nomad_exporter.agents.judge.all_agents import AgentState, JudgedAgent
 from nomad_exporter.agents.judge.cluster import cluster_verdict
@@ -11,12 +12,15 @@ from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About, Problem, Since, since_instant, since_last_change
+from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
+from nomad_exporter.problems.situation.region_nodes import last_known_nodes
 from nomad_exporter.problems.situation.silent_clients import Silence, node_id_of
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import Severity
@@ -27,6 +31,8 @@ ELECTION_SECONDS = 30.0
 _SILENT_KINDS = (Kind.AGENT_SILENT, Kind.CLIENT_SILENT, Kind.CLIENT_UNREACHABLE)
 
 _OUT_OF_REACH = "{names} cannot be reached by the exporter{place}"
+
+_IS_EPHEMERAL = "Its node is ephemeral, so it is expected to vanish."
 
 _MAY_LOSE_ANOTHER = "The cluster can lose one more server at this moment. Ask /health/quorum before you stop one."
 _MAY_LOSE_NONE = "No other server may stop."
@@ -39,7 +45,8 @@ def problems_of_agents(situation: Situation) -> Iterator[Problem]:
     for judged in situation.agents_in_service:
         verdict = judged.first_no
         if verdict:
-            yield _verdict_problem(judged, verdict, situation, are_all_dead=are_all_dead)
+            problem = _verdict_problem(judged, verdict, situation, are_all_dead=are_all_dead)
+            yield _as_notice(problem) if _is_vanishing(problem, situation) else problem
 
 
 def are_all_agents_dead(situation: Situation) -> bool:
@@ -94,6 +101,28 @@ def _verdict_problem(judged: JudgedAgent, verdict: Verdict, situation: Situation
         is_confirmed=is_confirmed,
         is_excused=_is_hiccup(kind, judged, since, situation.now),
     )
+
+
+def _is_vanishing(problem: Problem, situation: Situation) -> bool:
+    """Return whether the problem of a client only shows that its ephemeral machine goes away.
+
+    A client falls silent before the servers list its node as down, and may still respond afterwards. If the node keeps
+    sending heartbeats, the problem becomes ``CLIENT_UNREACHABLE``, which is a fault.
+    """
+    nodes = last_known_nodes(situation.nodes.get(problem.region))
+    if nodes is None or not problem.about.is_only_client:
+        return False
+    judged = nodes.by_id.get(problem.about.node_id)
+    if judged is None or not nodes.ephemeral.includes(judged.node):
+        return False
+    if problem.reason in CUT_OFF_REASONS:
+        return judged.condition is NodeCondition.VANISHED
+    return problem.kind is Kind.CLIENT_SILENT
+
+
+def _as_notice(problem: Problem) -> Problem:
+    message = f"{problem.message} {_IS_EPHEMERAL}"
+    return replace(problem, message=message, own_severity=Severity.NOTICE, is_confirmed=False)
 
 
 def _is_hiccup(kind: Kind, judged: JudgedAgent, since: Since | None, now: Instant) -> bool:

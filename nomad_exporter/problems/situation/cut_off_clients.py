@@ -10,7 +10,7 @@ from nomad_exporter.agents.attribution import is_rebuilt
 from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.reasons import LEADERLESS_REASONS, Question, VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cluster.nodes.judge.conditions import MISSING
+from nomad_exporter.cluster.nodes.judge.conditions import MISSING, NodeCondition
 from nomad_exporter.cluster.nodes.judge.texts import cut_off_remedy
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
@@ -76,7 +76,7 @@ def _examine(
         return CutOffClient(judged_agent, region, judged, "", remedy)  # The advice about the server repairs both roles.
 
     explanation = explain_cut_off(snapshot, region.name, servers[region]) if region else explain_cut_off(snapshot)
-    is_missing = judged is not None and judged.condition in MISSING
+    is_missing = judged is not None and judged.condition in (*MISSING, NodeCondition.VANISHED)
     is_forgotten = region is not None and judged is None and ready.reason is VerdictReason.SERVERS_UNREACHABLE
     # Without a known cause or a missing or forgotten node, the servers may be down, or the client may have just
     # started. The verdict's own remedy covers both cases.

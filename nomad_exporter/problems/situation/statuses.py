@@ -62,6 +62,7 @@ class MachineStatus(Status):
     READY = "ready", Tone.OK
     DRAINED = "drained", None, False
     REPLACED = "replaced", None, False
+    VANISHED = "vanished", None, False
 
 
 class JobStatus(Status):
@@ -99,6 +100,7 @@ _BY_SILENCE: Mapping[Silence | None, MachineStatus] = {
     Silence.UNREACHABLE: MachineStatus.UNREACHABLE,
     Silence.REPLACED: MachineStatus.REPLACED,
     Silence.DRAINED: MachineStatus.DRAINED,
+    Silence.VANISHED: MachineStatus.VANISHED,
 }
 
 _BY_NODE_CONDITION: Mapping[NodeCondition, MachineStatus] = {

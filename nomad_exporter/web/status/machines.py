@@ -13,6 +13,7 @@ from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
 from nomad_exporter.cluster.nodes.read.source import NODES_LIMIT
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.problems.situation.cut_off_clients import is_cut_off
 from nomad_exporter.problems.situation.failing_clients import failing_node_ids
 from nomad_exporter.problems.situation.region_nodes import last_known_nodes
 from nomad_exporter.problems.situation.silent_clients import node_id_of
@@ -118,6 +119,8 @@ def _join(judged_agent: JudgedAgent, node: ListedNode | None, situation: Situati
     of_node = node.status
     if of_node.rank < status.rank and (of_node.is_fault or not node.is_outdated):
         status = of_node
+    if of_node is MachineStatus.VANISHED and snapshot.known_roles == _ONLY_CLIENT and is_cut_off(judged_agent):
+        status = of_node  # It is no fault that the client still responds. A notice says that it runs.
     return Machine(snapshot.agent.name, node.region, status, judged_agent, node)
 
 

@@ -71,9 +71,17 @@ class Outcome:
     """The reason of ``/health/problems`` in each minute in which the exporter runs."""
 
 
-def play(plan: Plan, rules: Sequence[str], folder: Path, polls: Mapping[str, str] = COARSE_POLLS) -> Outcome:
+def play(
+    plan: Plan,
+    rules: Sequence[str],
+    folder: Path,
+    polls: Mapping[str, str] = COARSE_POLLS,
+    *,
+    ephemeral_pools: Sequence[str] = (),
+) -> Outcome:
     """Play a plan, and evaluate the texts of rule files on all scrapes. ``polls`` are settings of the exporter."""
-    fleet = _Fleet(plan, folder, polls)
+    settings = {"poll": {"jobs": True, **polls}, "verdict": {"ephemeral_pools": ephemeral_pools}}
+    fleet = _Fleet(plan, folder, settings)
     prometheus = SimulatedPrometheus(rules, fleet.datacenter)
     probes = {}
     try:
@@ -97,7 +105,7 @@ def play(plan: Plan, rules: Sequence[str], folder: Path, polls: Mapping[str, str
 class _Fleet:
     """Three servers, the clients of a plan, and an exporter that discovers them and reads their jobs."""
 
-    def __init__(self, plan: Plan, folder: Path, polls: Mapping[str, str]) -> None:
+    def __init__(self, plan: Plan, folder: Path, settings: Mapping[str, object]) -> None:
         self._events = deque(plan.events)
         self._servers = [server_setup(f"s{number}", f"{OWN_NETWORK}.{number}", 3, False) for number in (1, 2, 3)]
         setups = [*map(self._complete, self._servers), *map(self._client, range(plan.size))]
@@ -107,7 +115,7 @@ class _Fleet:
 
         seed = {"address": f"http://{address_of(self._servers[0])}", "allow": [str(NETWORK)]}
         file = folder / "nomad-exporter.yml"
-        file.write_text(json.dumps({"discover": [seed], "poll": {"jobs": True, **polls}}))
+        file.write_text(json.dumps({"discover": [seed], **settings}))
         self._config = load_file(file)
         self._start_exporter(after=0.0)
 

@@ -351,8 +351,8 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
         pytest.param(
             ONE + "verdict: {max_kontact: 1s}",
             "fleet.yml:2: verdict.max_kontact: unknown key; "
-            "known: critical_jobs, failure_threshold, heartbeat_grace, max_apply_lag, max_leader_contact, muted_jobs, "
-            "trust_gossip",
+            "known: critical_jobs, ephemeral_classes, ephemeral_pools, failure_threshold, heartbeat_grace, "
+            "max_apply_lag, max_leader_contact, muted_jobs, trust_gossip",
             id="an unknown threshold",
         ),
         pytest.param(

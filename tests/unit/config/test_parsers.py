@@ -336,3 +336,14 @@ def test_joined_characters_are_printable(text: str) -> None:
 def test_name_with_a_hidden_character_is_refused(text: str) -> None:
     with pytest.raises(ValueError, match="printable"):
         parsers.name(text)
+
+
+@pytest.mark.parametrize("text", ["", "batch-.*", "spot,batch"])
+def test_node_pool_is_one_whole_name(text: str) -> None:
+    with pytest.raises(ValueError, match=r"^must be the whole name of one node pool"):
+        parsers.node_pool(text)
+
+
+def test_node_class_is_not_empty() -> None:
+    with pytest.raises(ValueError, match=r"^must be the whole name of one node class"):
+        parsers.node_class("")

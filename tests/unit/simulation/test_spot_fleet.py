@@ -77,8 +77,8 @@ def test_ephemeral_pool_may_refill_slowly_and_shrink_without_a_drain(tmp_path: P
         *(Event(5 * MINUTE, Action.TERMINATE, client) for client in range(9)),
         *(Event(25 * MINUTE, Action.LAUNCH, SIZE + number) for number in range(5)),
     )
-    rules = [text.replace("EPHEMERAL_POOLS", POOL) for text in shipped_rules()]
-    outcome = play(Plan(SIZE, 40 * MINUTE, events), rules, tmp_path)
+    outcome = play(Plan(SIZE, 40 * MINUTE, events), shipped_rules(), tmp_path, ephemeral_pools=[POOL])
 
     assert notifying(outcome) == set()
+    assert set(outcome.probes.values()) == {"ok"}
     assert ALLOCATIONS_LOST in outcome.firing

@@ -66,7 +66,7 @@ WITHOUT_CONDITIONS = missing(
     "the conditions of nodes", "nomad_node_condition", {"a region has nodes": "nomad_cluster_nodes > 0"}, by=CLUSTER
 )
 
-UNLESS_RETIRED = f'unless on ({AGENT}) nomad_node_condition{{condition=~"drained|replaced", {JOINED}}}'
+UNLESS_RETIRED = f'unless on ({AGENT}) nomad_node_condition{{condition=~"drained|replaced|vanished", {JOINED}}}'
 
 LOST_NODES = 'nomad_node_condition{condition=~"lost|disconnected"}'
 

@@ -8,6 +8,7 @@ from dataclasses import replace
 from nomad_exporter.cluster.nodes.judge.backdating import backdate
 from nomad_exporter.cluster.nodes.judge.conditions import GONE, MISSING, NodeCondition, own_condition
 from nomad_exporter.cluster.nodes.judge.drivers import follow_drivers
+from nomad_exporter.cluster.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
 from nomad_exporter.cluster.nodes.judge.removal import remember_autoscaled_groups, removed_lost_nodes
 from nomad_exporter.cluster.nodes.judge.replacement import find_successors
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
@@ -15,10 +16,12 @@ from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import Node
 
 
-def judge_nodes(nodes: Nodes, previous: JudgedNodes | None, now: float) -> JudgedNodes:
-    """Return the condition of each node at the Unix time ``now``. Return ``previous`` itself if no node has changed."""
+def judge_nodes(
+    nodes: Nodes, previous: JudgedNodes | None, now: float, ephemeral: EphemeralNodes = NO_EPHEMERAL_NODES
+) -> JudgedNodes:
+    """Return the condition of each node at the Unix time ``now``. Return ``previous`` itself if nothing has changed."""
     has_new_history = nodes.history.has_result and not (previous and previous.answer.history.has_result)
-    if previous and _has_same_nodes(previous, nodes) and not has_new_history and now < previous.valid_until:
+    if previous and _has_same_inputs(previous, nodes, ephemeral) and not has_new_history and now < previous.valid_until:
         return previous
 
     removed = removed_lost_nodes(nodes, previous, now) if previous else ()
@@ -41,10 +44,11 @@ def judge_nodes(nodes: Nodes, previous: JudgedNodes | None, now: float) -> Judge
     successors = find_successors(with_removed, judged_alone, earlier_pairs, now)
     return JudgedNodes(
         with_removed,
-        tuple(_mark_if_replaced(judged, successors) for judged in judged_alone),
+        tuple(_excuse_if_missing(judged, successors, ephemeral) for judged in judged_alone),
         successors,
         listed=nodes.listed,
         autoscaled_until=remember_autoscaled_groups(nodes, previous, now) if previous else {},
+        ephemeral=ephemeral,
     )
 
 
@@ -62,8 +66,8 @@ def _shift(judged: JudgedNode, seconds: float) -> JudgedNode:
     return replace(judged, since=judged.since + seconds, first_seen=judged.first_seen + seconds, lost_drivers=lost)
 
 
-def _has_same_nodes(previous: JudgedNodes, nodes: Nodes) -> bool:
-    return previous.listed is nodes.listed and previous.answer.names == nodes.names
+def _has_same_inputs(previous: JudgedNodes, nodes: Nodes, ephemeral: EphemeralNodes) -> bool:
+    return previous.listed is nodes.listed and previous.answer.names == nodes.names and previous.ephemeral == ephemeral
 
 
 def _judge_new_node(node: Node, now: float, *, is_first_list: bool) -> JudgedNode:
@@ -80,10 +84,11 @@ def _judge_new_node(node: Node, now: float, *, is_first_list: bool) -> JudgedNod
 
 
 def _judge_known_node(node: Node, before: JudgedNode, now: float, *, is_removed: bool) -> JudgedNode:
-    """Return a node with its own condition, which is never ``REPLACED``."""
+    """Return a node with its own condition, which is never ``REPLACED`` or ``VANISHED``."""
     is_forgetting = any(now >= driver.forgotten_at for driver in before.lost_drivers)
     is_unchanged = node == before.node and is_removed == before.is_removed
-    if is_unchanged and before.condition is not NodeCondition.REPLACED and not is_forgetting:
+    was_excused = before.condition in (NodeCondition.REPLACED, NodeCondition.VANISHED)
+    if is_unchanged and not was_excused and not is_forgetting:
         return before
     outdated_drain = node.last_drain if node.eligible else before.outdated_drain
     condition = own_condition(node, outdated_drain)
@@ -102,7 +107,12 @@ def _judge_known_node(node: Node, before: JudgedNode, now: float, *, is_removed:
     return replace(judged, since=now, is_since_exact=True)
 
 
-def _mark_if_replaced(judged: JudgedNode, replaced_ids: Container[str]) -> JudgedNode:
-    if judged.condition in MISSING and judged.node.id in replaced_ids:
+def _excuse_if_missing(judged: JudgedNode, replaced_ids: Container[str], ephemeral: EphemeralNodes) -> JudgedNode:
+    """Return a lost or disconnected node as vanished or replaced, if that applies. Return any other node unchanged."""
+    if judged.condition not in MISSING:
+        return judged
+    if ephemeral.includes(judged.node):
+        return replace(judged, condition=NodeCondition.VANISHED)
+    if judged.node.id in replaced_ids:
         return replace(judged, condition=NodeCondition.REPLACED)
     return judged

@@ -26,6 +26,8 @@ class NodeCondition(StrEnum):
     """The node was drained, and has stopped since."""
     REPLACED = "replaced"
     """The node is down or disconnected, and another node has taken its place."""
+    VANISHED = "vanished"
+    """The node is ephemeral, and is down or disconnected without a drain. Whether it was replaced does not matter."""
     UNKNOWN = "unknown"
     """The servers have not reported a known status."""
 
@@ -39,12 +41,12 @@ RUNNING = MAINTENANCE | {NodeCondition.READY}
 MISSING = frozenset({NodeCondition.LOST, NodeCondition.DISCONNECTED})
 """The conditions of a node that should work and sends no heartbeats."""
 
-GONE = MISSING | {NodeCondition.DRAINED, NodeCondition.REPLACED}
+GONE = MISSING | {NodeCondition.DRAINED, NodeCondition.REPLACED, NodeCondition.VANISHED}
 """The conditions of a node that sends no heartbeats. What it last reported about itself is out of date."""
 
 
 def own_condition(node: Node, outdated_drain: Drain | None) -> NodeCondition:
-    """Return the condition of a node, as if no other node had replaced it.
+    """Return the condition of a node, as if it were not ephemeral, and no other node had replaced it.
 
     ``outdated_drain`` is a drain after which the node was eligible again, so that it may have new allocations.
     """

@@ -8,7 +8,7 @@ from __future__ import annotations
 from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.cluster.nodes.read.model import Nodes
-from nomad_exporter.cluster.nodes.read.node import Node
+from nomad_exporter.cluster.nodes.read.node import DOWN, Node
 from nomad_exporter.cluster.nodes.read.source import NODES_LIMIT
 
 AUTOSCALED_SECONDS = 24 * 3600.0
@@ -16,8 +16,12 @@ AUTOSCALED_SECONDS = 24 * 3600.0
 
 
 def removed_lost_nodes(nodes: Nodes, previous: JudgedNodes, now: float) -> tuple[Node, ...]:
-    """Return the recently lost nodes that are no longer among the ``nodes``, as Nomad has last listed them."""
-    recent_ids = [each.node.id for each in previous.with_condition(NodeCondition.LOST) if now < each.kept_until]
+    """Return the recently lost nodes that are no longer among the ``nodes``, as Nomad has last listed them.
+
+    That includes ephemeral nodes. Their clients may still be polled, and only the node shows that this is no fault.
+    """
+    lost = previous.with_condition(NodeCondition.LOST, NodeCondition.VANISHED)
+    recent_ids = [each.node.id for each in lost if each.node.status == DOWN and now < each.kept_until]
     removed = [previous.answer.by_id[node_id] for node_id in recent_ids if node_id not in nodes.by_id]
     room = NODES_LIMIT - len(nodes.listed)
     return tuple(removed[:room])

@@ -37,6 +37,7 @@ _TEXTS: Mapping[NodeCondition, _Texts] = {
     ),
     NodeCondition.DRAINED: _Texts("It was drained.", NO_REPAIR),
     NodeCondition.REPLACED: _Texts("A new node has taken its place.", NO_REPAIR),
+    NodeCondition.VANISHED: _Texts("Its pool or class is ephemeral, so it is expected to vanish.", NO_REPAIR),
     NodeCondition.DRAINING: _Texts(
         "It is being drained.", "If the drain does not end, look at the allocations that are left on the node."
     ),

@@ -10,6 +10,7 @@ from functools import cached_property
 
 from nomad_exporter.cluster.nodes.judge.conditions import GONE, NodeCondition
 from nomad_exporter.cluster.nodes.judge.drivers import LostDriver
+from nomad_exporter.cluster.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import Drain, Driver, Node
 from nomad_exporter.cluster.nodes.read.succession import pair_with_later_nodes
@@ -89,6 +90,8 @@ class JudgedNodes:
     """The nodes that Nomad still lists."""
     autoscaled_until: Mapping[tuple[str, str, str], float] = field(default_factory=dict)
     """The Unix time until which a group counts as autoscaled, although Nomad has removed its replaced nodes."""
+    ephemeral: EphemeralNodes = NO_EPHEMERAL_NODES
+    """The pools and classes that counted as ephemeral in this judgement."""
 
     @cached_property
     def by_id(self) -> Mapping[str, JudgedNode]:

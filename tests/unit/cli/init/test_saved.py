@@ -69,6 +69,8 @@ EXAMPLES = {
     "NAME": "12:30:00",
     "NUMBER": "7",
     "PATH": "/x",
+    "POOL": "007",
+    "CLASS": "m5.large, [spot] #1",
     "PATTERN": "*/[a]",
     "URL": "http://[::1]:1",
     "": "",

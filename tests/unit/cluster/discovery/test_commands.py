@@ -283,6 +283,15 @@ def test_check_names_nodes_that_need_attention_after_its_lines_and_stays_ok(watc
 
 
 @pytest.mark.ci
+def test_check_calls_a_vanished_client_neither_lost_nor_ready(watcher, capsys):
+    watcher.cluster.kill("c1")
+    watcher.run(3)
+
+    assert main("check", *FLAGS, "--timeout=20s", "--verdict.ephemeral-pools=default", "--agent=c1") != 0
+    assert "lost nodes" not in capsys.readouterr().out
+
+
+@pytest.mark.ci
 @pytest.mark.parametrize("arguments", [["--agent=c2"], ["--json"], ["quorum", "--agent=c1"]])
 def test_check_has_no_note_about_a_node_that_it_was_not_asked_about(watcher, capsys, arguments):
     watcher.cluster.set_eligibility("c1", eligible=False)
