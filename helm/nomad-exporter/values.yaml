@@ -74,11 +74,6 @@ prometheusRule:
   # URL of the runbooks that the alerts and the dashboards link to, such as `https://wiki.example.org/nomad`.
   # If it is empty, they link to `/runbooks` at `--web.external-url`, at the Ingress, or else at an exporter.
   runbooks: ""
-  ephemeralNodes:
-    # Names of the node pools whose machines are expected to vanish, such as `[spot]`.
-    pools: []
-    # Names of the node classes whose machines are expected to vanish.
-    classes: []
   # Labels to add to all alerts, such as `{namespace: monitoring}` for the route of a namespace.
   alertLabels: {}
   # Changes to individual alerts. Each key is the name of an alert.

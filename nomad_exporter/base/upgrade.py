@@ -14,6 +14,7 @@ class UpgradeStep(Enum):
     NOMAD_JOB = "Write the Nomad job again"
     REGION = "Add --region to check deployment"
     PASSWORD = "List the agents that need the password"  # noqa: S105  # This is no password.
+    EPHEMERAL_NODES = "Give the exporter your ephemeral pools and classes"
     RESTRICTIONS = "Move restrictions of discovery into the file"
     ROLES = "Set the role of listed agents"
     WEB_FILE = "Remove an empty web configuration"

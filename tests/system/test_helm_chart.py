@@ -547,74 +547,19 @@ def test_changed_rules_are_valid(tmp_path: Path) -> None:
     subprocess.run([require_tool("promtool"), "check", "rules", "--lint-fatal", file], check=True, capture_output=True)
 
 
-ODD_TEXTS = ("m5.large", "a|b", "c++ (spot", 'say "hi"', "back\\slash", "$1 {{ x }} 100%", "two\nlines", "größe")
-"""Names that mean something else in a regular expression, a PromQL string or a template."""
-
-NODES = (
-    ("default", ""),
-    ("spot", ""),
-    ("spot-2", ""),
-    ("default", "spot"),
-    ("default", "m5xlarge"),
-    ("default", "a"),
-    *((text, "") for text in ODD_TEXTS),
-    *(("default", text) for text in ODD_TEXTS),
-)
-"""The pool and the class of each node."""
-
-EPHEMERAL: dict[str, dict[str, list[str]]] = {
-    "none": {"pools": [], "classes": []},
-    "only a pool": {"pools": ["spot"], "classes": []},
-    "only a class": {"pools": [], "classes": ["spot"]},
-    "odd names": {"pools": [*ODD_TEXTS], "classes": [*ODD_TEXTS]},
-    "name of a placeholder": {"pools": ["EPHEMERAL_CLASSES"], "classes": ["spot"]},
-}
-
-
 def with_ephemeral(**names: Any) -> dict[str, Any]:
     return {**FLEET, "prometheusRule": {"enabled": True, "ephemeralNodes": names}}
 
 
-def lost_node(number: int, pool: str, node_class: str) -> dict[str, str]:
-    """Return the series from which ``NomadNodeDown`` selects, as an input of ``promtool test rules``."""
-    labels = f'agent="{number}",alert="NomadNodeDown",node_pool={json.dumps(pool)},node_class={json.dumps(node_class)}'
-    return {"series": f"nomad_internal:job_and_node_alerts:due{{{labels}}}", "values": "1 1"}
-
-
-@each_helm
-@pytest.mark.parametrize("names", EPHEMERAL.values(), ids=EPHEMERAL)
-def test_exactly_the_named_nodes_are_ephemeral(program: str, names: dict[str, list[str]], tmp_path: Path) -> None:
-    values = with_ephemeral(**names)
-    [rendered] = manifests(template(program, values, "--show-only=templates/prometheusrule.yaml").stdout)
-    expected = [
-        {"labels": f'{{agent="{number}"}}', "value": 1}
-        for number, (pool, node_class) in enumerate(NODES)
-        if pool not in names["pools"] and node_class not in names["classes"]
-    ]
-    rules = [rule for group in rendered["spec"]["groups"] for rule in group["rules"]]
-    [alert] = [rule for rule in rules if rule.get("alert") == "NomadNodeDown"]
-    query = {"expr": alert["expr"], "eval_time": "1m", "exp_samples": expected}
-    series = [lost_node(number, *node) for number, node in enumerate(NODES)]
-    test = {"interval": "1m", "input_series": series, "promql_expr_test": [query]}
-    (tmp_path / "test.yml").write_text(yaml.safe_dump({"tests": [test]}))
-
-    command = [require_tool("promtool"), "test", "rules", "test.yml"]
-    tested = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-
-    assert tested.returncode == 0, tested.stdout + tested.stderr
-
-
 ALERT_NAMES = sorted({alert["alert"] for alert in load_alerts()})
-
-ONE_LINE_TEXTS = [text for text in ODD_TEXTS if text.isprintable() and "{{" not in text]
 
 SETTINGS_OF_BOTH: dict[str, dict[str, Any]] = {
     "some alerts": {"alerts": CHANGED_ALERTS},
     "labels for all": {"alertLabels": {"namespace": "007", "team": "c"}, "alerts": CHANGED_ALERTS},
     "key without an effect": {"deprecatedRecords": False},
+    "no ephemeral nodes": {"ephemeralNodes": {"pools": [], "classes": []}},
     "odd texts": {
         "runbooks": WIKI,
-        "ephemeralNodes": {"pools": ["spot", "spot-2"], "classes": [*ONE_LINE_TEXTS, "[a]{1}^$*?"]},
         "alerts": {"NomadAclOff": {"labels": {"a": "true", "b": "007", "c": "a: [b] # 'c'", "severity": "null"}}},
     },
     "every alert": {"alerts": {name: {"for": "1h30m", "labels": {"team": name}} for name in ALERT_NAMES}},
@@ -726,8 +671,8 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     "one severity for all alerts": (with_labels({"severity": "info"}), r"alertLabels: the label severity must"),
     "our own label for all alerts": (with_labels({"nomad_fault": "a"}), r"alertLabels: the label nomad_fault must"),
     "wrong name of a label": (with_labels({"my-team": "a"}), r"alertLabels.*my-team"),
-    "one pool without a list": (with_ephemeral(pools="spot"), r"ephemeralNodes.pools.*array"),
-    "empty name of a class": (with_ephemeral(classes=[""]), r"ephemeralNodes.classes.0"),
+    "ephemeral pool": (with_ephemeral(pools=["spot"]), r"verdict.ephemeral_pools and config.verdict.ephemeral_classes"),
+    "ephemeral class": (with_ephemeral(pools=[], classes=["a"]), r"ephemeralNodes must be removed"),
     "unknown kind of ephemeral nodes": (with_ephemeral(datacenters=["a"]), r"ephemeralNodes.*datacenters"),
     "Ingress without a host": ({**FLEET, "ingress": {"enabled": True}}, r"ingress.hosts must have at least one"),
     "template as a host": ({"ingress": {"hosts": [{"host": "{{ .a }}"}]}}, r"ingress.hosts.0.host"),

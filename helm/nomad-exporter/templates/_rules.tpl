@@ -16,12 +16,14 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
 {{- range $name, $_ := pick (default dict $values.alertLabels) "alert_source" "nomad_fault" "severity" }}
   {{- fail (printf "prometheusRule.alertLabels: the label %s must not be set, because the routes and inhibit rules of Alertmanager depend on it" $name) }}
 {{- end }}
+{{- if default dict $values.ephemeralNodes | values | compact }}
+  {{- fail "prometheusRule.ephemeralNodes must be removed, because the exporter now decides which nodes are ephemeral. Move the names to config.verdict.ephemeral_pools and config.verdict.ephemeral_classes" }}
+{{- end }}
 {{- $ofAll := dict "runbooks" $values.runbooks "labels" $values.alertLabels -}}
 {{- include "nomad-exporter.checkAlerts" (list $rules $changes) -}}
 {{- range $group := $rules.groups }}
   {{- $kept := list }}
   {{- range $rule := $group.rules }}
-    {{- include "nomad-exporter.nameEphemeralNodes" (list $rule $values.ephemeralNodes) }}
     {{- $isEnabled := true }}
     {{- if $rule.alert }}
       {{- /* Notifications also derive their link to the status page from this annotation. */}}
@@ -70,31 +72,6 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
   {{- $_ := set $group "rules" $kept }}
 {{- end }}
 {{- toYaml $rules }}
-{{- end }}
-
-{{/* Replace the placeholders in the expression of a rule; call with a list of the rule and the ephemeral nodes. */}}
-{{- define "nomad-exporter.nameEphemeralNodes" -}}
-{{- $rule := index . 0 }}
-{{- $nodes := index . 1 }}
-{{- /* Without names a placeholder stays, because an empty regular expression would select every node without the label. */}}
-{{- $pools := include "nomad-exporter.quotedPattern" ($nodes.pools | default (list "EPHEMERAL_POOLS")) }}
-{{- $classes := include "nomad-exporter.quotedPattern" ($nodes.classes | default (list "EPHEMERAL_CLASSES")) }}
-{{- /* With two replacements in a row, the second could change a name that the first has written. */}}
-{{- $parts := list }}
-{{- range $part := splitList `"EPHEMERAL_POOLS"` $rule.expr }}
-  {{- $parts = append $parts (replace `"EPHEMERAL_CLASSES"` $classes $part) }}
-{{- end }}
-{{- $_ := set $rule "expr" (join $pools $parts) }}
-{{- end }}
-
-{{/* A string of PromQL with a regular expression for exactly some names; call with the list of names. */}}
-{{- define "nomad-exporter.quotedPattern" -}}
-{{- $patterns := list }}
-{{- range $name := . }}
-  {{- $patterns = append $patterns (regexQuoteMeta $name) }}
-{{- end }}
-{{- /* PromQL's strings have the escapes of Go, which %q writes. */}}
-{{- printf "%q" (join "|" $patterns) }}
 {{- end }}
 
 {{/* Refuse changes of unknown alerts and severities; call with a list of the rules and the changes. */}}

@@ -3,7 +3,6 @@
 ::
 
     runbooks: https://wiki.example.org/nomad
-    ephemeralNodes: {pools: [spot], classes: [preemptible]}
     alertLabels: {namespace: monitoring}
     alerts:
       NomadVersionSkew: {enabled: false}
@@ -15,11 +14,12 @@ The keys and their meaning are those below ``prometheusRule`` in the values of t
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from itertools import combinations
 from pathlib import Path
 
+from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cli.init.rules import AlertChange, RuleChanges
 from nomad_exporter.config import parsers, yaml
 from nomad_exporter.config.errors import DocumentError, UnreadableFile
@@ -31,8 +31,8 @@ Entries = Mapping[str, YamlNode]
 Severities = Mapping[str, Collection[str]]
 """The severities of the rules of each alert, by the name of the alert."""
 
-KEYS = ("runbooks", "ephemeralNodes", "alertLabels", "alerts", "deprecatedRecords")
-"""The last key has no effect. The manual of 1.0.0 shows it, so users' files have it."""
+KEYS = ("runbooks", "alertLabels", "alerts", "deprecatedRecords", "ephemeralNodes")
+"""The last two keys have no effect. The manual of 1.0.0 shows them, so users' files have them."""
 
 EPHEMERAL_KEYS = ("pools", "classes")
 ALERT_KEYS = ("enabled", "for", "severity", "labels", "runbooks")
@@ -44,7 +44,6 @@ _DURATION = re.compile(r"(\d{1,2}y)?(\d{1,3}w)?(\d{1,4}d)?(\d{1,5}h)?(\d{1,7}m)?
 """A duration of Prometheus. The limits on the digits keep it below Prometheus' maximum of 292 years."""
 
 _LABEL_NAME = re.compile(r"(?!__)[A-Za-z_][A-Za-z0-9_]*")
-_POOL_NAME = re.compile(r"[A-Za-z0-9_-]+")
 _URL = re.compile(r"https?://(?P<authority>[^/?#\s]+)\S*")
 
 
@@ -55,11 +54,9 @@ def read_changes(file: Path, severities: Severities) -> RuleChanges:
     except UnreadableFile as error:
         raise DocumentError(f"--alerts-file {error}") from None
     top = _entries(document, KEYS)
-    ephemeral = _entries(top.get("ephemeralNodes"), EPHEMERAL_KEYS)
+    _reject_ephemeral_nodes(top.get("ephemeralNodes"))
     return RuleChanges(
         runbooks=_read_runbooks(top.get("runbooks")),
-        ephemeral_pools=_read_names(ephemeral.get("pools"), _parse_pool),
-        ephemeral_classes=_read_names(ephemeral.get("classes"), _parse_name),
         alert_labels=_read_labels_of_all_alerts(top.get("alertLabels")),
         alerts=_read_alerts(top.get("alerts"), severities),
     )
@@ -72,10 +69,15 @@ def _entries(mapping: YamlNode | None, known: Collection[str] | None = None) -> 
     return mapping.entries(known)
 
 
-def _read_names(names: YamlNode | None, parse: Callable[[str], str]) -> Sequence[str]:
-    if names is None or names.is_empty:
-        return ()
-    return tuple(item.parse(parse) for item in names.items())
+def _reject_ephemeral_nodes(section: YamlNode | None) -> None:
+    """Raise DocumentError if the section names a pool or a class. Ignoring it would bring their alerts back."""
+    has_names = any(not names.is_empty for names in _entries(section, EPHEMERAL_KEYS).values())
+    if section and has_names:
+        section.fail(
+            "must be removed, because the exporter now decides which nodes are ephemeral. First give the names to the "
+            "exporter, with --verdict.ephemeral-pools and --verdict.ephemeral-classes "
+            f"(see {UpgradeStep.EPHEMERAL_NODES})"
+        )
 
 
 def _read_alerts(section: YamlNode | None, severities: Severities) -> Mapping[tuple[str, str], AlertChange]:
@@ -174,21 +176,11 @@ def _parse_duration(text: str) -> str:
     return text
 
 
-def _parse_pool(text: str) -> str:
-    if not _POOL_NAME.fullmatch(text):
-        raise ValueError("must be the whole name of one node pool, such as spot, and not a pattern")
-    return text
-
-
-def _parse_name(text: str) -> str:
+def _parse_label_value(text: str) -> str:
+    _reject_template(text)
     if not text:
         raise ValueError("must not be empty")
     return parsers.name(text)
-
-
-def _parse_label_value(text: str) -> str:
-    _reject_template(text)
-    return _parse_name(text)
 
 
 def _reject_template(text: str) -> None:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import json
-import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -24,11 +22,6 @@ _ABOUT_CHANGED_FILE = """\
 init does that for you if init.yml names the file.
 The rule files in the folder prometheus of the exporter's source have comments that explain these rules."""
 
-_PLACEHOLDER = re.compile(r'"EPHEMERAL_(POOLS|CLASSES)"')
-
-_REGEX_SYNTAX = re.compile(r"[\\.+*?()|\[\]{}^$]")
-"""Matches the characters that Go's ``regexp.QuoteMeta`` escapes."""
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AlertChange:
@@ -47,8 +40,6 @@ class RuleChanges:
     """All changes to the rules. A field that has its default changes nothing."""
 
     runbooks: str = ""
-    ephemeral_pools: Sequence[str] = ()
-    ephemeral_classes: Sequence[str] = ()
     alert_labels: Mapping[str, str] = field(default_factory=dict)
     """The labels to add to all alerts. Those of an ``AlertChange`` take precedence."""
     alerts: Mapping[tuple[str, str], AlertChange] = field(default_factory=dict)
@@ -79,8 +70,7 @@ def change_rules(text: str, changes: RuleChanges) -> str:
 
 def _change_group(group: Group, changes: RuleChanges) -> Group:
     rules: list[Rule] = []
-    for original in group["rules"]:
-        rule = {**original, "expr": _name_ephemeral_nodes(original["expr"], changes)}
+    for rule in group["rules"]:
         if "alert" not in rule:
             rules.append(rule)
             continue
@@ -88,21 +78,6 @@ def _change_group(group: Group, changes: RuleChanges) -> Group:
         if change.is_enabled:
             rules.append(_change_alert(rule, change, changes))
     return {**group, "rules": rules}
-
-
-def _name_ephemeral_nodes(expression: str, changes: RuleChanges) -> str:
-    """Return the expression with a regular expression for exactly the user's names in the place of each placeholder."""
-
-    def fill(placeholder: re.Match[str]) -> str:
-        names = changes.ephemeral_pools if placeholder[1] == "POOLS" else changes.ephemeral_classes
-        # An empty regular expression would select every node without the label.
-        if not names:
-            return placeholder[0]
-        pattern = "|".join(_REGEX_SYNTAX.sub(r"\\\g<0>", name) for name in names)
-        # PromQL understands all escapes that JSON writes for a printable text.
-        return json.dumps(pattern, ensure_ascii=False)
-
-    return _PLACEHOLDER.sub(fill, expression)
 
 
 def _change_alert(rule: Rule, change: AlertChange, changes: RuleChanges) -> Rule:

@@ -81,9 +81,9 @@ WRONG = {
     of_alert("labels: {my-team: a}"): "labels.my-team: the name of a label must have only letters",
     of_alert("labels: {team: }"): "labels.team: must not be empty",
     of_alert("labels: {team: '{{ a'}"): "labels.team: must not contain {{",
-    "ephemeralNodes:\n  pools: spot, batch": "ephemeralNodes.pools: must be a list",
-    "ephemeralNodes: {pools: [batch-.*]}": "pools[0]: must be the whole name of one node pool",
-    "ephemeralNodes: {classes: ['']}": "classes[0]: must not be empty",
+    "ephemeralNodes: {pools: [spot]}": "--verdict.ephemeral-pools and --verdict.ephemeral-classes",
+    "ephemeralNodes: {pools: [], classes: batch}": "ephemeralNodes: must be removed",
+    "ephemeralNodes: {pool: [spot]}": "ephemeralNodes.pool: unknown key",
     "runbooks: wiki.example.org": "runbooks: must be a URL",
     "runbooks: https://a/b#c": "runbooks: must end before the #",
     "runbooks: https://a/{{b": "runbooks: must not contain {{",
@@ -118,26 +118,6 @@ def test_example_of_the_manual_switches_its_alert_off(read):
     changed = list_severities(change_rules(text, changes) for text in texts)
 
     assert list_severities(texts).keys() - changed.keys() == {"NomadVersionSkew"}
-
-
-def test_placeholders_are_replaced_once_in_records_and_alerts():
-    text = """groups:
-      - name: nodes
-        rules:
-          - record: a
-            expr: a{node_pool=~"EPHEMERAL_POOLS"}
-          - alert: B
-            expr: b{node_pool!~"EPHEMERAL_POOLS", node_class!~"EPHEMERAL_CLASSES"}
-            labels: {severity: warning}
-    """
-    changes = RuleChanges(ephemeral_pools=["EPHEMERAL_CLASSES"], ephemeral_classes=["spot", "m5.large"])
-
-    [group] = parse_groups(change_rules(text, changes))
-
-    assert [rule["expr"] for rule in group["rules"]] == [
-        'a{node_pool=~"EPHEMERAL_CLASSES"}',
-        r'b{node_pool!~"EPHEMERAL_CLASSES", node_class!~"spot|m5\\.large"}',
-    ]
 
 
 @pytest.mark.ci

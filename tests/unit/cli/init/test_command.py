@@ -467,7 +467,7 @@ def test_dashboards_link_to_the_runbooks_of_the_user(init):
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("changes", [{}, {"runbooks": "http://[::1]/a", "ephemeralNodes": {"classes": ["[[a]]"]}}])
+@pytest.mark.parametrize("changes", [{}, {"runbooks": "http://[::1]/a"}])
 def test_files_of_prometheus_and_alertmanager_fit_into_a_template_of_nomad(init, changes):
     # The first two are the delimiters that docs/reference/prometheus.md recommends. HCL reads the others in a heredoc.
     syntax = ("[[", "]]", "${", "%{")
@@ -476,6 +476,16 @@ def test_files_of_prometheus_and_alertmanager_fit_into_a_template_of_nomad(init,
 
     texts = {path.name: text for path, text in written().items() if path.parent.name in ("prometheus", "alertmanager")}
     assert [(name, mark) for name, text in texts.items() for mark in syntax if mark in text] == []
+
+
+@pytest.mark.ci
+def test_odd_name_of_a_class_is_saved_and_reaches_the_job(init):
+    init(*TLS_SEED, "--verdict.ephemeral-classes=m5.large, spot", "--verdict.ephemeral-classes=007")
+    JOB.unlink()
+
+    init()
+
+    assert 'ephemeral_classes: ["m5.large, spot", "007"]' in JOB.read_text()
 
 
 # Secrets and wrong settings.
@@ -569,11 +579,8 @@ def test_update_replaces_only_the_files_that_need_no_edits(init):
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize(
-    "changes", [{"alerts": {"NomadJobDown": {"enabled": False}}}, {"ephemeralNodes": {"pools": ["spot"]}}]
-)
-def test_update_without_the_alerts_file_writes_nothing(init, changes):
-    init(alerts_file(**changes))
+def test_update_without_the_alerts_file_writes_nothing(init):
+    init(alerts_file(alerts={"NomadJobDown": {"enabled": False}}))
     Path("setup/init.yml").write_text("version: 1")
     Path("setup/grafana/dashboards/nomad-fleet.json").write_text("old")
     before = written()

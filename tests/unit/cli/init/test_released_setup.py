@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 import yaml
 
+from nomad_exporter.config.errors import DocumentError
 from tests.unit.cli.init.runs import written
-from tools.rules import load_alerts, load_rules
+from tools.rules import load_alerts
 
 RELEASED = Path(__file__).with_name("setup-1.0.0")
 PROMETHEUS = Path("setup/prometheus")
@@ -21,8 +22,10 @@ RENEWED = (".rules.yml", ".tmpl")
 
 @pytest.fixture
 def before():
-    """Copy the directory, and return the text of each file."""
+    """Copy the directory, follow the upgrade step about ephemeral nodes, and return the text of each file."""
     shutil.copytree(RELEASED, "setup")
+    alerts = Path("setup/alerts.yml")
+    alerts.write_text(alerts.read_text().replace("ephemeralNodes: {pools: [spot]}\n", ""))
     return written()
 
 
@@ -35,6 +38,16 @@ def labels_and_links(alerts):
         )
         for alert in alerts
     }
+
+
+def test_update_writes_nothing_while_the_alerts_file_names_ephemeral_nodes(init):
+    shutil.copytree(RELEASED, "setup")
+    released = written()
+
+    with pytest.raises(DocumentError, match=r"alerts\.yml:2: ephemeralNodes"):
+        init("--update")
+
+    assert written() == released
 
 
 def test_update_keeps_the_files_of_the_user_without_asking_nomad(init, nomad, before):
@@ -57,5 +70,4 @@ def test_renewed_files_have_every_saved_setting(init):
     waits = {(alert["alert"], alert["labels"]["severity"]): alert["for"] for alert in alerts}
     assert waits["NomadDeploymentFailed", "critical"] == "10m"
     assert "NomadAclOff" not in {alert["alert"] for alert in alerts}
-    assert any('node_pool!~"spot"' in rule["expr"] for rule in load_rules(rule_files))
     assert "https://wiki.example.org/nomad-runbooks" in Path("setup/grafana/dashboards/nomad-fleet.json").read_text()
