@@ -14,7 +14,7 @@ INSTALL := PIP_COMPILE=false $(BIN)/pip install --quiet --disable-pip-version-ch
 # pytest caches the assertions that it rewrites as bytecode, which saves half a minute.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: demo unit test test-full test-image-python coverage system pythons libraries lint format docs golden
+.PHONY: demo unit test test-full test-image-python coverage system pythons libraries lint format docs golden rules
 .PHONY: dashboards screenshot helm actionlint nomad extras schemas collect version dist fuzz soak simulate bench
 .PHONY: drill-systemd drill-nomad clean help
 
@@ -32,6 +32,7 @@ Generated files:
   dashboards         write the dashboards for Grafana
   docs               write the generated parts of the manual
   golden             write the expected metrics of the recorded agents
+  rules              write the rules of the alerts that the exporter judges
   screenshot         take the README's picture
   version            write the version into the Helm chart
 
@@ -167,6 +168,10 @@ docs: $(INSTALLED)
 # Regenerate the expected pages of the recorded agents: read the difference before you commit it.
 golden: $(INSTALLED)
 	$(BIN)/python -m tests.regenerate
+
+# Write the generated parts of the rule files from the table of alerts.
+rules: $(INSTALLED)
+	$(BIN)/python -m tools.generate_rules
 
 # Write the dashboards for Grafana from tools/dashboards.
 dashboards: $(INSTALLED)

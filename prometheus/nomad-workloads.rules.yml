@@ -63,9 +63,9 @@ groups:
         expr: |
           group by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
             last_over_time(
-              nomad_internal:job_and_node_alerts:due{nomad_job!="", alert!="NomadDeploymentAwaitsPromotion"}[1h]
+              nomad:alerts:due{nomad_job!="", alert!="NomadDeploymentAwaitsPromotion"}[1h]
             )
-              unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_internal:job_and_node_alerts:due
+              unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:alerts:due
             or nomad_problem_start_timestamp_seconds{cause="ended", nomad_job!="", kind!="deployment_waits"}
           )
 

@@ -24,7 +24,7 @@ from nomad_exporter.config.model import build_config
 from nomad_exporter.nomad.session import NomadRequest
 from nomad_exporter.nomad.sources import SOURCES, Source
 from nomad_exporter.output.metrics.family import Family
-from nomad_exporter.problems.metrics import DUE, JUDGED, PROBLEMS
+from nomad_exporter.problems.metrics import BESIDE_DUE, DUE, PROBLEMS
 from tests.support.settings import settings
 
 _CONFIG = build_config(settings(), agents=())
@@ -52,7 +52,7 @@ FAMILIES: tuple[Family[Any], ...] = (
     OMITTED_TARGETS,
     PROBLEMS,
     DUE,
-    JUDGED,
+    *BESIDE_DUE,
     *(family for metrics in _SUBJECT_METRICS for family in metrics.families),
 )
 """The families about agents, clusters, discovery and problems, followed by the families of the subjects of regions."""
@@ -66,7 +66,7 @@ _NOT_ABOUT_AN_AGENT = (
     OMITTED_TARGETS,
     PROBLEMS,
     DUE,
-    JUDGED,
+    *BESIDE_DUE,
     *(family for metrics in _SUBJECT_METRICS for family in metrics.region_families),
 )
 

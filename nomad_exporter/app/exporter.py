@@ -13,6 +13,7 @@ from nomad_exporter.agents.metrics.render import Rendered, render_agent, render_
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.store import Render, Store
+from nomad_exporter.app.curl import curl_command
 from nomad_exporter.app.fleet import Fleet, find_rests, poll_name, usual_interval
 from nomad_exporter.app.node_subject import node_subject
 from nomad_exporter.app.runtime import SYSTEM_RUNTIME, Runtime
@@ -107,6 +108,8 @@ class Exporter:
 
         self._load_config = load_config
         self._initial_config = config
+        self.address = config.server.listen[0]
+        """Where the exporter listens. Whoever opens the port corrects this, because systemd may choose the address."""
         self._loaded_config = config
         self._fleet_config = config  # The loaded configuration, with the discovered agents added.
         self._apply_lock = threading.Lock()  # Lets one reload or one result of discovery be applied at a time.
@@ -120,7 +123,7 @@ class Exporter:
         self._regions = RegionStore(render_listing)
         self._event_log = EventLog(self._clock)
         self._watch = Watch(self._event_log, lambda: self.site, self._clock, self._hasten_verdicts)
-        self._recorder = Recorder(lambda: self.site, self._clock, self._watch.log_changes, alert_speed)
+        self._recorder = Recorder(lambda: self.site, self._clock, self._watch.log_changes, alert_speed, self._curl)
         self._problems_text = ProblemsText()
 
         self._tokens = Tokens(self._clock)
@@ -370,6 +373,10 @@ class Exporter:
             base_url=self._initial_config.server.base_url,  # A reload does not change the listeners.
             are_jobs_switched_off=config.jobs.is_switched_off,
         )
+
+    def _curl(self, path: str) -> str:
+        prefix = self._initial_config.server.route_prefix
+        return curl_command(self.address, prefix + path, has_tls=bool(self._web_chain()))
 
     def _tick(self) -> None:
         try:

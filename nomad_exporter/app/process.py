@@ -20,6 +20,7 @@ from nomad_exporter.config.model import Config
 from nomad_exporter.config.watch import WATCH_SECONDS, FileWatch
 from nomad_exporter.config.web_current import WEB_WATCH_SECONDS, CurrentWebConfig
 from nomad_exporter.http_server.guard import WebConfig
+from nomad_exporter.http_server.listen import address_of
 from nomad_exporter.http_server.server import CallSoon, Listener, serve
 from nomad_exporter.http_server.systemd import alive_interval, notifier
 from nomad_exporter.problems.alerts.speed import SPEED_VARIABLE
@@ -50,6 +51,7 @@ def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None)
         alert_speed=float(os.environ.get(SPEED_VARIABLE, "1")),
     )
     listeners = open_listeners(config.server, web, lambda: exporter.site, files.connections)
+    exporter.address = address_of(listeners[0].sockets[0])
     _log_start(config, web.value, listeners, files.limit)
 
     def reload_if_changed() -> None:

@@ -3,7 +3,7 @@
 1. ``situation/`` collects the verdicts about agents, nodes and jobs at one instant.
 2. ``finders/`` finds the problems in that situation.
 3. ``record/`` follows the problems over time, and decides when each is confirmed and when it ends.
-4. ``alerts/`` decides which alerts the recorded problems raise.
+4. ``alerts/`` decides which alerts the recorded problems raise, and words them.
 
 ``problem.py`` defines a problem, and ``kinds.py`` lists what can be wrong. ``metrics.py`` and ``report.py`` turn the
 record into the series behind the alerts, and into the answer of ``/health/problems``.
@@ -18,10 +18,9 @@ To add a problem with its alert, copy ``NomadAclOff`` and its kind ``ACL_OFF`` i
 3. If a healthy client can have the problem, test that case, and change ``profile_of`` in
    ``situation/healthy_clients.py``. The exporter inspects only one client of each profile. So return ``None`` for a
    client with a problem of its own, or extend ``ClientProfile`` for a problem of a whole region.
-4. Add the alert to ``ALERTS`` in ``alerts/table.py``.
-5. Add the rule to ``prometheus/nomad.rules.yml``, in a group with fewer than 20 rules. Choose no ``for`` between 2 and
-   10 minutes, because Prometheus does not restore such a wait after a restart.
-6. Add the runbook to ``docs/runbooks.md``, in the order of the rules.
-7. Add a case to ``tests/simulation/lasting.py``, as its docstring explains. If the alert is critical, also list the
+4. Add the alert to a part of ``ALERTS`` in ``alerts/table.py``. It has the texts of its problem, unless you add others
+   to ``alerts/texts.py``. Then run ``make rules``.
+5. Add the runbook to ``docs/runbooks.md``.
+6. Add a case to ``tests/simulation/lasting.py``, as its docstring explains. If the alert is critical, also list the
    case in ``FOR_EVERY_CHANGE`` of ``test_server_rules.py``.
 """

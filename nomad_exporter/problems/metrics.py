@@ -21,7 +21,8 @@ from nomad_exporter.output.metrics.formats import (
 from nomad_exporter.problems.alerts.alert import Labels
 from nomad_exporter.problems.alerts.judgements import AlertJudgement
 from nomad_exporter.problems.alerts.lifecycle import Alerts
-from nomad_exporter.problems.record.exported import ExportedProblem, cause_label
+from nomad_exporter.problems.problem import ExportedProblem
+from nomad_exporter.problems.record.exported import cause_label
 
 MAX_TEXT_LENGTH = 1000
 """The maximum length of a summary or a remedy. By default, Mimir accepts label values of up to 2,048 bytes."""
@@ -103,19 +104,25 @@ class ProblemsText:
 
 
 _DUE_LABELS = (
-    *("alert", "topic", "scope", "subject", "severity", "nomad_cluster", "nomad_region", "nomad_fault", "kind"),
-    *("reason", "agent", "member", "driver", "node_pool", "node_class", "nomad_namespace", "nomad_job", "pending"),
+    *(
+        "alert",
+        "id",
+        "topic",
+        "scope",
+        "subject",
+        "premise",
+        "severity",
+        "nomad_cluster",
+        "nomad_region",
+        "nomad_fault",
+    ),
+    *("kind", "reason", "agent", "member", "driver", "nomad_namespace", "nomad_job"),
 )
 
 
 def _due_times(alerts: Alerts) -> Mapping[Labels, int]:
-    times = {**dict.fromkeys(alerts.ended, 0.0), **alerts.pending, **alerts.due}
+    times = {**dict.fromkeys(alerts.ended, 0.0), **alerts.due}
     return {labels: math.ceil(time) for labels, time in times.items()}
-
-
-def _judged(alerts: Alerts) -> list[tuple[AlertJudgement, int]]:
-    times = {**dict.fromkeys(alerts.judgements, alerts.at.wall), **alerts.last_clear}
-    return [(judgement, math.ceil(time)) for judgement, time in times.items()]
 
 
 def _due(alerts: Alerts) -> Samples:
@@ -123,21 +130,67 @@ def _due(alerts: Alerts) -> Samples:
     return [(tuple(labels.get(name, "") for name in _DUE_LABELS), time) for labels, time in by_labels]
 
 
+def _texts(alerts: Alerts) -> Samples:
+    return [
+        (
+            (alert_id, truncate(texts.summary, MAX_TEXT_LENGTH), truncate(texts.description, MAX_TEXT_LENGTH)),
+            math.ceil(texts.seen_at),
+        )
+        for alert_id, texts in alerts.texts.items()
+    ]
+
+
+def _judged(alerts: Alerts) -> Samples:
+    times = {**dict.fromkeys(alerts.judgements, alerts.at.wall), **alerts.last_clear}
+    return [(judgement, math.ceil(time)) for judgement, time in times.items()]
+
+
+def _refuted(alerts: Alerts) -> Samples:
+    return [((each.region.cluster, str(each)), int(is_refuted)) for each, is_refuted in alerts.refuted.items()]
+
+
+def _watched(alerts: Alerts) -> Samples:
+    return [((cluster,), round(seconds)) for cluster, seconds in alerts.watched.items()]
+
+
 DUE: Family[Alerts] = Family(
     "nomad_alert_due_timestamp_seconds",
-    "When the exporter last saw an alert due or pending; 0 for ten minutes after its end.",
+    "When the exporter last saw an alert due; 0 for ten minutes after its end.",
     "problems",
     _due,
     _DUE_LABELS,
 )
 """An alert about a job also has the labels of ``nomad_job_meta``."""
 
-JUDGED: Family[Alerts] = Family(
-    "nomad_alert_judged_timestamp_seconds",
-    "When the exporter last judged the alerts of a name or a job; absent while it cannot tell.",
-    "problems",
-    _judged,
-    AlertJudgement._fields,
+BESIDE_DUE: Sequence[Family[Alerts]] = (
+    Family(
+        "nomad_alert_text_timestamp_seconds",
+        "When the exporter last saw what the texts of an alert say.",
+        "problems",
+        _texts,
+        ("id", "summary", "description"),
+    ),
+    Family(
+        "nomad_alert_judged_timestamp_seconds",
+        "When the exporter last knew which alerts of a name are due, or that one alert is not.",
+        "problems",
+        _judged,
+        AlertJudgement._fields,
+    ),
+    Family(
+        "nomad_alert_premise_refuted",
+        "Whether the exporter sees what a partner that is cut off would miss, such as a leader.",
+        "problems",
+        _refuted,
+        ("nomad_cluster", "premise"),
+    ),
+    Family(
+        "nomad_alert_watch_seconds",
+        "For how long the exporter has watched a cluster; 0 while it can raise no alert.",
+        "problems",
+        _watched,
+        ("nomad_cluster",),
+    ),
 )
 
 
@@ -149,6 +202,6 @@ def render_alerts(alerts: Alerts | None, format: Format) -> bytes:
         f"{DUE.name}{{{','.join(starmap(format_label, labels))}}} {time}\n".encode()
         for labels, time in _due_times(alerts).items()
     ]
-    judged = [render_family(JUDGED, alerts, "")]
-    sections = [(format_header(DUE.header, format), due), (format_header(JUDGED.header, format), judged)]
+    sections = [(format_header(DUE.header, format), due)]
+    sections += [(format_header(each.header, format), [render_family(each, alerts, "")]) for each in BESIDE_DUE]
     return b"".join(render_sections(sections))

@@ -249,6 +249,19 @@ class PendingAllClear(NamedTuple):
     """None while the subject has this problem, or another symptom that may be a part of the recovery."""
 
 
+class ExportedProblem(NamedTuple):
+    """A problem that gets a series in ``/metrics``."""
+
+    problem: Problem
+    """Neither its ``since`` nor its ``is_confirmed`` is None."""
+
+    fault: FaultyPart
+    summary: str
+    """Sentences that name the subject, the cause and the effects. They have no age, so they rarely change."""
+
+    remedy: Remedy | None
+
+
 def with_causes_from(causes: Mapping[ProblemKey, Problem], problems: Iterable[Problem]) -> list[Problem]:
     """Return the ``problems``, each with the cause that ``causes`` has under the key of its present cause, or none."""
     return [_with_cause_from(causes, problem) for problem in problems]

@@ -21,6 +21,11 @@ from tests.support.staleness import Markers
 FORMING_MINUTES = 2
 """The Unix time of minute 0, on the clocks of the cluster, the exporters and Prometheus."""
 
+_ALERT_ID = re.compile(r'^nomad_alert_.*?[{,]id="(?!")', re.MULTILINE)
+"""Matches a line up to the ID of an alert, which depends on its cluster and its region."""
+
+_ALERT_TIME = re.compile(r"^(nomad_alert_\w+_timestamp_seconds.*) ([1-9]\S*)$", re.MULTILINE)
+
 
 class Scrape(NamedTuple):
     """One scrape of the target with these labels. ``body`` is None if the scrape has failed."""
@@ -62,8 +67,24 @@ class Scrapes(tuple[Scrape, ...]):
 
     def renamed(self, label: str, old: str, new: str) -> Scrapes:
         """Return the scrapes of exporters that serve another value of a label, such as the name of their cluster."""
-        change = (f'{label}="{old}"', f'{label}="{new}"')
-        return Scrapes(scrape._replace(body=scrape.body and scrape.body.replace(*change)) for scrape in self)
+
+        def rename(body: str) -> str:
+            body = body.replace(f'{label}="{old}"', f'{label}="{new}"')
+            if label == "nomad_region":
+                body = re.sub(rf'((?:scope|premise)="[a-z ]+ ){old}\b', lambda found: found[1] + new, body)
+            if label in ("nomad_cluster", "nomad_region") and new != old:
+                body = _ALERT_ID.sub(lambda found: f"{found[0]}{new} ", body)
+            return body
+
+        return Scrapes(scrape._replace(body=scrape.body and rename(scrape.body)) for scrape in self)
+
+    def shifted(self, seconds: float) -> Scrapes:
+        """Return the scrapes of exporters whose clock dates the alerts so many seconds later."""
+
+        def shift(body: str) -> str:
+            return _ALERT_TIME.sub(lambda found: f"{found[1]} {float(found[2]) + seconds}", body)
+
+        return Scrapes(scrape._replace(body=scrape.body and shift(scrape.body)) for scrape in self)
 
     def without(self, prefix: str) -> Scrapes:
         """Return the scrapes of a Prometheus that drops the metrics with a prefix."""

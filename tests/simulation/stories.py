@@ -26,7 +26,7 @@ SERVER = "s1.global"
 EXPORTER_DOWN = "critical NomadExporterDown"
 NO_LEADER = "critical NomadNoLeader"
 
-OF_BLIND_EXPORTER = ("NomadPollFailing", "NomadDiscoveryFailing", "NomadExportersDisagree")
+OF_BLIND_EXPORTER = ("NomadDiscoveryFailing", "NomadExportersDisagree")
 """What an exporter of a pair raises if it reaches no agent."""
 
 

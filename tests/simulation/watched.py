@@ -88,8 +88,6 @@ class WatchedExporter:
         self.is_target = True
         self.cut_off: set[str] = set()
         """The agents that this exporter does not reach, by their names in the simulator, such as ``s1.global``."""
-        self.clock_ahead = 0.0
-        """The seconds by which the wall clock of its machine is wrong."""
         self.scrapes = Scrapes()
         self._datacenter = watched.datacenter
         self._connections = watched.connections
@@ -142,7 +140,7 @@ class WatchedExporter:
         self.scrapes += Scrapes(Scrape(minute, target, body) for target, body in pages)
 
     def _clock(self) -> Instant:
-        return Instant(monotonic=self._loop.now, wall=self._loop.now + self.clock_ahead)
+        return Instant(monotonic=self._loop.now, wall=self._loop.now)
 
     def _load_config(self) -> Config:
         with TemporaryDirectory() as folder:

@@ -34,7 +34,7 @@ class ReplayedExporter:
             self._now += 60
             situation = replace(situation_of(cluster(3), **fields), now=self._now)
             record = next_step(self._record, find_problems(situation), self._now).record
-            context = Context(situation, [*record.problems, *record.implied], record.all_clears)
+            context = Context(situation, [*record.problems, *record.implied], record.all_clears, record.exported)
             self._record = record
             self._alerts = next_alerts(self._alerts, context)
             body = problem_lines(record.exported) + render_alerts(self._alerts, Format.TEXT)

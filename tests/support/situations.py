@@ -14,8 +14,7 @@ from nomad_exporter.agents.judge.all_agents import judge_agents
 from nomad_exporter.agents.judge.cluster import cluster_states
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.problems.finders.all_problems import find_problems
-from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.exported import ExportedProblem
+from nomad_exporter.problems.problem import ExportedProblem, Problem
 from nomad_exporter.problems.situation.cut_off_servers import advise_servers
 from nomad_exporter.problems.situation.healthy_clients import profile_of, select_agents_to_inspect
 from nomad_exporter.problems.situation.situation import Situation

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from prometheus_client.samples import Sample
 
-from nomad_exporter.problems.metrics import DUE, JUDGED
+from nomad_exporter.problems.metrics import DUE
 from tests.simulation.machines import client_setup
 from tests.simulation.watched import WatchedCluster, WatchedExporter, discovering, listing, machines
 from tests.support import telemetry
@@ -67,7 +67,7 @@ def _client_host(number: int) -> str:
 def _scrape(exporter: WatchedExporter) -> list[Series]:
     """Return the series of an exporter, in which each timestamp is the current time."""
     page = exporter.get_page("/metrics") or ""
-    if f"\n{JUDGED.name}" not in page or f"\n{DUE.name}" in page:
+    if "\nnomad_alert_judged_" not in page or f"\n{DUE.name}" in page:
         raise RuntimeError(f"the exporter {exporter.instance} must have judged the alerts, and found none due")
     # The parser would add _total to the name of each counter.
     samples = telemetry.parse(re.sub(r"(?m)^#.*\n", "", page))
@@ -109,7 +109,7 @@ def _as_lost(series: Series) -> Series:
 
 def _problems_of_client(client: Mapping[str, str]) -> Iterator[Series]:
     yield _problem(client, "node_lost")
-    yield _due({**client, "alert": "NomadNodeDown", "topic": "nodes", "subject": client["agent"]})
+    yield from _due({**client, "alert": "NomadNodeDown", "topic": "nodes", "subject": client["agent"]})
     yield _problem({**client, "member": client["agent"]}, "client_silent")
     for source in ("health", "self"):
         yield Series({**client, "__name__": "nomad_exporter_poll_failing", "source": source, "reason": "refused"}, 1)
@@ -117,7 +117,9 @@ def _problems_of_client(client: Mapping[str, str]) -> Iterator[Series]:
 
 def _stranded_job(job: Mapping[str, str]) -> Iterator[Series]:
     yield _problem(job, "job_down")
-    yield _due({**job, "alert": "NomadJobDown", "topic": "jobs", "subject": job["nomad_job"], "nomad_fault": "clients"})
+    yield from _due(
+        {**job, "alert": "NomadJobDown", "topic": "jobs", "subject": job["nomad_job"], "nomad_fault": "clients"}
+    )
     yield Series({**job, "__name__": "nomad_job_state", "state": "unplaceable", "condition": "down"}, 1)
     for count, value in {"wanted": 1, "running": 0, "queued": 1}.items():
         yield Series({**job, "__name__": f"nomad_job_allocations_{count}", "task_group": "app"}, value)
@@ -128,9 +130,12 @@ def _problem(subject: Mapping[str, str], kind: str) -> Series:
     return Series({**subject, **labels, "__name__": "nomad_problem_start_timestamp_seconds"}, time.time())
 
 
-def _due(alert: Mapping[str, str]) -> Series:
+def _due(alert: Mapping[str, str]) -> Iterator[Series]:
+    """Yield the series of a due alert, and that of its texts."""
+    known = {"job": alert["job"], "instance": alert["instance"], "id": f"{alert['alert']} {alert['subject']}"}
     scope = f"region {alert['nomad_region']}"
-    return Series({**alert, "__name__": DUE.name, "severity": "warning", "scope": scope}, None)
+    yield Series({**alert, **known, "__name__": DUE.name, "severity": "warning", "scope": scope}, None)
+    yield Series({**known, "__name__": "nomad_alert_text_timestamp_seconds", "summary": alert["alert"]}, None)
 
 
 def make_telemetry(exported: Sequence[Series], expressions: Sequence[str]) -> Sequence[Series]:

@@ -42,7 +42,7 @@ def firing(*matchers: str) -> str:
 
 WITHOUT_PROBLEM = (
     "Nomad(Allocations.+|Task.+|Evaluations.+|Telemetry.+|Node.+Low|ServerDiskSlow|AgentOpenFilesHigh"
-    "|ExporterDown|ExportersDisagree|ClientsNotPolled|VersionSkew)"
+    "|ExporterDown|ServerExportersDown|ExportersDisagree|ClientsNotPolled|VersionSkew)"
 )
 """The pattern of our alerts about what no exporter reports as a problem."""
 

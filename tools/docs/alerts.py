@@ -6,12 +6,20 @@ from collections.abc import Callable, Sequence
 
 from nomad_exporter.base import durations
 from nomad_exporter.problems.alerts import conditions
-from nomad_exporter.problems.alerts.table import ALL_ROWS, OTHER_PROBLEM, AlertRow, RuleRow
+from nomad_exporter.problems.alerts.table import ALL_ROWS, AlertRow, RuleRow
+from nomad_exporter.problems.finders.failed_polls import UNREADABLE_SECONDS
 from nomad_exporter.problems.finders.nodes import REBOOT_SECONDS
 from nomad_exporter.problems.record.all_clear import SETTLE
 from tools.docs.markdown import format_table
 from tools.docs.waits import EVIDENCE
 from tools.rules import Rule, load_alerts
+
+_WITHOUT_ALL_CLEAR = (
+    conditions.never,
+    conditions.until_worse_symptom_is_confirmed,
+    conditions.are_most_clients_missing,
+)
+"""The values of ``lasts`` with which a repair ends an alert at once."""
 
 
 def alerts() -> str:
@@ -42,7 +50,7 @@ def _times(rules: Sequence[Rule], time_of: Callable[[Rule], str]) -> str:
 
 
 def _find_row(rule: Rule) -> RuleRow:
-    """Return the row of a rule. Raise ValueError if it has none."""
+    """Return the first row of a rule. Raise ValueError if it has none."""
     severity = rule["labels"]["severity"]
     for row in ALL_ROWS:
         if row.name == rule["alert"] and severity in row.severities:
@@ -50,32 +58,35 @@ def _find_row(rule: Rule) -> RuleRow:
     raise ValueError(f"alerts/table.py must have a row for {rule['alert']} with the severity {severity}")
 
 
-def _awaits_all_clear(row: RuleRow) -> bool:
-    return isinstance(row, AlertRow) and row is not OTHER_PROBLEM and row.lasts is not conditions.never
-
-
 def _resolves_after(rule: Rule) -> str:
     row = _find_row(rule)
-    if _awaits_all_clear(row):
-        return durations.text(SETTLE)
-    if row.latest_end:
-        return f"up to {durations.text(row.latest_end)}"
-    return _format_wait(durations.seconds(rule.get("keep_firing_for", "0s")))
+    if not isinstance(row, AlertRow):
+        return f"up to {durations.text(row.latest_end)}" if row.latest_end else "at once"
+    awaits_all_clear = row.lasts not in _WITHOUT_ALL_CLEAR
+    return _format_wait(SETTLE if awaits_all_clear else row.latest_end)
 
 
 def _fires_after(rule: Rule) -> str:
-    waits = _possible_waits(_find_row(rule))
+    row = _find_row(rule)
+    if isinstance(row, AlertRow):
+        return describe_wait(row)
+    return _format_wait(row.wait + durations.seconds(rule.get("for", "0s")))
+
+
+def describe_wait(row: AlertRow) -> str:
+    """Return how long the exporter waits before it raises an alert, as a duration or as a range."""
+    waits = _possible_waits(row)
     shortest = _format_wait(min(waits))
     longest = _format_wait(max(waits))
     return shortest if shortest == longest else f"{shortest} to {longest}"
 
 
-def _possible_waits(row: RuleRow) -> list[float]:
+def _possible_waits(row: AlertRow) -> list[float]:
     """Return the fixed wait of an alert, or else all waits after which its problems can be confirmed."""
-    if row.fires_after is not None:
-        return [row.fires_after]
-    if not isinstance(row, AlertRow):
-        raise TypeError(f"{row.name} must have a wait, because Prometheus judges it")
+    if row.wait:
+        return [row.wait]
+    if row.only_if is conditions.is_in_unreadable_region:
+        return [UNREADABLE_SECONDS]
     if row.begins is conditions.are_most_losses_confirmed:
         return [REBOOT_SECONDS, conditions.MOST_CLIENTS_SECONDS]
     by_evidence = [each.seconds for each in EVIDENCE if set(each.kinds) & set(row.kinds)]

@@ -83,7 +83,6 @@ _OF_EACH_NODE: tuple[Family[InRegion[JudgedNode]], ...] = (
         "Status",
         lambda judged: states(judged.node.status or None, NODE_STATUSES),
         ("status",),
-        is_essential=True,
     ),
     _of_node(
         "condition",

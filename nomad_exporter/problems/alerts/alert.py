@@ -2,23 +2,30 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from hashlib import blake2s
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.problems.alerts.table import AlertRow
+from nomad_exporter.problems.alerts.table import AlertRow, Topic
 from nomad_exporter.problems.problem import Problem
 
 Labels = tuple[tuple[str, str], ...]
 
+_OF_EVERY_ALERT = ("alert", "severity", "nomad_cluster")
+_OF_A_JOB = ("nomad_region", "nomad_namespace", "nomad_job")
+_OF_OTHER_SUBJECTS = ("nomad_region", "nomad_fault", "agent", "member", "driver", "reason", "kind")
+
 
 class AlertKey(NamedTuple):
-    """What tells an alert from all others."""
+    """What has a wait of its own. Keys that differ only in their ``part`` are served as one alert."""
 
     row: AlertRow
     region: RegionKey
     subject: str
     severity: str
+    part: str = ""
 
 
 class Alert(NamedTuple):
@@ -28,17 +35,32 @@ class Alert(NamedTuple):
     """The last problem that the alert was about."""
 
     first_seen: Instant
+    last_seen: Instant
+    """When the alert last had a problem."""
+
     is_old: bool
     """Whether the exporter's first look has found the problem, so that a predecessor may have called the alert due."""
 
     labels: Labels = ()
-    """The labels of its series. They are empty until the alert is pending or begins, and stay once it has begun."""
+    """The labels of its series, which stay once it has begun. Before that, only an old alert has labels."""
 
     due_at: float = 0.0
-    """The Unix time at which the exporter last saw that the alert is due or pending."""
+    """The Unix time at which the exporter last saw the fault, or that its all-clear is not due."""
 
     has_begun: bool = False
     """Whether the wait is over, so that the alert is due."""
 
-    pending_at: Instant | None = None
-    """When the alert was last pending."""
+
+def id_of(labels: Mapping[str, str]) -> str:
+    """Return the label ``id``, which is equal for all exporters that report the same fault.
+
+    It depends only on labels that the rules keep. Otherwise two alerts of a rule could have equal labels, which fails
+    the whole rule. It leaves out what a restarted exporter may not know, such as the region of a dead agent.
+    """
+    subject: tuple[str, ...] = _OF_OTHER_SUBJECTS
+    if labels.get("nomad_job"):
+        subject = _OF_A_JOB
+    elif labels.get("agent") and labels["topic"] == Topic.AGENTS:
+        subject = ("agent",)
+    values = [labels.get(name, "") for name in (*_OF_EVERY_ALERT, *subject)]
+    return blake2s(ascii(list(map(str, values))).encode(), digest_size=8).hexdigest()

@@ -60,7 +60,7 @@ def _of_table(problems: Iterable[Problem], context: Context) -> Iterator[tuple[A
 def _of_row(row: AlertRow, problem: Problem, context: Context) -> Iterator[tuple[AlertKey, Candidate]]:
     for subject in row.subjects(problem, context):
         severity = subject.labels.get("severity", row.severity)
-        yield AlertKey(row, problem.region, subject.name, severity), Candidate(problem, subject)
+        yield AlertKey(row, problem.region, subject.name, severity, subject.part), Candidate(problem, subject)
 
 
 def _left_over(

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import shlex
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
+from nomad_exporter.agents.judge.all_agents import AgentState
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cluster.discovery.cluster import Discovery
@@ -16,11 +18,16 @@ from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey
 from nomad_exporter.problems.finders.failed_polls import find_unreadable_regions
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import PendingAllClear, Problem, ProblemKey, SymptomGroupKey
+from nomad_exporter.problems.problem import ExportedProblem, PendingAllClear, Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.situation.region_nodes import last_known_nodes
 from nomad_exporter.problems.situation.situation import Situation
 
 _ByKind = Mapping[tuple[RegionKey, Kind], Sequence[Problem]]
+
+
+def usual_curl(path: str) -> str:
+    """Return the command that gets a path of an exporter with the default settings."""
+    return shlex.join(["curl", "-s", f"localhost:9441{path}"])
 
 
 @dataclass(frozen=True)
@@ -30,6 +37,12 @@ class Context:
     situation: Situation
     problems: Sequence[Problem]
     all_clears: Mapping[ProblemKey, PendingAllClear]
+    exported: Sequence[ExportedProblem] = ()
+    """The words of the problems, including those that have ended."""
+
+    curl: Callable[[str], str] = usual_curl
+    """Returns the command that gets a path of the exporter on its own machine."""
+
     speed: float = 1.0
     """How much faster than real time the waits of alerts pass. Only the demo changes it."""
 
@@ -45,6 +58,10 @@ class Context:
         """Return the worst present problem in the symptom group of an earlier problem."""
         return self._symptoms.get(problem.symptom_group_key)
 
+    def words_of(self, problem: Problem) -> ExportedProblem | None:
+        """Return the summary and the remedy of a problem, if it is listed or awaits its all-clear."""
+        return self._exported.get(problem.key)
+
     def regions_of(self, cluster: str) -> Sequence[RegionKey]:
         """Return the ``regions`` of a cluster."""
         return self._regions_by_cluster.get(cluster, ())
@@ -53,6 +70,11 @@ class Context:
         """Return the monitored servers of a region."""
         cluster = self.clusters.get(region)
         return [self.snapshots[region.cluster, name] for name in cluster.agents] if cluster else []
+
+    def leaders_of(self, region: RegionKey) -> set[str]:
+        """Return the Raft IDs of the servers that claim to lead. The last claim of a dead leader does not count."""
+        answers = [each.server_answer for each in self.servers_of(region) if each.is_leader and each.reaches_leader]
+        return {answer.member.id if answer.member else answer.name for answer in answers if answer}
 
     def nodes_of(self, region: RegionKey) -> JudgedNodes | None:
         """Return the nodes of a region, even if they are out of date."""
@@ -73,6 +95,15 @@ class Context:
     def has_leader(self, region: RegionKey) -> bool:
         """Return whether a monitored server of a region reaches its leader."""
         return region in self.clusters and self.clusters[region].has_leader
+
+    def has_ready_agent(self, region: RegionKey) -> bool:
+        """Return whether any agent of a region is ready."""
+        cluster = self.clusters.get(region)
+        # The agents of an unreadable region stay ready until their last answers expire.
+        if cluster is None or region in self.unreadable_regions:
+            return False
+        counts = (cluster.servers, cluster.clients)
+        return bool(self.situation.left_out.get(region)) or any(each and each[AgentState.READY] for each in counts)
 
     def has_answers_from(self, region: RegionKey) -> bool:
         """Return whether any agent of a region has ever answered."""
@@ -95,6 +126,12 @@ class Context:
     def can_see_jobs(self, region: RegionKey) -> bool:
         """Return whether the verdicts about a region's jobs are up to date."""
         return isinstance(self.jobs.get(region), JudgedJobs)
+
+    @property
+    def has_single_agent(self) -> bool:
+        """Whether the exporter monitors only one agent, as the exporter on a node does."""
+        situation = self.situation
+        return len(situation.agents) == 1 and not situation.discoveries and not any(situation.left_out.values())
 
     @cached_property
     def snapshots(self) -> Mapping[AgentKey, Snapshot]:
@@ -142,6 +179,10 @@ class Context:
         for region in self.regions:
             by_cluster[region.cluster].append(region)
         return by_cluster
+
+    @cached_property
+    def _exported(self) -> Mapping[ProblemKey, ExportedProblem]:
+        return {exported.problem.key: exported for exported in self.exported}
 
     @cached_property
     def _present(self) -> _ByKind:

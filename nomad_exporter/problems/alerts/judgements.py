@@ -20,14 +20,16 @@ from typing import NamedTuple
 from nomad_exporter.cluster.discovery.metrics import filter_label
 from nomad_exporter.cluster.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_OFF
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
-from nomad_exporter.problems.alerts.alert import Alert, AlertKey, Labels
+from nomad_exporter.nomad.sources import HEALTH
+from nomad_exporter.problems.alerts.alert import Alert, AlertKey, Labels, id_of
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.table import (
-    AGENT_NOT_LIVE,
     ALERTS,
+    CLIENT_NOT_LIVE,
     CLIENTS_UNREACHABLE,
     JOB_ALERTS,
     OTHER_PROBLEM,
+    SERVER_NOT_LIVE,
     AlertRow,
     Topic,
 )
@@ -53,16 +55,8 @@ class AlertJudgement(NamedTuple):
     nomad_cluster: str
     scope: str
     subject: str = ""
-    """If this is set, the judgement is only about one job."""
-
-
-def judgement_of_job(labels: Labels) -> AlertJudgement | None:
-    """Return the judgement about the single alert with these labels, or None unless that is about a job."""
-    values = dict(labels)
-    if "nomad_job" not in values:
-        return None
-    # Without a topic, the rules do not take it for a judgement about all jobs.
-    return AlertJudgement(values["alert"], "", values["nomad_cluster"], values["scope"], values["subject"])
+    id: str = ""
+    """If this is set, the judgement is only about one alert."""
 
 
 def find_seen(before: frozenset[Place], context: Context) -> frozenset[Place]:
@@ -78,6 +72,54 @@ def find_judgements(seen: Iterable[Place], alerts: Mapping[AlertKey, Alert], con
     return sorted(_to_judgements(judged, context)) if judged else []
 
 
+def find_last_clear(
+    seen: Iterable[Place], alerts: Mapping[AlertKey, Alert], ended: Iterable[Labels], context: Context
+) -> Mapping[AlertJudgement, float]:
+    """Return the Unix time at which single alerts were last known not to be due.
+
+    What another exporter said before that time was about an earlier fault, whose labels may differ.
+    """
+    clear_now = [*map(dict, ended), *_answering_servers(seen, alerts, context)]
+    last_clear = {_judgement_of(labels): context.situation.now.wall for labels in clear_now}
+    begun = [alert for alert in alerts.values() if alert.has_begun]
+    # Of the parts of one alert, the earliest counts.
+    for alert in sorted(begun, key=lambda alert: alert.first_seen.wall, reverse=True):
+        judgement = _judgement_of(dict(alert.labels))
+        if alert.is_old:
+            last_clear.pop(judgement, None)
+        else:
+            last_clear[judgement] = alert.first_seen.wall
+    return last_clear
+
+
+def _judgement_of(labels: Mapping[str, str]) -> AlertJudgement:
+    # Without a topic, the rules do not take it for a judgement about all alerts of this name.
+    subject = labels.get("subject", "")
+    return AlertJudgement(labels["alert"], "", labels["nomad_cluster"], labels["scope"], subject, labels["id"])
+
+
+def _answering_servers(
+    seen: Iterable[Place], alerts: Mapping[AlertKey, Alert], context: Context
+) -> Iterator[Mapping[str, str]]:
+    """Yield the labels of ``NomadAgentNotLive`` for each server that answers, while that alert is in doubt."""
+    in_doubt = set(_find_doubts(alerts, context)).intersection(seen)
+    silent = {(key.region.cluster, key.subject) for key in alerts if key.row is SERVER_NOT_LIVE}
+    for region in context.regions:
+        if (SERVER_NOT_LIVE, region) not in in_doubt:
+            continue
+        for server in context.servers_of(region):
+            if server[HEALTH].answered and not server[HEALTH].failure and server.agent.key not in silent:
+                labels = {
+                    "alert": SERVER_NOT_LIVE.name,
+                    "topic": SERVER_NOT_LIVE.topic,
+                    "scope": scope_of(SERVER_NOT_LIVE, region, context),
+                    "severity": SERVER_NOT_LIVE.severity,
+                    "nomad_cluster": region.cluster,
+                    "agent": server.agent.name,
+                }
+                yield {**labels, "id": id_of(labels)}
+
+
 def is_blind(key: AlertKey, context: Context) -> bool:
     """Return whether the exporter should see what an alert is about, but cannot."""
     if key.region not in context.clusters or key.row.can_be_seen(context, key.region):
@@ -91,17 +133,21 @@ def _is_switched_off(row: AlertRow, region: RegionKey, context: Context) -> bool
 
 def scope_of(row: AlertRow, region: RegionKey, context: Context) -> str:
     """Return a name for what the exporter monitors. Exporters with the same scope may end each other's alerts."""
-    scope = f"region {region.name}"
     if row.topic is not Topic.AGENTS:
-        return scope
-    situation = context.situation
-    if len(situation.agents) == 1 and not situation.discoveries and not any(situation.left_out.values()):
-        return f"agent {situation.agents[0].snapshot.agent.name}"
+        return f"region {region.name}"
+    scope = _scope_of_agents(region, context)
+    return f"{scope}, clients" if row is CLIENT_NOT_LIVE else scope
+
+
+def _scope_of_agents(region: RegionKey, context: Context) -> str:
+    # An agent that has never answered may have a wrong address, after which it is named. Any successor judges it.
+    if context.has_single_agent and region.name != UNKNOWN_REGION:
+        return f"agent {context.situation.agents[0].snapshot.agent.name}"
     discovery = context.discoveries.get(region.cluster)
     discovered = discovery.regions.get(region.name) if discovery else None
     if discovered and discovered.inventory.clients.filter:
-        return f"{scope}, filter {filter_label(discovered.inventory.clients.filter)}"
-    return scope
+        return f"region {region.name}, filter {filter_label(discovered.inventory.clients.filter)}"
+    return f"region {region.name}"
 
 
 def places_of(row: AlertRow, region: RegionKey, context: Context) -> list[Place]:
@@ -142,14 +188,15 @@ def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[Al
     if problem.kind is Kind.POLL_FAILING and not context.has_answers_from(key.region):
         yield from _AGENT_ROWS  # The predecessor may have been locked out while it ran.
 
-    # An agent that has never answered may be anybody, and discovery does not find a server that has left.
-    is_nameless = key.row is AGENT_NOT_LIVE and "member" not in dict(alert.labels)
-    if is_nameless or (problem.kind is Kind.VOTERS_MISSING and key.region.cluster in context.discoveries):
-        yield AGENT_NOT_LIVE
+    # Discovery does not find a server that has left.
+    if problem.kind is Kind.VOTERS_MISSING and key.region.cluster in context.discoveries:
+        yield SERVER_NOT_LIVE
 
-    # After an outage, a dead client looks unreachable until the new leader has marked its node as down.
-    if key.row is CLIENTS_UNREACHABLE and not alert.has_begun:
-        yield AGENT_NOT_LIVE
+    # An agent that has never answered may be a client. After an outage, a dead client looks unreachable until the new
+    # leader has marked its node as down.
+    may_be_client = key.row is SERVER_NOT_LIVE and not problem.about.member
+    if (may_be_client or key.row is CLIENTS_UNREACHABLE) and not alert.has_begun:
+        yield from (SERVER_NOT_LIVE, CLIENT_NOT_LIVE)
 
 
 def _to_judgements(judged: Collection[Place], context: Context) -> Iterator[AlertJudgement]:

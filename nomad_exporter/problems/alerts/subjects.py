@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from nomad_exporter.cluster.discovery.trust import Refusal
-from nomad_exporter.nomad.agent import UNKNOWN_REGION, name_in_region
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey, name_in_region
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.job_meta import meta_label
 from nomad_exporter.nomad.models import Member
@@ -20,9 +20,6 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import FaultyPart, Severity
 
-NO_NODES = "nodes_unknown"
-"""The ``reason`` of an alert about clients that began without a list of nodes. Another exporter may have that list."""
-
 
 class AlertSubject(NamedTuple):
     """What an alert is about."""
@@ -31,7 +28,10 @@ class AlertSubject(NamedTuple):
     """Tells the alerts of one name and region apart. Empty if the alert is about the whole region."""
 
     labels: Mapping[str, str] = {}
-    """The labels of the alert. They can replace ``nomad_region`` and ``severity``."""
+    """The labels of the alert. They can replace ``nomad_region``, ``nomad_fault`` and ``severity``."""
+
+    part: str = ""
+    """Tells the members of one alert apart, such as the clients with the same broken driver. Each has its own wait."""
 
 
 def region(problem: Problem, context: Context) -> Iterator[AlertSubject]:
@@ -68,8 +68,6 @@ def _agent_labels(problem: Problem) -> dict[str, str]:
 def silent_agent(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield an agent that does not respond. If a server has never answered, gossip may still tell who it is."""
     labels = _agent_labels(problem)
-    if problem.kind is Kind.CLIENT_SILENT and not context.can_see_nodes(problem.region):
-        labels["reason"] = NO_NODES
     if problem.about.member:
         labels["nomad_fault"] = problem.kind.value.fault
     elif member := find_in_gossip(problem, context):
@@ -99,6 +97,19 @@ def find_in_gossip(problem: Problem, context: Context) -> Member | None:
     return matches[0] if len(matches) == 1 else None
 
 
+def unknown_servers(problem: Problem, context: Context) -> Iterator[AlertSubject]:
+    """Yield the region whose servers may be the agents that have never answered, unless it has known servers."""
+    snapshot = context.snapshots.get((problem.region.cluster, problem.name))
+    if snapshot is None or snapshot.known_roles:
+        return
+    member = find_in_gossip(problem, context)
+    its_region = RegionKey(problem.region.cluster, member.region) if member else problem.region
+    is_unknown = its_region.name == UNKNOWN_REGION
+    possible_regions = context.regions_of(its_region.cluster) if is_unknown else [its_region]
+    if not any(context.servers_of(each) or context.has_ready_agent(each) for each in possible_regions):
+        yield AlertSubject("", {"nomad_region": its_region.name}, part=problem.name)
+
+
 def failed_members(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield each server that gossip reports as failed."""
     for name in problem.about.missing:
@@ -112,14 +123,14 @@ def lost_regions(problem: Problem, context: Context) -> Iterator[AlertSubject]:
 
 
 def failed_polls(problem: Problem, context: Context) -> Iterator[AlertSubject]:
-    """Yield an agent with the reason of its failed polls, or the regions whose discovery meets a connection limit."""
+    """Yield the reason of failed polls or of a connection limit in discovery. A rejected token concerns all agents."""
     if problem.kind is Kind.POLL_FAILING:
         reason = str(problem.reason)
-        yield AlertSubject(f"{problem.name} {reason}", {**_agent_labels(problem), "reason": reason})
+        yield AlertSubject(reason, {**_region_label(problem), "reason": reason}, part=problem.name)
         return
     for name, reason in _discovery_failures(problem, context).items():
         if reason is FailureReason.CONNECTION_LIMIT:
-            yield AlertSubject(name, {"nomad_region": name, "reason": reason})
+            yield AlertSubject(reason, {"nomad_region": name, "reason": reason}, part=name)
 
 
 # Discovery. Its problems are about a whole cluster, but its alerts name the regions.
@@ -165,22 +176,23 @@ def refusals(problem: Problem, context: Context) -> Iterator[AlertSubject]:
 
 
 def node(problem: Problem, context: Context) -> Iterator[AlertSubject]:
-    """Yield the node that a problem is about, and its driver if it is about a driver."""
-    driver = problem.about.driver
-    yield AlertSubject(f"{problem.name} {driver}".rstrip(), {"agent": problem.name, "driver": driver})
+    """Yield the node that a problem is about."""
+    yield AlertSubject(problem.name, {"agent": problem.name})
 
 
-def missing_node(problem: Problem, context: Context) -> Iterator[AlertSubject]:
-    """Yield a lost or disconnected node, with the labels by which the rules recognize an ephemeral node."""
-    missing = problem.about.node
-    if missing:
-        labels = {"agent": problem.name, "node_pool": missing.pool, "node_class": missing.node_class}
-        yield AlertSubject(problem.name, labels)
+def driver(problem: Problem, context: Context) -> Iterator[AlertSubject]:
+    """Yield a task driver, because a bad update breaks a driver on all clients at once."""
+    yield AlertSubject(problem.about.driver, {"driver": problem.about.driver}, part=problem.name)
+
+
+def each_client(problem: Problem, context: Context) -> Iterator[AlertSubject]:
+    """Yield a client as a part of one alert about its region."""
+    yield AlertSubject("", _region_label(problem), part=problem.name)
 
 
 def clients(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield the clients of a region as a whole."""
-    yield AlertSubject("", {} if context.can_see_nodes(problem.region) else {"reason": NO_NODES})
+    yield AlertSubject()
 
 
 def dependency(problem: Problem, context: Context) -> Iterator[AlertSubject]:

@@ -1,4 +1,4 @@
-"""The table of all alerts. Each row has a rule with the same name in ``prometheus/``, and a test compares the two.
+"""The table of all alerts. ``make rules`` generates the rule of each alert that the exporter judges.
 
 The exporter judges the alerts of ``ALERTS`` and ``OTHER_PROBLEM``, and Prometheus those of ``JUDGED_BY_PROMETHEUS``.
 All times are in seconds, unless a field says otherwise.
@@ -7,20 +7,20 @@ All times are in seconds, unless a field says otherwise.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, replace
 from enum import StrEnum, auto
 from typing import Literal
 
-from nomad_exporter.agents.failover import FAILOVER_SECONDS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.alerts import conditions as when
 from nomad_exporter.problems.alerts import subjects as about
+from nomad_exporter.problems.alerts import texts as say
 from nomad_exporter.problems.alerts.context import Context
-from nomad_exporter.problems.finders.failed_polls import UNREADABLE_SECONDS
+from nomad_exporter.problems.alerts.premises import Lack
 from nomad_exporter.problems.finders.nodes import MAINTENANCE_SECONDS
 from nomad_exporter.problems.kinds import DEPENDENCIES, MISSING_NODES, OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import FaultyPart, Severity
 
 CanSee = Callable[[Context, RegionKey], bool]
 
@@ -63,17 +63,14 @@ class RuleRow:
     has_critical_twin: bool = False
     """Whether a second rule raises the alert as critical, with the same times."""
 
-    wait: float | None = None
-    """The time from the first sight of the fault until the alert fires, unless that follows from other fields.
+    wait: float = 0.0
+    """How long the fault must last before the rule has a result. A ``for`` adds to this time.
 
-    This field only states the time. The rule or the conditions of the row do the waiting.
+    The exporter waits for this time. If Prometheus judges the alert, this only states what the expression does.
     """
 
-    offset: float = 0.0
-    """The part of the wait that the rule's expression takes, because it requires that the fault was there earlier."""
-
     latest_end: float = 0.0
-    """How long the alert can outlast the repair, if a range in its expression delays its end."""
+    """How long the alert outlasts its fault. If Prometheus judges the alert, this is the most that its ranges allow."""
 
     look_back: str = ""
     """How long the rule sees one fault, as a duration of Prometheus. It is empty if there is no limit."""
@@ -83,70 +80,43 @@ class RuleRow:
         """The severity of each rule that the row stands for."""
         return (self.severity, Severity.CRITICAL) if self.has_critical_twin else (self.severity,)
 
-    @property
-    def fires_after(self) -> float | None:
-        """The whole wait, or None if the alert fires whenever its problem is confirmed."""
-        return self.wait
-
-    @property
-    def rule_wait(self) -> float:
-        """The ``for`` of the rule."""
-        return (self.fires_after or 0.0) - self.offset
-
 
 @dataclass(frozen=True, slots=True, eq=False)
 class AlertRow(RuleRow):
     """An alert that the exporter judges.
 
-    By default, it begins when a problem of one of its ``kinds`` is confirmed, and ends with it.
+    It begins when a problem of one of its ``kinds`` has lasted for the ``wait``. Without a ``wait``, it begins when the
+    problem is confirmed. By default, it ends with the problem.
     """
 
     topic: Topic
     kinds: Sequence[Kind]
     subjects: Callable[[Problem, Context], Iterable[about.AlertSubject]] = about.region
     _: KW_ONLY
+    texts: say.Texts = say.OF_PROBLEM
+    fault: str = ""
+    """The label ``nomad_fault``, unless the subject has its own."""
+
     only_if: when.Condition = when.always
     """Which problems of these kinds the alert is about. The answer must be equal for all problems of one subject."""
 
-    begins: when.Beginning = when.is_confirmed
-    min_age: float = 0.0
-    """How long the subject must have had its problem before the alert begins, even if the problem is confirmed."""
+    begins: when.Beginning | None = None
+    """What must hold beside the ``wait``, in the place of the problem's confirmation."""
 
-    pending: when.Pending | None = None
-    """When the rule starts to count its ``for``. Prometheus keeps counting while the exporter restarts."""
-
-    is_found_by_rule: bool = False
-    """Whether the rule finds the fault in other metrics, too, so that its ``for`` counts without ``pending``."""
-
-    takeover: float = 105.0
-    """The seconds after which a new exporter calls a pending alert due, if the fault may be older than itself.
-
-    The rule has counted the predecessor's time, too, so it may already fire. A pending alert would then end as soon as
-    the exporter cannot see the fault.
-    """
+    wait_at_start: float | None = None
+    """A shorter ``wait`` for a fault that a new exporter finds at once, because the fault is probably older."""
 
     lasts: when.Condition = when.never
     """Whether the alert lasts although it has no problem now. The condition gets the last problem."""
 
+    premise: Lack | None = None
+    """What the alert may conclude from silence alone, so that a partner can refute it."""
+
+    may_lose_region: bool = False
+    """Whether a restarted exporter may not know the region. The held alert with the region then stands for both."""
+
     can_see: CanSee | None = None
     """What the exporter must see, if that differs from the topic."""
-
-    @property
-    def fires_after(self) -> float | None:
-        """The whole wait. By default, a rule that counts along waits as long as the first of the ``kinds``."""
-        if self.wait is not None:
-            return self.wait
-        if self.pending is None and not self.min_age:
-            return None
-        return max(self.kinds[0].value.wait or 0.0, self.min_age)
-
-    @property
-    def rule_wait(self) -> float:
-        """The ``for`` of the rule. Unless the rule can count along, the exporter does all the waiting."""
-        if self.pending is None and not self.is_found_by_rule:
-            return 0.0
-        before_pending = self.pending.seconds if isinstance(self.pending, when.After) else 0.0
-        return (self.fires_after or 0.0) - self.offset - before_pending
 
     def can_be_seen(self, context: Context, region: RegionKey) -> bool:
         """Return whether the exporter would notice the beginning and the end of such an alert in a region."""
@@ -154,7 +124,11 @@ class AlertRow(RuleRow):
         return can_see(context, region)
 
 
-def _outage(name: str, kind: Kind, begins: when.Beginning, pending: when.Pending | None = None) -> AlertRow:
+def _wait_of(kind: Kind) -> float:
+    return kind.value.wait or 0.0
+
+
+def _outage(name: str, kind: Kind, begins: when.Beginning, texts: say.Texts) -> AlertRow:
     """Return a row whose alert waits as long as one kind, and lasts as long as the outage, whatever its kind."""
     return AlertRow(
         name,
@@ -162,17 +136,27 @@ def _outage(name: str, kind: Kind, begins: when.Beginning, pending: when.Pending
         OUTAGES,
         needs="servers",
         severity=Severity.CRITICAL,
-        wait=kind.value.wait,
+        texts=texts,
+        fault=FaultyPart.SERVERS,
+        wait=_wait_of(kind),
         begins=begins,
-        pending=pending,
         lasts=when.until_all_clear_of(*OUTAGES),
+        premise=Lack.LEADER,
+        may_lose_region=True,
     )
 
 
 def _missing_node(name: str, kind: Kind) -> AlertRow:
-    begins = when.is_confirmed_without_hanging_leader
-    lasts = when.until_all_clear
-    return AlertRow(name, Topic.NODES, [kind], about.missing_node, needs="nodes", begins=begins, lasts=lasts)
+    return AlertRow(
+        name,
+        Topic.NODES,
+        [kind],
+        about.node,
+        needs="nodes",
+        fault=FaultyPart.CLIENTS,
+        begins=when.is_confirmed_without_hanging_leader,
+        lasts=when.until_all_clear,
+    )
 
 
 def _job(name: str, *kinds: Kind, lasts: when.Condition = when.until_all_clear) -> AlertRow:
@@ -186,140 +170,179 @@ _UNDISCOVERED = (Kind.NOT_DISCOVERED, Kind.DISCOVERY_FAILING)
 _RUNS_NOWHERE = (Kind.JOB_DOWN, Kind.JOB_STARTING)
 _FAILED_DEPLOYMENTS = (Kind.DEPLOYMENT_FAILING, Kind.JOB_ROLLED_BACK)
 
+_SERVERS = FaultyPart.SERVERS
+_CLIENTS = FaultyPart.CLIENTS
+
 # fmt: off
-AGENT_NOT_LIVE = AlertRow(
-    "NomadAgentNotLive", Topic.AGENTS, _SILENT, about.silent_agent,
-    needs="agent", only_if=when.may_be_dead, begins=when.has_stayed_silent, lasts=when.is_still_missed,
+SERVER_NOT_LIVE = AlertRow(
+    "NomadAgentNotLive", Topic.AGENTS, [Kind.AGENT_SILENT], about.silent_agent,
+    needs="agent", texts=say.NOT_LIVE, only_if=when.may_be_dead, begins=when.has_stayed_silent,
+    lasts=when.is_still_missed, premise=Lack.LEADER,
 )
+
+CLIENT_NOT_LIVE = replace(SERVER_NOT_LIVE, kinds=[Kind.CLIENT_SILENT])
+"""The same alert for a client. It is judged apart, because a missing voter is no reason to doubt a client."""
 
 CLIENTS_UNREACHABLE = AlertRow(
-    "NomadClientsUnreachable", Topic.AGENTS, [Kind.CLIENT_UNREACHABLE, *_SILENT], about.agent,
-    needs="nodes and agent", wait=when.UNREACHABLE_SECONDS, offset=420, only_if=when.is_unreachable,
-    pending=when.is_heartbeat_due_soon, begins=when.has_stayed_unreachable, takeover=FAILOVER_SECONDS,
-    can_see=Context.can_see_nodes,
+    "NomadClientsUnreachable", Topic.AGENTS, [Kind.CLIENT_UNREACHABLE, *_SILENT], about.each_client,
+    needs="nodes and agent", texts=say.CLIENTS_UNREACHABLE, only_if=when.is_unreachable,
+    wait=540, begins=when.would_be_lost_if_dead, can_see=Context.can_see_nodes,
 )
 
-ALERTS = (
-    _outage("NomadQuorumLost", Kind.QUORUM_LOST, when.has_lost_quorum),
-    _outage("NomadNoLeader", Kind.NO_LEADER, when.has_stayed_leaderless, when.has_no_leader),
-    _outage("NomadLeaderHangs", Kind.LEADER_HANGS, when.has_kept_hanging, when.has_hanging_leader),
+_CERTIFICATE = AlertRow(
+    "NomadCertificateExpiring", Topic.AGENTS, [Kind.CERTIFICATE_EXPIRING], about.agent,
+    needs="agent with HTTPS", wait=_wait_of(Kind.CERTIFICATE_EXPIRING),
+)
+
+_EXPORTER_CERTIFICATE = AlertRow(
+    "NomadExporterCertificateExpiring", Topic.AGENTS, [Kind.EXPORTER_CERTIFICATE_EXPIRING], about.known_region,
+    needs="nothing else", wait=_wait_of(Kind.EXPORTER_CERTIFICATE_EXPIRING), may_lose_region=True,
+)
+
+OF_SERVERS = (
+    _outage("NomadQuorumLost", Kind.QUORUM_LOST, when.has_lost_quorum, say.QUORUM_LOST),
+    # The exporter has started during an outage, and does not know that its silent agents are servers.
+    AlertRow(
+        "NomadQuorumLost", Topic.SERVERS, [Kind.AGENT_SILENT], about.unknown_servers,
+        needs="servers", severity=Severity.CRITICAL, texts=say.NEVER_ANSWERED, fault=_SERVERS, wait=120,
+        lasts=when.awaits_alert_about_outage, premise=Lack.READY_AGENT, may_lose_region=True,
+        can_see=_CAN_SEE[Topic.AGENTS],
+    ),
+    _outage("NomadNoLeader", Kind.NO_LEADER, when.is_leaderless, say.NO_LEADER),
+    _outage("NomadLeaderHangs", Kind.LEADER_HANGS, when.has_kept_hanging, say.LEADER_HANGS),
     AlertRow(
         "NomadTwoLeaders", Topic.SERVERS, [Kind.SERVERS_CONFLICT],
-        needs="servers", severity=Severity.CRITICAL, is_found_by_rule=True, only_if=when.has_two_leaders, min_age=120,
+        needs="servers", severity=Severity.CRITICAL, texts=say.TWO_LEADERS, only_if=when.has_two_leaders,
+        wait=_wait_of(Kind.SERVERS_CONFLICT), latest_end=120,
     ),
-    AlertRow("NomadConflictingViews", Topic.SERVERS, [Kind.SERVERS_CONFLICT], needs="servers", pending=when.at_once),
-    AlertRow("NomadLeaderFlapping", Topic.SERVERS, [Kind.LEADER_FLAPPING], needs="servers", pending=when.at_once),
+    AlertRow(
+        "NomadConflictingViews", Topic.SERVERS, [Kind.SERVERS_CONFLICT],
+        needs="servers", texts=say.CONFLICTING_VIEWS, wait=_wait_of(Kind.SERVERS_CONFLICT),
+    ),
+    # The alert lasts until the next election, because this fault keeps returning.
+    AlertRow(
+        "NomadLeaderFlapping", Topic.SERVERS, [Kind.LEADER_FLAPPING],
+        needs="servers", texts=say.LEADER_FLAPPING, wait=_wait_of(Kind.LEADER_FLAPPING), latest_end=600,
+    ),
     AlertRow(
         "NomadNoFailureTolerance", Topic.SERVERS, [Kind.NO_TOLERANCE],
-        needs="servers", pending=when.at_once, min_age=1200, can_see=when.can_count_voters,
+        needs="servers", texts=say.NO_FAILURE_TOLERANCE, fault=_SERVERS, wait=1200, can_see=when.can_count_voters,
     ),
-    AlertRow("NomadVotersMissing", Topic.SERVERS, [Kind.VOTERS_MISSING], needs="servers", pending=when.at_once),
+    AlertRow(
+        "NomadVotersMissing", Topic.SERVERS, [Kind.VOTERS_MISSING],
+        needs="servers", texts=say.VOTERS_MISSING, fault=_SERVERS, wait=_wait_of(Kind.VOTERS_MISSING),
+    ),
     AlertRow(
         "NomadServerFailed", Topic.SERVERS, [Kind.SERVERS_FAILED], about.failed_members,
-        needs="servers", pending=when.at_once, begins=when.has_outlasted_own_wait, can_see=Context.has_leader,
-    ),
-    AlertRow("NomadServersNotConverging", Topic.SERVERS, [Kind.GOSSIP_DIVERGES], needs="servers", pending=when.at_once),
-    AlertRow(
-        "NomadRegionLost", Topic.SERVERS, [Kind.REGION_LOST], about.lost_regions,
-        needs="servers of another region", pending=when.After(180, at_start=0), begins=when.has_outlasted_own_wait,
+        needs="servers", texts=say.SERVER_FAILED, fault=_SERVERS, wait=_wait_of(Kind.SERVERS_FAILED),
         can_see=Context.has_leader,
     ),
-
-    AGENT_NOT_LIVE,
+    AlertRow(
+        "NomadServersNotConverging", Topic.SERVERS, [Kind.GOSSIP_DIVERGES],
+        needs="servers", texts=say.NOT_CONVERGING, fault=_SERVERS, wait=_wait_of(Kind.GOSSIP_DIVERGES),
+    ),
+    AlertRow(
+        "NomadRegionLost", Topic.SERVERS, [Kind.REGION_LOST], about.lost_regions,
+        needs="servers of another region", texts=say.REGION_LOST, wait=_wait_of(Kind.REGION_LOST), wait_at_start=120,
+        can_see=Context.has_leader,
+    ),
+    SERVER_NOT_LIVE,
+    CLIENT_NOT_LIVE,
     AlertRow(
         "NomadLeaderContactLost", Topic.AGENTS, [Kind.AGENT_NOT_READY], about.agent,
-        needs="servers", only_if=when.lacks_leader_or_vote, begins=when.is_confirmed_without_outage,
-        lasts=when.until_all_clear, can_see=Context.can_see_servers,
+        needs="servers", texts=say.LEADER_CONTACT_LOST, fault=_SERVERS, only_if=when.lacks_leader_or_vote,
+        begins=when.is_confirmed_without_outage, lasts=when.until_all_clear, can_see=Context.can_see_servers,
     ),
     AlertRow(
         "NomadApplyLag", Topic.AGENTS, [Kind.AGENT_NOT_READY], about.agent,
-        needs="servers", only_if=when.lags, begins=when.is_confirmed_without_hanging_leader, lasts=when.until_all_clear,
-        can_see=Context.can_see_servers,
+        needs="servers", texts=say.APPLY_LAG, fault=_SERVERS, only_if=when.lags,
+        begins=when.is_confirmed_without_hanging_leader, lasts=when.until_all_clear, can_see=Context.can_see_servers,
     ),
     AlertRow(
         "NomadGossipUnhealthy", Topic.AGENTS, [Kind.GOSSIP_UNHEALTHY], about.agent,
-        needs="agent", pending=when.at_once, can_see=Context.can_see_servers,
+        needs="agent", texts=say.GOSSIP_UNHEALTHY, wait=_wait_of(Kind.GOSSIP_UNHEALTHY),
+        can_see=Context.can_see_servers,
     ),
     AlertRow(
         "NomadGossipEncryptionOff", Topic.AGENTS, [Kind.GOSSIP_UNENCRYPTED], about.agent,
-        needs="servers", pending=when.at_once, can_see=Context.can_see_servers,
+        needs="servers", texts=say.GOSSIP_UNENCRYPTED, fault=_SERVERS, wait=_wait_of(Kind.GOSSIP_UNENCRYPTED),
+        can_see=Context.can_see_servers,
     ),
-    CLIENTS_UNREACHABLE,
+)
 
+OF_ACCESS = (
+    # The alert lasts until the alerts that it inhibits have ended.
     AlertRow(
         "NomadAllPollsFailing", Topic.AGENTS, [Kind.POLL_FAILING], about.known_region,
-        needs="agent", severity=Severity.CRITICAL, wait=UNREADABLE_SECONDS, only_if=when.is_in_unreadable_region,
+        needs="agent", severity=Severity.CRITICAL, texts=say.ALL_POLLS_FAILING, only_if=when.is_in_unreadable_region,
+        latest_end=120, premise=Lack.READY_AGENT, may_lose_region=True,
     ),
     AlertRow(
         "NomadPollFailing", Topic.AGENTS, [Kind.POLL_FAILING, *_UNDISCOVERED], about.failed_polls,
-        needs="agent", only_if=when.is_poll_of_live_agent, pending=when.After(240, at_start=60),
-        begins=when.has_outlasted_own_wait,
+        needs="agent", texts=say.POLL_FAILING, only_if=when.is_poll_of_live_agent,
+        wait=_wait_of(Kind.POLL_FAILING), wait_at_start=120, may_lose_region=True,
     ),
-    AlertRow("NomadAclOff", Topic.AGENTS, [Kind.ACL_OFF], about.agent, needs="agent", pending=when.at_once),
+    CLIENTS_UNREACHABLE,
     AlertRow(
-        "NomadCertificateExpiring", Topic.AGENTS, [Kind.CERTIFICATE_EXPIRING], about.agent,
-        needs="agent with HTTPS", pending=when.at_once,
+        "NomadAclOff", Topic.AGENTS, [Kind.ACL_OFF], about.agent,
+        needs="agent", texts=say.ACL_OFF, wait=_wait_of(Kind.ACL_OFF),
     ),
-    AlertRow(
-        "NomadCertificateExpiring", Topic.AGENTS, [Kind.CERTIFICATE_EXPIRING], about.agent,
-        needs="agent with HTTPS", severity=Severity.CRITICAL, only_if=when.is_urgent, pending=when.at_once,
-    ),
-    AlertRow(
-        "NomadExporterCertificateExpiring", Topic.AGENTS, [Kind.EXPORTER_CERTIFICATE_EXPIRING], about.known_region,
-        needs="nothing else", pending=when.at_once,
-    ),
-    AlertRow(
-        "NomadExporterCertificateExpiring", Topic.AGENTS, [Kind.EXPORTER_CERTIFICATE_EXPIRING], about.known_region,
-        needs="nothing else", severity=Severity.CRITICAL, only_if=when.is_urgent, pending=when.at_once,
-    ),
+    _CERTIFICATE,
+    replace(_CERTIFICATE, severity=Severity.CRITICAL, only_if=when.is_urgent),
+    _EXPORTER_CERTIFICATE,
+    replace(_EXPORTER_CERTIFICATE, severity=Severity.CRITICAL, only_if=when.is_urgent),
     AlertRow(
         "NomadExporterTokenExpiring", Topic.AGENTS, [Kind.TOKEN_EXPIRING, Kind.JOBS_TOKEN_EXPIRING],
-        needs="nothing else", pending=when.at_once,
+        needs="nothing else", texts=say.TOKEN_EXPIRING, wait=_wait_of(Kind.TOKEN_EXPIRING),
     ),
-
     AlertRow(
         "NomadDiscoveryFailing", Topic.AGENTS, [Kind.NOT_DISCOVERED, Kind.AGENTS_REFUSED], about.empty_regions,
-        needs="discovery", severity=Severity.CRITICAL, wait=120, pending=when.at_once,
+        needs="discovery", severity=Severity.CRITICAL, texts=say.NOT_DISCOVERED, wait=120, premise=Lack.LEADER,
     ),
     AlertRow(
         "NomadDiscoveryFailing", Topic.AGENTS, _UNDISCOVERED, about.failing_regions,
-        needs="discovery", pending=when.at_once, min_age=600,
+        needs="discovery", texts=say.DISCOVERY_FAILING, wait=_wait_of(Kind.DISCOVERY_FAILING),
     ),
     AlertRow(
         "NomadSeedsDown", Topic.AGENTS, [Kind.DISCOVERY_FAILING], about.regions_without_seed,
-        needs="discovery", pending=when.at_once, min_age=1200,
+        needs="discovery", texts=say.SEEDS_DOWN, wait=1200,
     ),
     AlertRow(
         "NomadAgentsRefused", Topic.AGENTS, [Kind.AGENTS_REFUSED], about.refusals,
-        needs="discovery", pending=when.at_once, min_age=600,
+        needs="discovery", texts=say.AGENTS_REFUSED, wait=_wait_of(Kind.AGENTS_REFUSED),
     ),
+)
 
+OF_NODES_AND_SERVICES = (
     _missing_node("NomadNodeDown", Kind.NODE_LOST),
     _missing_node("NomadNodeDisconnected", Kind.NODE_DISCONNECTED),
     AlertRow(
         "NomadClientsNotReady", Topic.NODES, _MISSING_CLIENTS, about.clients,
-        needs="nodes or agent", severity=Severity.CRITICAL, only_if=when.are_most_clients_missing,
-        begins=when.are_most_losses_confirmed, lasts=when.are_most_losses_uncleared, can_see=when.can_count_clients,
+        needs="nodes or agent", severity=Severity.CRITICAL, texts=say.CLIENTS_NOT_READY, fault=_CLIENTS,
+        only_if=when.are_most_clients_missing, begins=when.are_most_losses_confirmed,
+        lasts=when.are_most_losses_uncleared, premise=Lack.LEADER, can_see=when.can_count_clients,
     ),
     AlertRow(
         "NomadClientsNotReady", Topic.NODES, _MISSING_CLIENTS, about.clients,
-        needs="nodes or agent", only_if=when.are_many_clients_missing, pending=when.at_once, min_age=600,
-        can_see=when.can_count_clients,
+        needs="nodes or agent", texts=say.CLIENTS_NOT_READY, fault=_CLIENTS, only_if=when.are_many_clients_missing,
+        wait=600, lasts=when.are_most_clients_missing, premise=Lack.LEADER, can_see=when.can_count_clients,
     ),
     AlertRow(
         "NomadClientsIneligible", Topic.NODES, [Kind.NODE_INELIGIBLE, Kind.NODE_DRAINING],
-        needs="nodes", wait=MAINTENANCE_SECONDS, only_if=when.is_half_in_maintenance, pending=when.at_once,
+        needs="nodes", texts=say.CLIENTS_INELIGIBLE, only_if=when.is_half_in_maintenance, wait=MAINTENANCE_SECONDS,
     ),
     AlertRow(
-        "NomadDriverUnhealthy", Topic.NODES, [Kind.DRIVER_UNHEALTHY], about.node,
-        needs="nodes", lasts=when.until_all_clear,
+        "NomadDriverUnhealthy", Topic.NODES, [Kind.DRIVER_UNHEALTHY], about.driver,
+        needs="nodes", texts=say.DRIVER_UNHEALTHY, fault=FaultyPart.DRIVERS, lasts=when.until_all_clear,
     ),
     AlertRow(
         "NomadNodeFailing", Topic.JOBS, [Kind.NODE_FAILING], about.node,
-        needs="nodes and jobs", lasts=when.until_all_clear,
+        needs="nodes and jobs", fault=_CLIENTS, lasts=when.until_all_clear,
     ),
-
-    AlertRow("NomadSchedulingStalled", Topic.JOBS, [Kind.SCHEDULING_STALLED], needs="jobs", lasts=when.until_all_clear),
+    AlertRow(
+        "NomadSchedulingStalled", Topic.JOBS, [Kind.SCHEDULING_STALLED],
+        needs="jobs", fault=FaultyPart.SCHEDULER, lasts=when.until_all_clear,
+    ),
     AlertRow(
         "NomadDependencyFailing", Topic.JOBS, DEPENDENCIES, about.dependency,
         needs="jobs", lasts=when.until_all_clear,
@@ -336,11 +359,15 @@ ALERTS = (
         needs="jobs", has_critical_twin=True, only_if=when.has_failed_deployment,
         lasts=when.until_all_clear_of(*_FAILED_DEPLOYMENTS),
     ),
-    _job("NomadDeploymentStuck", Kind.DEPLOYMENT_STUCK),
-    AlertRow(
-        "NomadDeploymentAwaitsPromotion", Topic.JOBS, [Kind.DEPLOYMENT_WAITS], about.job,
-        needs="jobs", lasts=when.until_all_clear,
-    ),
+)
+
+JOBS_UNREAD = AlertRow(
+    "NomadJobsUnread", Topic.SERVERS, [Kind.JOBS_UNREAD, Kind.POLL_FAILING], about.unread_jobs,
+    needs="jobs", look_back="1d", only_if=when.has_leader, wait=_wait_of(Kind.JOBS_UNREAD),
+    premise=Lack.JOBS,
+)
+
+OF_RUNS = (
     _job("NomadPeriodicJobFailed", Kind.PERIODIC_JOB_FAILED),
     _job("NomadPeriodicJobOverdue", Kind.PERIODIC_JOB_OVERDUE),
     _job("NomadBatchJobFailed", Kind.BATCH_JOB_FAILED),
@@ -348,16 +375,20 @@ ALERTS = (
         "NomadCriticalJobStopped", Topic.JOBS, [Kind.CRITICAL_JOB_STOPPED], about.job,
         needs="jobs", severity=Severity.CRITICAL, lasts=when.until_all_clear,
     ),
+    _job("NomadDeploymentStuck", Kind.DEPLOYMENT_STUCK),
     AlertRow(
-        "NomadJobsUnread", Topic.SERVERS, [Kind.JOBS_UNREAD, Kind.POLL_FAILING], about.unread_jobs,
-        needs="jobs", look_back="1d", only_if=when.has_leader, pending=when.at_once, min_age=600,
+        "NomadDeploymentAwaitsPromotion", Topic.JOBS, [Kind.DEPLOYMENT_WAITS], about.job,
+        needs="jobs", lasts=when.until_all_clear,
     ),
     AlertRow(
         "NomadJobsIncomplete", Topic.JOBS, [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN],
-        needs="jobs", wait=900, pending=when.at_once,
+        needs="jobs", texts=say.JOBS_INCOMPLETE, wait=900,
     ),
 )
 # fmt: on
+
+ALERTS = (*OF_SERVERS, *OF_ACCESS, *OF_NODES_AND_SERVICES, *OF_RUNS, JOBS_UNREAD)
+"""Each part is one group of rules. Keep an alert in one part with those that it inhibits, so that they end together."""
 
 JOB_ALERTS = frozenset(row for row in ALERTS if row.subjects is about.job)
 """The alerts about a single job."""
@@ -371,33 +402,38 @@ OTHER_PROBLEM = AlertRow(
     [*VAGUE_KINDS, Kind.AGENT_NOT_READY, Kind.NODE_UNKNOWN, Kind.NODE_ID_SHARED, Kind.DISCOVERY_IGNORED],
     about.kind,
     needs="nothing else",
-    min_age=600,
+    texts=say.OTHER_PROBLEM,
+    wait=600,
+    begins=when.is_confirmed,
     lasts=when.until_worse_symptom_is_confirmed,
 )
 """The alert about the problems for which no other alert stands. It waits, because most of them get such an alert."""
 
+_RECENT_SCRAPE: Needs = "a scrape within the last day"
+
 JUDGED_BY_PROMETHEUS = (
-    RuleRow("NomadClientsNotPolled", needs="discovery and one scrape job", wait=135, offset=135, look_back="1d"),
-    RuleRow("NomadExporterDown", needs="a scrape within the last day", severity="critical", wait=120, look_back="1d"),
-    RuleRow("NomadExporterDown", needs="a scrape within the last day", wait=600, look_back="1d"),
-    RuleRow("NomadExporterStalled", needs="nothing else", has_critical_twin=True, wait=120),
-    RuleRow("NomadExportersDisagree", needs="exporters in one scrape job", wait=600),
-    RuleRow("NomadExporterReloadFailed", needs="nothing else", wait=Kind.RELOAD_FAILED.value.wait),
-    RuleRow("NomadVersionSkew", needs="agent", severity="info", wait=4 * 3600),
-    RuleRow("NomadTaskRestarting", needs="telemetry", wait=300, offset=180),
-    RuleRow("NomadTaskOutOfMemory", needs="telemetry", wait=0, look_back="1h"),
-    RuleRow("NomadAllocationsQueued", needs="telemetry", wait=900, offset=780),
-    RuleRow("NomadAllocationsPending", needs="telemetry", wait=900, offset=780),
-    RuleRow("NomadAllocationsFailing", needs="telemetry", wait=600, latest_end=240, look_back="1d"),
-    RuleRow("NomadAllocationsLost", needs="telemetry", severity="info", wait=0, look_back="15m"),
-    RuleRow("NomadAllocationsUnknown", needs="telemetry", wait=600),
-    RuleRow("NomadEvaluationsWaiting", needs="telemetry", wait=600),
-    RuleRow("NomadNodeMemoryLow", needs="telemetry with node metrics", wait=600),
-    RuleRow("NomadNodeDiskLow", needs="telemetry with node metrics", wait=600),
-    RuleRow("NomadServerDiskSlow", needs="telemetry", wait=600, latest_end=540),
-    RuleRow("NomadAgentOpenFilesHigh", needs="telemetry", wait=600),
-    RuleRow("NomadTelemetryMissing", needs="telemetry and agent", wait=600),
-    RuleRow("NomadTelemetryIncomplete", needs="telemetry and agent", wait=900),
+    RuleRow("NomadExporterDown", needs=_RECENT_SCRAPE, severity="critical", wait=180, look_back="1d"),
+    RuleRow("NomadExporterDown", needs=_RECENT_SCRAPE, look_back="1d"),
+    RuleRow("NomadServerExportersDown", needs=_RECENT_SCRAPE, severity="critical", wait=180, look_back="1d"),
+    RuleRow("NomadExporterStalled", needs="nothing else", has_critical_twin=True),
+    RuleRow("NomadClientsNotPolled", needs="discovery and one scrape job", wait=75, look_back="1d"),
+    RuleRow("NomadExportersDisagree", needs="exporters in one scrape job"),
+    RuleRow("NomadExporterReloadFailed", needs="nothing else"),
+    RuleRow("NomadVersionSkew", needs="agent", severity="info"),
+    RuleRow("NomadTaskRestarting", needs="telemetry", wait=180),
+    RuleRow("NomadTaskOutOfMemory", needs="telemetry", look_back="1h"),
+    RuleRow("NomadAllocationsQueued", needs="telemetry", wait=780),
+    RuleRow("NomadAllocationsPending", needs="telemetry", wait=780),
+    RuleRow("NomadAllocationsFailing", needs="telemetry", latest_end=240, look_back="1d"),
+    RuleRow("NomadAllocationsLost", needs="telemetry", severity="info", look_back="15m"),
+    RuleRow("NomadAllocationsUnknown", needs="telemetry"),
+    RuleRow("NomadEvaluationsWaiting", needs="telemetry"),
+    RuleRow("NomadNodeMemoryLow", needs="telemetry with node metrics"),
+    RuleRow("NomadNodeDiskLow", needs="telemetry with node metrics"),
+    RuleRow("NomadServerDiskSlow", needs="telemetry", latest_end=540),
+    RuleRow("NomadAgentOpenFilesHigh", needs="telemetry"),
+    RuleRow("NomadTelemetryMissing", needs="telemetry and agent"),
+    RuleRow("NomadTelemetryIncomplete", needs="telemetry and agent"),
 )
 """The alerts whose rules decide alone."""
 

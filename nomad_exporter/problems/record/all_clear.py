@@ -16,8 +16,8 @@ from nomad_exporter.base.text import printable
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import OUTAGES, Kind
-from nomad_exporter.problems.problem import PendingAllClear, Problem, ProblemKey, SymptomGroupKey
-from nomad_exporter.problems.record.exported import ExportedProblem, title_of
+from nomad_exporter.problems.problem import ExportedProblem, PendingAllClear, Problem, ProblemKey, SymptomGroupKey
+from nomad_exporter.problems.record.exported import title_of
 from nomad_exporter.problems.traits import FaultyPart, Severity
 
 SETTLE = 90.0
@@ -72,7 +72,7 @@ def next_all_clears(
 
 
 def _may_need_all_clear(problem: Problem, old: Container[SymptomGroupKey]) -> bool:
-    # Installed rules may take a series about the monitoring as proof that the exporter is blind. It must end at once.
+    # A problem of the monitoring shares its notification with no other problem, so it ends at once.
     if problem.kind.value.fault is FaultyPart.MONITORING or problem.about.is_muted or problem.repeats_its_cause:
         return False
     if problem.is_confirmed:

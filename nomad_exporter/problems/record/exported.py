@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list, printable, truncate
 from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import DEPENDENCIES, Kind
-from nomad_exporter.problems.problem import MAX_NAME_LENGTH, Problem, ProblemKey
+from nomad_exporter.problems.problem import MAX_NAME_LENGTH, ExportedProblem, Problem, ProblemKey
 from nomad_exporter.problems.record.recurrence import AGAIN, tell_returns
 from nomad_exporter.problems.traits import FaultyPart, Severity
 
@@ -26,19 +25,6 @@ RECURRING = "recurring"
 
 ENDED = "ended"
 """The cause of a problem that has ended, and whose series only stays until its all-clear is due."""
-
-
-class ExportedProblem(NamedTuple):
-    """A problem that gets a series in ``/metrics``."""
-
-    problem: Problem
-    """Neither its ``since`` nor its ``is_confirmed`` is None."""
-
-    fault: FaultyPart
-    summary: str
-    """Sentences that name the subject, the cause and the effects. They have no age, so they rarely change."""
-
-    remedy: Remedy | None
 
 
 def to_exported(problems: Sequence[Problem]) -> list[ExportedProblem]:

@@ -16,10 +16,10 @@ from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.problems.alerts.lifecycle import Alerts
 from nomad_exporter.problems.finders.all_problems import worst_first
 from nomad_exporter.problems.kinds import BLIND, OUTAGES, REBOOT, SHORT_OF_SERVERS, Kind
-from nomad_exporter.problems.problem import PendingAllClear, Problem, ProblemKey, SymptomGroupKey
+from nomad_exporter.problems.problem import ExportedProblem, PendingAllClear, Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.record.all_clear import export_ended, next_all_clears
 from nomad_exporter.problems.record.confirmation import confirm
-from nomad_exporter.problems.record.exported import ExportedProblem, to_exported
+from nomad_exporter.problems.record.exported import to_exported
 from nomad_exporter.problems.record.recurrence import ProblemHistories, follow, with_histories
 from nomad_exporter.problems.traits import Severity
 

@@ -9,8 +9,8 @@ from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.output.events.event import Event
 from nomad_exporter.output.reports.remedy import Remedy
-from nomad_exporter.problems.alerts.context import Context
-from nomad_exporter.problems.alerts.lifecycle import Alerts, next_alerts
+from nomad_exporter.problems.alerts.context import Context, usual_curl
+from nomad_exporter.problems.alerts.lifecycle import Alerts, as_stalled, next_alerts
 from nomad_exporter.problems.alerts.speed import speed_up
 from nomad_exporter.problems.finders.all_problems import find_problems, worst_first
 from nomad_exporter.problems.kinds import Kind
@@ -53,6 +53,7 @@ class Recorder:
     """Keeps the newest record. Only one thread at a time may call ``step``, but any thread may call ``record``.
 
     ``knowledge`` returns the knowledge under the current configuration. ``log`` receives the events of each step.
+    ``curl`` returns the command that gets a path of the exporter, for the texts of alerts.
     """
 
     def __init__(
@@ -61,11 +62,13 @@ class Recorder:
         clock: Clock,
         log: Callable[[Sequence[Event]], None],
         alert_speed: float = 1.0,
+        curl: Callable[[str], str] = usual_curl,
     ) -> None:
         self._knowledge = knowledge
         self._clock = clock
         self._log = log
         self._alert_speed = alert_speed
+        self._curl = curl
         self._record = first_record(clock())
         self._steady_state = SteadyState((), self._record.at, 0.0)
         self._trouble = _NOT_YET
@@ -102,7 +105,9 @@ class Recorder:
 
     def _next_alerts(self, situation: Situation, record: Record) -> Alerts:
         before = self._record.alerts or Alerts(started=record.at, at=record.at)
-        context = Context(situation, [*record.problems, *record.implied], record.all_clears)
+        context = Context(
+            situation, [*record.problems, *record.implied], record.all_clears, record.exported, self._curl
+        )
         return next_alerts(before, speed_up(context, self._alert_speed))
 
     @property
@@ -117,9 +122,10 @@ class Recorder:
         if trouble != _FAILED and now.since(record.at) > MAX_DELAY + 2 * _pause_after(record):
             trouble = _LATE
         if trouble:
-            return _as_unknown(record, trouble, known, now)
+            alerts = as_stalled(record.alerts) if record.alerts else None
+            return replace(_as_unknown(record, trouble, known, now), alerts=alerts)
         if _is_starting(record, known, now):
-            # Keep exporting the problems. Installed rules may use them to see which data a restarted exporter lacks.
+            # The start is no fault, so it gets no series.
             return replace(_as_unknown(record, _NOT_YET, known, now), exported=record.exported)
         return record
 

@@ -20,6 +20,7 @@ _CHOSEN: Mapping[Kind, str] = {
     Kind.RELOAD_FAILED: "NomadExporterReloadFailed",
     Kind.DISCOVERY_FAILING: "NomadDiscoveryFailing",
     Kind.POLL_FAILING: "NomadPollFailing",
+    Kind.AGENT_SILENT: "NomadAgentNotLive",
     Kind.AGENT_NOT_READY: OTHER_PROBLEM.name,
     Kind.AGENT_UNKNOWN: OTHER_PROBLEM.name,
 }

@@ -7,6 +7,7 @@ from tools.rules import WORKLOAD_RULES, load_alerts
 
 WITHOUT_PROBLEM = {
     "NomadExporterDown": "An exporter that is down reports nothing.",
+    "NomadServerExportersDown": "The exporters that would report it are gone.",
     "NomadExportersDisagree": "It compares several exporters.",
     "NomadClientsNotPolled": "It needs the filters of all exporters.",
     "NomadVersionSkew": "It notifies nobody, because different versions are normal during an upgrade.",

@@ -142,16 +142,20 @@ def test_two_exporters_raise_the_same_alerts_as_one_in_every_minute(watched, div
 
 
 @pytest.mark.parametrize(
-    ("lost", "stays_target"), [("first", True), pytest.param("second", False, marks=pytest.mark.full)]
+    ("lost", "stays_target", "later"),
+    [
+        ("first", True, {"NomadExporterDown warning", "NomadJobsUnread warning"}),
+        pytest.param("second", False, set(), marks=pytest.mark.full),
+    ],
 )
-def test_lost_exporter_is_one_alert_within_three_minutes(watched, divided, lost, stays_target):
+def test_lost_exporter_is_an_alert_within_three_minutes(watched, divided, lost, stays_target, later):
     watched.watch(HEALTHY_MINUTES)
 
     divided[lost].stop(is_target=stays_target)
     watched.watch(20)  # Longer than NomadExporterDown and NomadJobsUnread wait.
     timeline = alerts_of(divided)
 
-    assert notified(timeline) == {"NomadClientsNotPolled warning"}
+    assert notified(timeline) == {"NomadClientsNotPolled warning", *later}
     assert list(timeline) == list(range(HEALTHY_MINUTES + 3, watched.minute + 1))
 
 

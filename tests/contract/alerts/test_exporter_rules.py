@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 import shlex
 from collections.abc import Mapping
 from unittest.mock import patch
@@ -47,15 +48,8 @@ ALL_DOWN = {"NomadExporterDown critical": 6}
 LAST_OF_PROD = {"NomadExporterDown prod critical": 6}
 
 
-OTHER_CLUSTERS = ("staging", "lab")
-"""The clusters whose servers have the usual names, but IDs of their own."""
-
-
 def exporter(instance: str = "e1:9441", cluster: str = "prod", site: Site = LISTED, until: int = END) -> Scrapes:
-    scrapes = healthy(site, until).labelled(instance=instance).renamed("nomad_cluster", "default", cluster)
-    for setup in site.setups if cluster in OTHER_CLUSTERS else ():
-        scrapes = scrapes.renamed("id", setup.id, f"{cluster} {setup.id}")
-    return scrapes
+    return healthy(site, until).labelled(instance=instance).renamed("nomad_cluster", "default", cluster)
 
 
 def partner() -> Scrapes:
@@ -112,11 +106,25 @@ def test_last_exporter_pages_although_another_site_has_one_at_the_same_address()
     east = exporter().failing(AFTER_START).labelled(cluster="east")
     west = exporter(cluster="staging").labelled(cluster="west")
 
-    assert_lasting(east + west, LAST_OF_PROD)
+    assert_lasting(east + west, {"NomadExporterDown east prod critical": 6, "NomadExporterDown east e1:9441": 11})
 
 
 def test_loss_of_all_exporters_of_two_clusters_is_one_page(markers):
     assert_lasting((exporter() + exporter("e2:9441", "staging")).until(START), ALL_DOWN, markers=markers)
+
+
+@pytest.mark.full
+def test_page_about_a_lost_exporter_lasts_for_a_whole_day():
+    page = alerts_of(exporter().until(START), 24 * 60 + 15)["NomadExporterDown critical"]
+
+    assert page.last - page.first >= 24 * 60
+
+
+def test_loss_of_the_exporters_of_one_region_pages_although_another_region_keeps_its_exporter():
+    west = exporter("west:9441", site=Site(FEDERATED.setups, listing(FEDERATED.setups[-1:])))
+    others = exporter(site=Site(FEDERATED.setups, LISTED.config))
+
+    assert_lasting(west.until(START) + others, {"NomadServerExportersDown prod servers west critical": 7})
 
 
 # Planned changes. Until ``CHANGE``, the exporter e1 monitors the cluster prod.
@@ -133,18 +141,28 @@ def test_exporter_that_is_away_for_three_minutes_is_not_missed(instance, markers
     assert_lasting(exporter().until(CHANGE) + exporter(instance).since(CHANGE + 4), {}, markers=markers)
 
 
-@pytest.mark.parametrize("instance", ["e1:9441", "new:9441"])
 @pytest.mark.parametrize(
     ("before", "after"), [(["prod"], ["live"]), (["prod", "staging"], ["staging"])], ids=["renamed", "removed"]
 )
-def test_cluster_that_has_left_the_configuration_is_not_missed(before, after, instance, markers):
+def test_cluster_that_has_left_the_configuration_is_not_missed(before, after, markers):
     earlier = with_clusters("e1:9441", *before).until(CHANGE)
-    scrapes = earlier + with_clusters(instance, *after).since(CHANGE + 1)
+    scrapes = earlier + with_clusters("e1:9441", *after).since(CHANGE + 1)
     if markers is Markers.NEVER:
         # If the target stays, only a restart keeps Prometheus from writing markers.
         scrapes = scrapes.with_prometheus_restarts({CHANGE + 1})
 
     assert_lasting(scrapes, {}, markers=markers)
+
+
+@pytest.mark.parametrize(
+    ("change", "page"),
+    [({"job": "renamed"}, "NomadExporterDown critical"), ({"instance": "new:9441"}, "NomadExporterDown prod critical")],
+    ids=["scrape job", "cluster of an exporter that moves"],
+)
+def test_new_name_that_looks_like_a_loss_pages_once(change, page):
+    scrapes = exporter().until(CHANGE) + exporter(cluster="live").since(CHANGE + 1).labelled(**change)
+
+    assert set(alerts_of(scrapes)) == {page}
 
 
 def test_new_pod_for_another_cluster_does_not_replace_a_vanished_exporter(markers):
@@ -162,43 +180,10 @@ def test_new_cluster_with_other_servers_does_not_replace_a_vanished_exporter(add
     assert_prod_is_missed(exporter().until(START) + exporter("new:9441", "lab").since(added), markers)
 
 
-def test_new_name_does_not_replace_an_exporter_whose_scrapes_fail():
-    assert_lasting(exporter().failing(AFTER_START) + exporter("new:9441", "live").since(START + 1), LAST_OF_PROD | DOWN)
-
-
-def test_loss_of_the_successor_pages_although_its_predecessor_was_forgiven(markers):
-    scrapes = exporter().until(2) + exporter("new:9441", "live").since(3).until(START + 3)
-
-    assert set(alerts_of(scrapes, END, markers=markers)) == set(ALL_DOWN)
-
-
-def test_new_exporter_of_another_region_does_not_replace_a_vanished_exporter(markers):
-    west = Site(FEDERATED.setups, listing(FEDERATED.setups[-1:]))
-
-    scrapes = exporter(site=FEDERATED).until(START) + exporter("new:9441", "west", west).since(START)
-
-    assert_prod_is_missed(scrapes, markers)
-
-
 def test_exporter_that_shares_one_cluster_does_not_replace_a_vanished_exporter_even_as_a_new_pod(markers):
     staging = exporter("e2:9441", "staging").until(START) + exporter("new:9441", "staging").since(START + 1)
 
     assert_prod_is_missed(with_clusters("e1:9441", "prod", "staging").until(START) + staging, markers)
-
-
-def test_renamed_scrape_job_is_not_missed(markers):
-    assert_lasting(exporter().until(CHANGE) + exporter().since(CHANGE + 1).labelled(job="renamed"), {}, markers=markers)
-
-
-def test_scrape_job_that_gets_its_name_back_is_not_missed(markers):
-    scrapes = exporter(until=26)
-
-    assert_lasting(
-        scrapes.until(6) + scrapes.since(7).until(16).labelled(job="renamed") + scrapes.since(17),
-        {},
-        26,
-        markers=markers,
-    )
 
 
 def test_exporter_of_the_same_servers_on_the_same_machine_does_not_replace_a_vanished_exporter(markers):
@@ -214,29 +199,6 @@ def test_new_scrape_job_on_the_servers_does_not_replace_a_vanished_exporter(adde
     assert_lasting(
         exporter().until(START) + exporter("s1:9441").since(added).labelled(job="nodes"), ALL_DOWN, markers=markers
     )
-
-
-def test_name_that_the_servers_have_had_for_a_while_does_not_replace_a_vanished_exporter(markers):
-    scrapes = exporter(until=35).until(25) + exporter("e2:9441", "live", until=35).since(3)
-
-    assert set(alerts_of(scrapes, markers=markers)) == set(LAST_OF_PROD)
-
-
-def test_scrape_job_is_missed_if_only_one_of_its_clusters_has_a_successor(markers):
-    scrapes = exporter().until(START) + exporter("e2:9441", "staging").until(START)
-
-    assert_lasting(scrapes + exporter().since(START + 1).labelled(job="new"), ALL_DOWN, markers=markers)
-
-
-def test_exporter_on_a_client_is_replaced_only_by_one_on_a_client_with_that_name(markers):
-    setups = machines(servers=1, clients=2)
-    sites = {setup.name: Site(setups, listing([setup])) for setup in setups}
-
-    old = exporter(site=sites["c1"]).until(START)
-    new = {name: exporter("new:9441", "live", sites[name]).since(START + 1) for name in ("c1", "c2")}
-
-    assert_lasting(old + new["c1"], {}, markers=markers)
-    assert_prod_is_missed(old + new["c2"], markers)
 
 
 @pytest.mark.parametrize("cluster", ["", "prod"])
@@ -308,21 +270,48 @@ def test_stalled_search_for_problems_pages_unless_a_partner_works():
 def test_prometheus_that_drops_the_metrics_of_alerts_pages_while_the_cluster_is_healthy():
     scrapes = exporter().since(START).without("nomad_alert_")
 
-    assert_lasting(scrapes, {"NomadExporterStalled critical": 7, "NomadExporterStalled e1:9441": 7})
+    assert_lasting(scrapes, {"NomadExporterStalled critical": 2, "NomadExporterStalled e1:9441": 2})
+
+
+def test_exporter_that_is_older_than_the_rules_pages_as_stalled_and_raises_nothing_else():
+    outage = observe(LISTED, END - START, killed(S1, S2))
+    without_ids = Scrapes(each._replace(body=re.sub(r',id="\w+"', "", each.body)) for each in outage)
+
+    scrapes = without_ids.without("nomad_alert_(text|premise|watch)")
+
+    assert set(alerts_of(scrapes)) == {"NomadExporterStalled critical", "NomadExporterStalled e1:9441"}
+
+
+def restarting(minutes: float, times: int, *, is_moving: bool = False) -> Scrapes:
+    """Return the scrapes of an exporter of a healthy server, which restarts again and again after ``START``."""
+    setups = machines(servers=1, clients=0)
+    with WatchedCluster(setups) as watched:
+        running = watched.start_exporter(listing(setups))
+        watched.watch(START)
+        for number in range(times):
+            running.start(f"pod-{number}:9441" if is_moving else "")
+            watched.watch(minutes)
+    return running.scrapes
+
+
+@pytest.mark.parametrize("is_moving", [False, True], ids=["same address", "new addresses"])
+def test_exporter_that_restarts_too_often_for_a_critical_alert_pages(is_moving):
+    page = alerts_of(restarting(1.5, 12, is_moving=is_moving))["NomadExporterStalled critical"]
+
+    assert (page.first <= START + 11, page.last) == (True, START + 18)
+
+
+@pytest.mark.parametrize(
+    ("minutes", "times", "alerts"), [(10, 5, {"NomadExporterStalled e1:9441"}), (25, 2, set()), (1.5, 4, set())]
+)
+def test_exporter_that_restarts_too_often_for_the_long_waits_is_a_warning(minutes, times, alerts):
+    assert set(alerts_of(restarting(minutes, times))) == alerts
 
 
 def test_new_pod_does_not_end_the_page_about_dropped_metrics(markers):
     scrapes = (exporter().until(8) + exporter("new:9441").since(11)).without("nomad_alert_")
 
     assert alerts_of(scrapes, markers=markers)["NomadExporterStalled critical"].last == END
-
-
-def test_exporter_without_the_metrics_of_alerts_gets_the_advice_for_its_cause():
-    scrapes = exporter().without("nomad_alert_")
-
-    descriptions = [texts["description"] for _, texts in scrapes.texts(["NomadExporterStalled"], END)]
-
-    assert [("add nomad_alert_.*" in text, "Restart" in text) for text in descriptions] == [(True, False)] * 2
 
 
 def test_failed_reload_is_a_warning_that_ends_with_its_exporter():

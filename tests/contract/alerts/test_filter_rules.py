@@ -31,10 +31,16 @@ def exporter(instance: str, expression: str, selected: int) -> Series:
     return {
         f"up{{{target}}}": [(1, END)],
         f"nomad_exporter_build_info{{{target}}}": [(1, END)],
-        f'nomad_alert_judged_timestamp_seconds{{{target},topic="agents",scope="all"}}': [(1, END)],
+        f'nomad_alert_watch_seconds{{{target},nomad_cluster="prod"}}': [(3600, END)],
+        f'nomad_exporter_discovery_agents{{{target},nomad_cluster="prod"}}': [(selected, END)],
         f'nomad_exporter_discovery_clients{{{labels},selected="true"}}': [(selected, END)],
         f'nomad_exporter_discovery_clients{{{labels},selected="false"}}': [(CLIENTS - selected, END)],
     }
+
+
+def always_up(instance: str) -> Series:
+    """Return the series of an exporter that do not depend on its filter."""
+    return {key: values for key, values in exporter(instance, "", 0).items() if "filter=" not in key}
 
 
 def removed(series: Series, markers: Markers = Markers.LATE) -> Series:
@@ -63,7 +69,7 @@ ON_TIME = {CHANGE + 1.75: {}, CHANGE + 2.25: MISSED, END - 1: MISSED}
 AS_FOR_ANY_PAIR = {CHANGE + 9: {}, CHANGE + 11: {("NomadExporterDown", "warning"): 1}}
 
 CASES: Mapping[str, tuple[Series, Mapping[float, Firing]]] = {
-    "target is down": (A | down(B), ON_TIME),
+    "target is down": (A | down(B), {**ON_TIME, END - 1: MISSED | {("NomadExporterDown", "warning"): 1}}),
     "target disappears": (A | removed(B), ON_TIME),
     "target disappears while Prometheus restarts": (A | removed(B, Markers.NEVER), ON_TIME),
     "exporter is lost while most clients are left out on purpose": (
@@ -94,9 +100,12 @@ CASES: Mapping[str, tuple[Series, Mapping[float, Firing]]] = {
         away(A, 4, has_marker=False) | away(B, 4.75, has_marker=False),
         NEVER,
     ),
-    "only filter leaves out more clients": (removed(exporter("a", "A", 40)) | added(exporter("a2", "C", 10)), NEVER),
-    "one of two filters is edited while most clients are left out": (
-        exporter("a", "A", 20) | removed(exporter("b", "B", 20)) | added(exporter("b2", "C", 18)),
+    "exporter gets a filter that leaves out more clients": (
+        ended(exporter("a", "A", 40), CHANGE, "filter=") | begun(exporter("a", "C", 10), CHANGE) | always_up("a"),
+        NEVER,
+    ),
+    "filter is edited, and its exporter moves": (
+        exporter("a", "A", 50) | removed(B) | added(exporter("b2", "C", 45)),
         NEVER,
     ),
     "one exporter takes over all clients": (removed(A | B) | added(exporter("c", "", CLIENTS)), NEVER),
@@ -114,13 +123,9 @@ def test_alert(complaints: Mapping[str, Sequence[str]], name: str) -> None:
     assert complaints[name] == []
 
 
-@pytest.mark.parametrize("are_jobs_read", [True, False])
-def test_texts_name_what_is_no_longer_monitored(tmp_path, are_jobs_read):
-    jobs: Series = {'nomad_cluster_jobs{job="nomad",nomad_cluster="prod",nomad_region="global"}': [(1, END)]}
-    series = A | removed(B) | (jobs if are_jobs_read else ended(jobs, CHANGE))
+def test_summary_names_what_is_no_longer_polled(tmp_path):
+    texts = alert_texts(A | removed(B), "NomadClientsNotPolled", CHANGE + 3, tmp_path)
 
-    texts = alert_texts(series, "NomadClientsNotPolled", CHANGE + 3, tmp_path)
-
-    assert "no other exporter polls 50 clients of prod/global." in texts["summary"]
-    assert texts["summary"].endswith(". No exporter reads the Nomad jobs.") != are_jobs_read
-    assert texts["description"].startswith("Missing filters: B. The servers")
+    assert texts["summary"] == (
+        "The exporter that polled 50 clients in the region global of prod is missing. Its filter was B."
+    )

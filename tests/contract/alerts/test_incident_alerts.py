@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import pytest
 
+from nomad_exporter.problems.alerts.table import ALL_ROWS
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.record import Record
 from nomad_sim.incidents.catalogue import INCIDENTS
@@ -21,7 +22,6 @@ from tests.support.demo import WITH_TLS
 from tests.support.profiles import share
 from tests.support.rule_tests import shipped_rules
 from tests.support.waiting import eventually_equal
-from tools.rules import load_alerts
 
 pytestmark = [
     pytest.mark.ci,
@@ -149,8 +149,8 @@ def confirmed_problems(record: Record) -> list[Problem]:
     return [each.problem for each in record.exported if each.problem.is_confirmed]
 
 
-KEPT_MINUTES = {alert["alert"]: int(alert.get("keep_firing_for", "0m").removesuffix("m")) for alert in load_alerts()}
-"""For how long a rule delays its all-clear."""
+KEPT_MINUTES = {row.name: row.latest_end / 60 for row in ALL_ROWS}
+"""For how long an alert outlasts its problem."""
 
 FURTHER_MINUTES = {"client-unreachable": 6}
 """How long an alert waits after the confirmation. A silent client is called unreachable only when it cannot be dead."""

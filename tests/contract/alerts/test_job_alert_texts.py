@@ -9,6 +9,7 @@ import yaml
 from msgspec.structs import replace
 
 from nomad_exporter.cluster.jobs.judge.region import GapReason
+from tests.simulation.scrapes import FORMING_MINUTES
 from tests.support.pages import NOW
 from tests.support.region_jobs import gap, given_up, read
 from tests.support.replayed_exporter import ReplayedExporter
@@ -23,7 +24,7 @@ def scrapes():
     jobs.append(replace(given_up("shop/owned"), meta=(("team", "shop"), ("tier", "1"))))
     exporter = ReplayedExporter(NOW)
     exporter.see(3, jobs=[read(*jobs, critical=("shop/owned",))])
-    return exporter.scrapes
+    return exporter.scrapes.shifted(FORMING_MINUTES * 60 - NOW.wall)
 
 
 def alerts_by_job(scrapes):
@@ -43,7 +44,7 @@ def remembered_alerts(scrapes):
     """Return the alerts after the exporter has restarted, and cannot read the jobs."""
     restarted = ReplayedExporter(NOW, minute=3)
     restarted.see(4, jobs=[gap(GapReason.UNREAD)])
-    return alerts_by_job(scrapes + restarted.scrapes)
+    return alerts_by_job(scrapes + restarted.scrapes.shifted(FORMING_MINUTES * 60 - NOW.wall))
 
 
 @pytest.mark.ci
@@ -58,13 +59,12 @@ def test_alert_has_the_texts_of_the_exporter_whatever_the_id(alerts, name):
 
 @pytest.mark.ci
 @pytest.mark.parametrize("name", ODD_IDS)
-def test_remembered_alert_still_names_the_job(remembered_alerts, name):
-    _, texts = remembered_alerts[name]
-    command = re.search(r"`(nomad job .*)`", texts["description"])[1]
+def test_held_alert_keeps_its_texts_and_says_how_old_they_are(alerts, remembered_alerts, name):
+    _, texts = alerts[name]
+    _, held = remembered_alerts[name]
 
-    assert texts["summary"].startswith(f"Job shop/{name} in default/global had this problem when it was last seen")
-    assert shlex.split(command) == ["nomad", "job", "status", "-region", "global", "-namespace", "shop", "--", name]
-    assert re.search(r"-- ('[^']*'|\\')+$", command), "a shell expands nothing in single quotes"
+    assert re.fullmatch(rf"{re.escape(texts['summary'])} An exporter last saw this [\w ]+ ago\.", held["summary"])
+    assert held["description"] == texts["description"]
 
 
 def test_alert_has_the_meta_and_the_severity_of_its_job_and_nothing_of_an_exporter(alerts):

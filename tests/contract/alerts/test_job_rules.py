@@ -4,7 +4,6 @@ import re
 from dataclasses import replace
 
 import pytest
-import yaml
 
 from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
 from nomad_exporter.problems.kinds import Kind
@@ -31,7 +30,7 @@ from tests.simulation.stories import (
 from tests.simulation.watched import discovering, machines
 from tests.support.rule_tests import shipped_rules
 from tools.catalogue import FAMILY_NAMES
-from tools.rules import FILES, JOB_RULES, RULES, load_job_alerts
+from tools.rules import FILES, JOB_RULES, RULES
 
 pytestmark = [
     pytest.mark.slow,
@@ -269,7 +268,9 @@ def test_loss_of_the_leader_resolves_nothing_and_jobs_are_not_called_unread(lead
 def test_blind_exporter_does_not_keep_the_alert_about_the_scheduler(leaderless):
     minutes = alert_minutes(pair(leaderless.steady, leaderless.blinded))
 
-    assert deviations(minutes, LEADERLESS, [NO_LEADER, "critical NomadQuorumLost", *OF_BLIND_EXPORTER]) == {}
+    # Without a leader, the partner cannot refute what the blind exporter says about the agents.
+    of_outage = [NO_LEADER, "critical NomadQuorumLost", *(name for name in minutes if "NomadAgentNotLive" in name)]
+    assert deviations(minutes, LEADERLESS, [*of_outage, *OF_BLIND_EXPORTER]) == {}
 
 
 POLICIES = {
@@ -470,12 +471,14 @@ def unknown_checks():
 
 
 @pytest.mark.full
-@pytest.mark.parametrize(("name", "held_until"), [("one exporter", 28), ("restart between two scrapes", 17)])
-def test_unknown_checks_are_told_and_keep_only_the_alert_about_failing_checks(unknown_checks, name, held_until):
+@pytest.mark.parametrize(
+    ("name", "held_until", "told_by"), [("one exporter", 28, 21), ("restart between two scrapes", 17, 23)]
+)
+def test_unknown_checks_are_told_and_keep_only_the_alert_about_checks(unknown_checks, name, held_until, told_by):
     expected = {
         "NomadJobDown web": Once(3, held_until),
         "NomadJobDown payments": Once(3, 10),
-        "NomadJobsIncomplete": Once(21, 28),
+        "NomadJobsIncomplete": Once(told_by, 28),
     }
 
     assert deviations(alert_minutes(WATCHERS[name](unknown_checks)), expected, ["NomadClientsUnreachable"]) == {}
@@ -541,11 +544,3 @@ def test_rules_and_texts_name_only_existing_states_conditions_and_kinds():
     assert named(r'\bstate[=!~]+"(.*?)"') <= set(JobState)
     assert named(r'\bcondition[=!~]+"(.*?)"') <= set(Condition)
     assert named(r'\bkind[=!~]+"(.*?)"', "".join(file.read_text() for file in FILES)) <= {kind.label for kind in Kind}
-
-
-@pytest.mark.ci
-@pytest.mark.parametrize("name", sorted({alert["alert"] for alert in load_job_alerts()}))
-def test_rules_of_an_alert_differ_only_in_their_severity(name):
-    rules = [yaml.safe_dump(alert, width=1000) for alert in load_job_alerts() if alert["alert"] == name]
-
-    assert len({rule.replace("critical", "warning") for rule in rules}) == 1

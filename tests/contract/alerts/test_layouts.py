@@ -4,20 +4,17 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
 from functools import cache
 
 import pytest
 
-from nomad_sim.model.cluster import Cluster
 from tests.simulation import lasting
-from tests.simulation.faults import Fault, done, drained_and_removed, isolated, killed
+from tests.simulation.faults import Fault, drained_and_removed, isolated, killed
 from tests.simulation.lasting import S1, S2, S3, SERVERS, START, alerts_of
-from tests.simulation.scrapes import Scrapes, describe
+from tests.simulation.scrapes import Scrapes
 from tests.simulation.watched import WatchedCluster, discovering, listing, machines
 from tests.support.rule_tests import Firing
-from tests.support.sim_requests import MONITOR
 
 pytestmark = [
     pytest.mark.ci,
@@ -44,7 +41,10 @@ LAYOUTS = {
 NOTHING: Firing = {}
 NODE_DOWN: Firing = {("NomadNodeDown", "warning"): 1}
 NOT_LIVE: Firing = {("NomadAgentNotLive", "warning"): 1}
-DEAD_SERVER: Firing = {**NOT_LIVE, ("NomadServerFailed", "warning"): 1}
+SERVER_FAILED: Firing = {("NomadServerFailed", "warning"): 1}
+NOT_READY: Firing = {("NomadOtherProblem", "warning"): 1}
+"""What the exporters on clients raise together if their agents reach no server."""
+
 NO_EXPORTER: Firing = {("NomadExporterDown", "warning"): 1}
 QUORUM_LOST: Firing = {("NomadQuorumLost", "critical"): 1}
 LEADERLESS: Firing = {**QUORUM_LOST, ("NomadNoLeader", "critical"): 1}
@@ -80,34 +80,42 @@ class Incident:
 def outage(*dead: str) -> Incident:
     of_servers = LEADERLESS | times(NOT_LIVE, len(dead))
     others = {
+        "on each node": of_servers | NOT_READY,
         "on each server": of_servers,
-        "on each client": MOST_CLIENTS,
-        "pair and each client": of_servers | times(MOST_CLIENTS, 2),
+        "on each client": NOT_READY,
+        "pair and each client": of_servers | MOST_CLIENTS | NOT_READY,
     }
     return Incident(killed, dead, of_servers | MOST_CLIENTS, others)
 
 
+DEAD_CLIENT = {
+    "on each node": NODE_DOWN | NOT_LIVE,
+    "on each client": NOT_LIVE,
+    "pair and each client": NODE_DOWN | NOT_LIVE,
+}
+MOST_NODES_DOWN = MOST_CLIENTS | times(NODE_DOWN, 2)
+
 INCIDENTS = {
-    "client killed": Incident(killed, ("c1",), NODE_DOWN, {"on each client": NOT_LIVE}),
+    "client killed": Incident(killed, ("c1",), NODE_DOWN, DEAD_CLIENT),
     "client without power": Incident(
         killed,
         ("c1",),
         NODE_DOWN,
         {
             "on each node": NODE_DOWN | NO_EXPORTER,
-            "on each client": NOT_LIVE | NO_EXPORTER,
+            "on each client": NO_EXPORTER,
             "pair and each client": NODE_DOWN | NO_EXPORTER,
         },
         without_power,
     ),
-    "server killed": Incident(killed, (S3,), DEAD_SERVER, {"on each client": NOTHING}),
+    "server killed": Incident(killed, (S3,), NOT_LIVE | SERVER_FAILED, {"on each client": NOTHING}),
     "server without power": Incident(
         killed,
         (S3,),
-        DEAD_SERVER,
+        NOT_LIVE | SERVER_FAILED,
         {
-            "on each node": DEAD_SERVER | NO_EXPORTER,
-            "on each server": DEAD_SERVER | NO_EXPORTER,
+            "on each node": SERVER_FAILED | NO_EXPORTER,
+            "on each server": SERVER_FAILED | NO_EXPORTER,
             "on each client": NOTHING,
         },
         without_power,
@@ -118,32 +126,34 @@ INCIDENTS = {
         outage(*SERVERS),
         others={
             **outage(*SERVERS).others,
-            "on each node": QUORUM_LOST | MOST_CLIENTS | times(NOT_LIVE | NO_EXPORTER, 3),
+            "on each node": {("NomadServerExportersDown", "critical"): 1, **NOT_READY, **times(NO_EXPORTER, 3)},
             "on each server": {("NomadExporterDown", "critical"): 1, **times(NO_EXPORTER, 3)},
         },
         own_exporters=without_power,
     ),
     "most clients without servers": Incident(
-        isolated, CLIENTS[:2], MOST_CLIENTS | times(NODE_DOWN, 2), {"on each client": MOST_CLIENTS}
+        isolated,
+        CLIENTS[:2],
+        MOST_NODES_DOWN,
+        {
+            "on each node": MOST_NODES_DOWN | NOT_READY,
+            "on each client": NOT_READY,
+            "pair and each client": MOST_NODES_DOWN | NOT_READY,
+        },
     ),
     "most clients without power": Incident(
         killed,
         CLIENTS[:2],
-        MOST_CLIENTS | times(NODE_DOWN, 2),
+        MOST_NODES_DOWN,
         {
-            "on each node": MOST_CLIENTS | times(NODE_DOWN | NO_EXPORTER, 2),
-            "on each client": MOST_CLIENTS | times(NOT_LIVE | NO_EXPORTER, 2),
-            "pair and each client": MOST_CLIENTS | times(NODE_DOWN | NO_EXPORTER, 2),
+            "on each node": MOST_NODES_DOWN | times(NO_EXPORTER, 2),
+            "on each client": times(NO_EXPORTER, 2),
+            "pair and each client": MOST_NODES_DOWN | times(NO_EXPORTER, 2),
         },
         without_power,
     ),
-    # Without the servers' view, a client whose target is removed may be dead or drained: warnings, but no page.
-    "most clients drained and removed": Incident(
-        drained_and_removed, CLIENTS[:2], NOTHING, {"on each client": times(NOT_LIVE, 2)}, removed
-    ),
-    "one of the machines with one name killed": Incident(
-        killed, ("c1",), NODE_DOWN, {"on each client": NOT_LIVE}, hostname="ubuntu"
-    ),
+    "most clients drained and removed": Incident(drained_and_removed, CLIENTS[:2], NOTHING, {}, removed),
+    "one of the machines with one name killed": Incident(killed, ("c1",), NODE_DOWN, DEAD_CLIENT, hostname="ubuntu"),
 }
 
 FOR_EVERY_CHANGE = ("client killed", "client without power", "all servers killed", "all servers without power")
@@ -197,76 +207,6 @@ def test_lost_quorum_pages_by_the_second_scrape(name, layout):
     alerts = alerts_of(scrapes_in(layout, INCIDENTS[name]), START + 2)
 
     assert "NomadQuorumLost" in {span.labels["alertname"] for span in alerts.values()}
-
-
-@pytest.mark.parametrize(
-    ("name", "layout"),
-    [
-        ("client without power", "on each client"),
-        pytest.param("server without power", "on each server", marks=pytest.mark.full),
-    ],
-)
-def test_alert_about_a_machine_that_died_with_its_exporter_outlasts_failed_scrapes_of_the_others(name, layout):
-    scrapes = scrapes_in(layout, INCIDENTS[name]).failing(range(END - 6, END - 2))
-
-    [span] = [
-        span
-        for alert, span in alerts_of(scrapes).items()
-        if "ExporterDown" not in alert and "ServerFailed" not in alert
-    ]
-
-    assert (span.labels["alertname"], span.last) == ("NomadAgentNotLive", END)
-
-
-COMPARISONS = {
-    "ACLs off and certificates on their last day": {"NomadAclOff"},
-    "server without the gossip key": {
-        "NomadGossipEncryptionOff",
-        "NomadLeaderContactLost",
-        "NomadServersNotConverging",
-    },
-    "server that starts its own cluster": {"NomadTwoLeaders"},
-}
-"""The alerts that no exporter of a single server can judge."""
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("name", COMPARISONS)
-def test_rules_compare_the_exporters_on_the_servers_although_a_scrape_fails_and_all_vanish(name):
-    incident = lasting.INCIDENTS[name]
-    with WatchedCluster(incident.site.setups) as watched, ExitStack() as repairs:
-        exporters = [watched.start_exporter(listing([setup], token=MONITOR), setup.name) for setup in watched.setups]
-        watched.watch(START)
-        for fault in incident.faults:
-            repairs.enter_context(fault(watched))
-        watched.watch(incident.all_fire + 6 - START)
-    scrapes = sum((exporter.scrapes for exporter in exporters), Scrapes())
-    much_later = watched.minute + 15
-
-    alerts = alerts_of(scrapes.failing({incident.all_fire + 2}), much_later).values()
-
-    assert {span.labels["alertname"] for span in alerts if span.last == much_later} >= COMPARISONS[name]
-    pages = {describe(span.labels) for span in alerts if span.labels["severity"] == "critical"}
-    assert pages - set(incident.alerts) == {"NomadExporterDown critical"}
-
-
-@pytest.mark.full
-def test_client_that_does_not_answer_its_own_exporter_but_sends_heartbeats_is_unreachable():
-    incident = Incident(lambda name: done(Cluster.block_http, Cluster.unblock_http, name), ("c1",), NOTHING)
-
-    assert set(alerts_of(scrapes_in("on each node", incident))) == {"NomadClientsUnreachable nodes"}
-
-
-@pytest.mark.full
-@pytest.mark.parametrize(("has_successor", "expected"), [(False, ["NomadAgentNotLive"]), (True, [])])
-def test_client_that_vanishes_with_its_exporter_is_missed_although_another_has_its_name(has_successor, expected):
-    setups = machines(servers=1, clients=1)
-    first = lasting.healthy(lasting.Site(setups, listing(setups[1:])), 30)
-    scrapes = first + first.until(15).labelled(instance="second:9441")
-    if has_successor:
-        scrapes += first.since(18).labelled(instance="new:9441")
-
-    assert [span.labels["alertname"] for span in alerts_of(scrapes).values()] == expected
 
 
 @pytest.mark.full

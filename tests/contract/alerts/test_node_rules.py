@@ -19,10 +19,8 @@ from tests.simulation.stories import (
     pair,
     restart,
 )
-from tests.simulation.watched import discovering, listing, machines
-from tests.support.rule_tests import for_tests
+from tests.simulation.watched import discovering, machines
 from tests.support.sim_requests import MONITOR
-from tools.rules import RULES
 
 pytestmark = [
     pytest.mark.ci,
@@ -31,9 +29,7 @@ pytestmark = [
 ]
 
 
-WITH_EPHEMERAL = [
-    for_tests(RULES.read_text().replace('"EPHEMERAL_POOLS"', '"spot"').replace('"EPHEMERAL_CLASSES"', '"preemptible"'))
-]
+WITH_EPHEMERAL = {"verdict": {"ephemeral_pools": ["spot"], "ephemeral_classes": ["preemptible"]}}
 
 
 class Fleet(Story):
@@ -42,9 +38,8 @@ class Fleet(Story):
     def __init__(self, *clients, servers=1, **changes):
         self._changes = changes
         self._hosts = iter(range(20, 250))
-        super().__init__(
-            [*machines(servers, clients=0, **changes), *map(self._setup, clients)], discovering(has_jobs=False)
-        )
+        setups = [*machines(servers, clients=0, **changes), *map(self._setup, clients)]
+        super().__init__(setups, discovering(has_jobs=False) | WITH_EPHEMERAL)
 
     def _setup(self, name):
         setup = client_setup(name, f"{OWN_NETWORK}.{next(self._hosts)}", False)
@@ -61,10 +56,6 @@ def each(action, *names):
         action(name)
 
 
-def node_alerts(scrapes):
-    return alert_minutes(scrapes, WITH_EPHEMERAL)
-
-
 FAULT = 3
 RESTART = 17
 RETURN = 23
@@ -79,6 +70,7 @@ def mixed():
     with Fleet(*faulty, "drained", "old1", "spot", "preemptible") as fleet:
         cluster = fleet.cluster
         each(fleet.start, "steady", "blinded")
+        fleet.start("by_default", discovering(has_jobs=False))
         cluster.drain("drained")
         fleet.watch_until(FAULT)
         each(cluster.kill, "lost", "drained", "old1", "spot")
@@ -89,6 +81,7 @@ def mixed():
         fleet.launch("old2")
 
         fleet.watch_until(RESTART)
+        fleet.exporters["by_default"].stop()
         fleet.start("restarted")
         fleet.blind("blinded")
         fleet.watch_until(RETURN)
@@ -123,39 +116,39 @@ WATCHERS = {
 
 @pytest.mark.parametrize("name", WATCHERS)
 def test_each_fault_is_one_alert_and_drained_replaced_or_ephemeral_clients_raise_none(mixed, name):
-    assert deviations(node_alerts(WATCHERS[name](mixed)), MIXED) == {}
+    assert deviations(alert_minutes(WATCHERS[name](mixed)), MIXED) == {}
 
 
 def test_no_client_is_ephemeral_by_default(mixed):
     more = {"NomadNodeDown spot": Once(FAULT + 4, 10), "NomadNodeDisconnected preemptible": Once(FAULT + 4, 10)}
 
-    assert deviations(alert_minutes(mixed.steady.until(10)), more, MIXED) == {}
+    assert deviations(alert_minutes(mixed.by_default.until(10)), more, MIXED) == {}
 
 
 def test_outage_of_the_exporter_neither_ends_nor_repeats_an_alert(mixed):
     scrapes = restart(mixed.steady, mixed.returned, outage=RETURN - RESTART)
 
-    assert deviations(node_alerts(scrapes), MIXED | {EXPORTER_DOWN: Once(RESTART + 6, RETURN)}) == {}
+    assert deviations(alert_minutes(scrapes), MIXED | {EXPORTER_DOWN: Once(RESTART + 6, RETURN)}) == {}
 
 
 def test_blind_exporter_does_not_keep_what_its_partner_sees_repaired(mixed):
-    assert deviations(node_alerts(pair(mixed.steady, mixed.blinded)), MIXED, OF_BLIND_EXPORTER) == {}
+    assert deviations(alert_minutes(pair(mixed.steady, mixed.blinded)), MIXED, OF_BLIND_EXPORTER) == {}
 
 
 TEXTS = {
     "NomadNodeDown": ("Client lost is lost in default/global", "nomad node"),
     "NomadNodeDisconnected": ("Client away is disconnected in default/global", "Check the network"),
     "NomadClientsNotReady": (
-        "4 of 9 clients of default/global are down or do not reach the servers.",
-        "Among them: away, lost, preemptible, spot. Before you restart",
+        "2 of 7 clients of default/global are down or do not reach the servers.",
+        "Among them: away, lost. Before you restart",
     ),
     "NomadClientsUnreachable": (
-        "2 clients of default/global cannot be polled, although the servers list them as ready.",
+        "The exporter cannot poll 2 clients of default/global that the servers list as ready.",
         "Among them: nat1, nat2. Check that their agents run",
     ),
     "NomadDriverUnhealthy": (
         "The task driver docker is unhealthy on docker1, docker2 in default/global.",
-        "Repair what the driver depends on",
+        "Check the service behind the driver",
     ),
 }
 """How the summary of each alert begins, and a part of its description."""
@@ -163,7 +156,7 @@ TEXTS = {
 
 @pytest.fixture(scope="module")
 def texts(mixed):
-    found = pair(mixed.steady, mixed.steady).texts(TEXTS, RESTART, WITH_EPHEMERAL)
+    found = pair(mixed.steady, mixed.steady).texts(TEXTS, RESTART)
     return {labels["alertname"]: annotations for labels, annotations in found}
 
 
@@ -179,7 +172,7 @@ def test_alert_names_the_clients(texts, alert):
 @pytest.mark.parametrize(("cluster_name", "region"), [("dev", "global"), ("default", "west")])
 def test_harmless_namesakes_elsewhere_hide_nothing(mixed, cluster_name, region):
     with Fleet("w", "lost", "nat1", region=region) as fleet:
-        fleet.start("elsewhere", discovering(has_jobs=False, cluster=cluster_name))
+        fleet.start("elsewhere", discovering(has_jobs=False, cluster=cluster_name) | WITH_EPHEMERAL)
         fleet.launch("away", node_pool="spot")
         fleet.cluster.drain("nat1")
         fleet.watch_until(FAULT)
@@ -187,7 +180,7 @@ def test_harmless_namesakes_elsewhere_hide_nothing(mixed, cluster_name, region):
         fleet.launch("lost2")
         fleet.watch_until(END)
 
-    assert deviations(node_alerts(pair(mixed.steady, fleet.scrapes().elsewhere)), MIXED) == {}
+    assert deviations(alert_minutes(pair(mixed.steady, fleet.scrapes().elsewhere)), MIXED) == {}
 
 
 @pytest.fixture(scope="module")
@@ -231,7 +224,7 @@ MOST = {
 
 @pytest.mark.parametrize("name", ["one exporter", "restart", "restart at a new address"])
 def test_loss_of_most_clients_is_critical_and_a_loss_of_the_leader_changes_no_alert(most, name):
-    assert deviations(node_alerts(WATCHERS[name](most)), MOST, [NO_LEADER]) == {}
+    assert deviations(alert_minutes(WATCHERS[name](most)), MOST, [NO_LEADER]) == {}
 
 
 def test_lost_client_gets_no_other_alert_between_the_return_of_the_leader_and_the_first_list_of_nodes():
@@ -269,7 +262,7 @@ def test_reboot_of_most_clients_and_short_faults_of_one_after_the_other_raise_no
             each(cluster.start_docker, *names[: names.index(name)])
             fleet.watch(1)
 
-    assert node_alerts(fleet.scrapes().steady) == {}
+    assert alert_minutes(fleet.scrapes().steady) == {}
 
 
 def test_loss_and_replacement_of_many_ephemeral_clients_do_not_make_another_loss_worse():
@@ -282,7 +275,7 @@ def test_loss_and_replacement_of_many_ephemeral_clients_do_not_make_another_loss
         each(fleet.launch, "spot3", "spot4", "preemptible2")
         fleet.watch_until(21)
 
-    assert deviations(node_alerts(fleet.scrapes().steady), {"NomadNodeDown lost": Once(FAULT + 4, 21)}) == {}
+    assert deviations(alert_minutes(fleet.scrapes().steady), {"NomadNodeDown lost": Once(FAULT + 4, 21)}) == {}
 
 
 @pytest.mark.full
@@ -296,7 +289,7 @@ def test_page_about_most_clients_ends_with_their_alerts_although_an_ephemeral_cl
         each(fleet.cluster.start, *lasting)
         fleet.watch_until(14)
 
-    minutes = node_alerts(fleet.scrapes().steady)
+    minutes = alert_minutes(fleet.scrapes().steady)
 
     assert minutes["critical NomadClientsNotReady"] == minutes["NomadNodeDown lost1"]
 
@@ -311,7 +304,7 @@ def test_client_that_dies_together_with_the_leader_is_not_called_unreachable():
         fleet.watch_until(16)
 
     expected = {"NomadAgentNotLive c1": Once(FAULT + 5, 16)}
-    assert deviations(node_alerts(fleet.scrapes().steady), expected, [NO_LEADER]) == {}
+    assert deviations(alert_minutes(fleet.scrapes().steady), expected, [NO_LEADER]) == {}
 
 
 @pytest.mark.full
@@ -324,7 +317,7 @@ def test_cut_off_client_that_cannot_validate_the_token_is_one_warning():
         fleet.cluster.start("c1")
         fleet.watch_until(16)
 
-    assert deviations(node_alerts(fleet.scrapes().steady), {"NomadNodeDown c1": Once(FAULT + 4, 16)}) == {}
+    assert deviations(alert_minutes(fleet.scrapes().steady), {"NomadNodeDown c1": Once(FAULT + 4, 16)}) == {}
 
 
 @pytest.mark.full
@@ -336,30 +329,7 @@ def test_problem_without_an_alert_of_its_own_is_told():
         fleet.watch_until(16)
 
     expected = {"NomadOtherProblem node_id_shared": Once(FAULT + 12, 16)}
-    assert deviations(node_alerts(fleet.scrapes().steady), expected) == {}
-
-
-@pytest.mark.full
-def test_exporter_that_remembers_a_replacement_is_right():
-    with Fleet("w", "old1") as fleet:
-        fleet.start("steady")
-        fleet.watch_until(FAULT)
-        fleet.launch("old2")
-        # Nomad keeps only ten events of a node, so these push out its registration.
-        fleet.watch(1)
-        for _ in range(5):
-            fleet.cluster.kill("old2")
-            fleet.watch(0.75)
-            fleet.cluster.start("old2")
-            fleet.watch(0.25)
-        fleet.cluster.kill("old1")
-        fleet.watch(2)
-        fleet.start("restarted")
-        fleet.watch(6)
-    scrapes = fleet.scrapes()
-
-    assert list(node_alerts(scrapes.restarted)) == ["NomadNodeDown old1"]
-    assert "NomadNodeDown old1" not in node_alerts(pair(scrapes.steady, scrapes.restarted))
+    assert deviations(alert_minutes(fleet.scrapes().steady), expected) == {}
 
 
 @pytest.mark.full
@@ -379,8 +349,8 @@ def test_maintenance_of_half_the_running_clients_is_a_warning_after_two_hours():
         fleet.watch(5)
     scrapes = fleet.scrapes().steady
 
-    [(_, annotations)] = scrapes.texts(["NomadClientsIneligible"], 126, WITH_EPHEMERAL)
-    assert node_alerts(scrapes) == {"NomadClientsIneligible": [range(FAULT + 121, 127)]}
+    [(_, annotations)] = scrapes.texts(["NomadClientsIneligible"], 126)
+    assert alert_minutes(scrapes) == {"NomadClientsIneligible": [range(FAULT + 121, 127)]}
     assert annotations["summary"].startswith("50% of the running clients of default/global are ineligible")
     assert annotations["description"].startswith("Among them: draining, ineligible. ")
 
@@ -407,7 +377,7 @@ def test_client_whose_fault_gets_worse_changes_its_alert_and_ineligible_clients_
         "NomadNodeDown nat": Once(19, 28),
         "NomadClientsNotReady": Once(26, 28),
     }
-    assert deviations(node_alerts(fleet.scrapes().steady), expected) == {}
+    assert deviations(alert_minutes(fleet.scrapes().steady), expected) == {}
 
 
 @pytest.mark.full
@@ -434,45 +404,5 @@ def test_clients_with_the_same_name_are_told_apart():
         "NomadClientsUnreachable": Once(FAULT + 13, 18),
     }
     [(_, annotations)] = scrapes.texts(["NomadClientsUnreachable"], 18)
-    assert deviations(node_alerts(scrapes), expected) == {}
+    assert deviations(alert_minutes(scrapes), expected) == {}
     assert annotations["description"].startswith("Among them: debian. ")
-
-
-@pytest.fixture(scope="module")
-def on_nodes():
-    """Return the scrapes of a central exporter, and of exporters on the nodes, which all call their client ubuntu."""
-    with Fleet("w1", "w2", "dead", "purged") as fleet:
-        cluster = fleet.cluster
-        fleet.start("central", discovering(has_jobs=False, servers_only=True))
-        for setup in fleet.setups[1:]:
-            fleet.start(setup.name, listing([setup], name="ubuntu"))
-        cluster.drain("purged")
-        fleet.watch_until(FAULT)
-        cluster.kill("purged")
-        fleet.exporters["purged"].stop(is_target=False)
-        fleet.watch(1)
-        cluster.collect_nodes(SERVER)
-        cluster.kill("dead")
-        fleet.start("restarted", fleet.exporters["dead"].config)
-        fleet.watch_until(22)
-    return fleet.scrapes()
-
-
-ON_A_NODE = {
-    "its client dies": (lambda of: of.dead, {}),
-    "it restarts while its client is dead": (lambda of: restart(of.dead, of.restarted), {}),
-    "its client has never answered": (lambda of: of.restarted, {"NomadAgentNotLive ubuntu": Once(8, 22)}),
-    "it vanishes with its drained and purged client": (lambda of: of.purged, {}),
-}
-"""What happens to an exporter on a node, and the alerts beside that of the central exporter."""
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("name", ON_A_NODE)
-def test_exporter_on_a_node_adds_an_alert_only_if_nobody_knows_its_client(on_nodes, name):
-    choose, more = ON_A_NODE[name]
-    scrapes = on_nodes.central
-    for number, own in enumerate((on_nodes.w1, on_nodes.w2, choose(on_nodes))):
-        scrapes += own.labelled(job="nodes", instance=f"node{number}:9441")
-
-    assert deviations(node_alerts(scrapes), {"NomadNodeDown dead": Once(8, 22), **more}) == {}

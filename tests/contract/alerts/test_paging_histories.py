@@ -24,18 +24,6 @@ REGRESSIONS = {
         layout="one agent", steps=(Step("break_address", wait=400), Step("correct_address"))
     ),
     "outage behind a tunnel": History(layout="tunnel", steps=(Step("kill_all", wait=400),)),
-    "job that fails again after a fast clock": History(
-        layout="server seed",
-        servers=1,
-        clients=1,
-        steps=(
-            Step("move_to_fast_clock", wait=130),
-            Step("crash_job", wait=130),
-            Step("repair_job", wait=250),
-            Step("move_to_right_clock", wait=130),
-            Step("crash_job", wait=400),
-        ),
-    ),
 }
 """Histories that once broke a promise."""
 
@@ -84,8 +72,8 @@ def test_promises_hold(history):
 
 
 @pytest.mark.ci
-def test_rules_that_forget_the_servers_break_a_promise(monkeypatch):
-    forgetful = RULES.read_text().replace('kind="agent_silent", member=""', 'kind="none"')
+def test_rules_that_miss_an_outage_break_a_promise(monkeypatch):
+    forgetful = RULES.read_text().replace('alert="NomadQuorumLost"', 'alert="None"')
     monkeypatch.setattr(play, "shipped_rules", lambda _: [for_tests(forgetful)])
 
     violation = PagingPlay(REBOOT).run().violation

@@ -32,7 +32,7 @@ QUORUM_LOST: Firing = {(ALERT, "critical"): 1}
 
 EVALUATION_INTERVALS = (15, 30, 60)
 
-DEADLINES = {15: 60, 30: 75, 60: 90}
+DEADLINES = {15: 60, 30: 75, 60: 135}
 """For each scrape interval, the seconds from the last good scrape to the alert, as prometheus/README.md states them."""
 
 INCIDENT = 360
@@ -107,8 +107,6 @@ def _segments(values: Sequence[str | None], interval: int) -> Iterator[Segment]:
 def one_bad_scrape() -> Iterator[Case]:
     silence: dict[float, Firing] = {second / 60: {} for second in range(INCIDENT, END + 1, 15)}
     for layout, interval, dead in product(LAYOUTS, DEADLINES, (SERVERS[:2], SERVERS)):
-        if interval == 60 and dead == SERVERS:
-            continue  # The alert cannot wait another minute for a second scrape.
         series = scraped(served(layout, dead, NOTICED), interval, 0)
         yield f"{len(dead)} servers dead in one scrape, {layout}, every {interval} s", series, silence
 
@@ -171,7 +169,7 @@ def test_slow_scrapes_are_no_lost_exporter(tmp_path):
     # A sample is dated at the start of its scrape, and stored at the end. So each evaluation may find it 80 s old.
     target = 'job="nomad",instance="e1"'
     names = [f"nomad_exporter_build_info{{{target}}}", f'nomad_cluster_state{{{target},nomad_cluster="prod"}}']
-    query = {"expr": "count(nomad_internal:exporter_clusters:timestamp)", "eval_time": "80s"}
+    query = {"expr": "count(nomad:exporter_clusters:timestamp)", "eval_time": "80s"}
     test = {
         "interval": "80s",
         "input_series": [{"series": name, "values": "1"} for name in names],
@@ -179,29 +177,3 @@ def test_slow_scrapes_are_no_lost_exporter(tmp_path):
     }
 
     assert "SUCCESS" in run_promtool(shipped_rules(RULES), test, tmp_path)
-
-
-@pytest.mark.parametrize(
-    ("seconds_with_two_leaders", "is_held"),
-    [([*range(0, 106, 15), *range(600, 706, 15)], False), (range(585, 706, 15), True)],
-    ids=["old claims after two restarts", "two minutes at a stretch"],
-)
-def test_only_a_lasting_claim_of_two_leaders_is_held_while_exporters_are_away(
-    seconds_with_two_leaders, is_held, tmp_path
-):
-    [text] = shipped_rules(RULES)
-    rules = [rule for group in json.loads(text)["groups"] for rule in group["rules"]]
-    alert = [rule for rule in rules if rule.get("alert") == "NomadTwoLeaders"]
-    labels = '{job="nomad",nomad_cluster="prod"}'
-    claims = [str(second) if second in seconds_with_two_leaders else "stale" for second in range(0, 721, 15)]
-    query = {"expr": 'count(ALERTS{alertstate="firing"})', "eval_time": "20m"}
-    test = {
-        "interval": "15s",
-        "input_series": [
-            {"series": f"nomad_internal:two_leaders:timestamp{labels}", "values": " ".join(claims)},
-            {"series": f"nomad_internal:exporters_away:timestamp{labels}", "values": "_x48 660x32"},
-        ],
-        "promql_expr_test": [{**query, "exp_samples": [{"value": 1}] if is_held else []}],
-    }
-
-    assert "SUCCESS" in run_promtool([json.dumps({"groups": [{"name": "alert", "rules": alert}]})], test, tmp_path)

@@ -3,19 +3,32 @@
 from __future__ import annotations
 
 import re
+import statistics
 import subprocess
 from graphlib import TopologicalSorter
 from itertools import pairwise
 
 import pytest
 
+from nomad_exporter.base import durations
 from nomad_exporter.cli.init.rules import RuleChanges, change_rules
 from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_sim.alerts import RULE_FILES, production_rules
 from tests.support.real_tools import require_tool
 from tools.catalogue import FAMILY_NAMES
-from tools.rules import FILES, RULES, Rule, load_alerts, load_groups, load_rules, parse_groups
+from tools.generate_rules import PARTS, generate
+from tools.rules import (
+    FILES,
+    JOB_RULES,
+    RULES,
+    WORKLOAD_RULES,
+    Rule,
+    load_alerts,
+    load_groups,
+    load_rules,
+    parse_groups,
+)
 
 ALL_RULES = load_rules()
 
@@ -32,6 +45,31 @@ def records_in(text: str) -> set[str]:
 def queries_of(rule: Rule) -> str:
     """Return the expression of a rule, and its texts, which can run queries."""
     return "\n".join([rule["expr"], *rule.get("annotations", {}).values()])
+
+
+@pytest.mark.parametrize("file", PARTS, ids=lambda file: file.name)
+def test_generated_rules_are_current(file) -> None:
+    assert file.read_text() == generate(file), "run make rules"
+
+
+def test_rules_stay_small_enough_for_a_review() -> None:
+    files = (RULES, JOB_RULES)
+    records = {rule["record"]: rule["expr"] for rule in load_rules(files) if "record" in rule}
+
+    def size(expression: str) -> int:
+        """Return the characters of an expression and of the records behind it, without comments and indentation."""
+        names = list(records_in(expression))
+        for name in names:
+            names += records_in(records[name]).difference(names)
+        expressions = [expression, *(records[name] for name in names)]
+        return sum(len(" ".join(re.sub(r"#.*", "", each).split())) for each in expressions)
+
+    sizes = [size(alert["expr"]) for alert in load_alerts(files)]
+
+    assert sum(len(file.read_text().splitlines()) for file in files) <= 1100
+    assert len(records) <= 8
+    assert statistics.median(sizes) <= 1200
+    assert max(sizes) <= 1800
 
 
 def test_only_one_rule_reads_alerts() -> None:
@@ -56,9 +94,8 @@ def test_no_rule_reads_a_missing_record() -> None:
     assert read - {rule.get("record") for rule in ALL_RULES} == set()
 
 
-@pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
-def test_all_texts_leave_out_a_region_that_is_unknown_or_named_like_its_cluster(file) -> None:
-    conditions = re.findall(r"([^{]*)\}\}/\{\{ \$labels.nomad_region", file.read_text())
+def test_texts_about_telemetry_leave_out_a_region_that_is_unknown_or_named_like_its_cluster() -> None:
+    conditions = re.findall(r"([^{]*)\}\}/\{\{ \$labels.nomad_region", WORKLOAD_RULES.read_text())
 
     assert {each.strip() for each in conditions} == {
         'if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "")'
@@ -103,8 +140,7 @@ def test_no_group_exceeds_the_default_limit_of_mimir(file) -> None:
 
 def test_restart_of_prometheus_outlasts_no_wait() -> None:
     """Prometheus restores only waits of ten minutes or more, and Alertmanager keeps an alert for four minutes."""
-    units = {"s": 1 / 60, "m": 1, "h": 60}
-    waits = [(alert["alert"], int(alert["for"][:-1]) * units[alert["for"][-1]]) for alert in load_alerts()]
+    waits = [(alert["alert"], durations.seconds(alert.get("for", "0s")) / 60) for alert in load_alerts()]
 
     assert [name for name, minutes in waits if 2 < minutes < 10] == []
 
@@ -152,17 +188,3 @@ def test_rules_use_only_metrics_of_the_exporter() -> None:
 def test_every_alert_has_its_texts() -> None:
     for alert in load_alerts():
         assert {"summary", "description", "runbook_url"} == alert["annotations"].keys() - {"exporter_url"}
-
-
-def test_every_command_about_a_region_names_that_region():
-    about_no_region = ("server members", "server force-leave", "node status -self", "acl token self")
-    quoted_region = r"-region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'"
-
-    for alert in load_alerts():
-        _, *commands = alert["annotations"]["description"].split("`nomad ")
-        for command in commands:
-            assert command.startswith(about_no_region) or quoted_region in command, alert["alert"]
-
-
-def test_no_alert_needs_a_management_token_to_list_the_peers():
-    assert [alert["alert"] for alert in load_alerts() if "list-peers" in alert["annotations"]["description"]] == []

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.cli.init.rules import AlertChange, RuleChanges, change_rules
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.problems.alerts import conditions
 from nomad_sim.faults import OLDER_VERSION
@@ -84,7 +84,7 @@ def restart_after_election(watched: WatchedCluster, exporter: WatchedExporter) -
     watched.watch(0.7)
     with killed(S2, S3)(watched):
         watched.watch(0.3)
-    watched.watch(0.5)  # The next process must not see the election, or it would end the pending alert.
+    watched.watch(0.5)  # The next process must not see the election.
     exporter.start()
 
 
@@ -204,7 +204,7 @@ def test_exporter_that_is_cut_off_pages_only_without_a_partner(watched, exporter
 
     assert pages(exporter.scrapes) == {"NomadQuorumLost", "NomadNoLeader"}
     assert pages(exporter.scrapes + partner.failing({START + 6})) == set()
-    assert set(alerts_of(exporter.scrapes + partner)) == {"NomadExportersDisagree", "NomadPollFailing timeout"}
+    assert set(alerts_of(exporter.scrapes + partner)) == {"NomadExportersDisagree"}
 
 
 @full
@@ -228,11 +228,10 @@ def test_loss_of_both_exporters_does_not_raise_what_the_partner_has_contradicted
     alerts = alerts_of(exporter.scrapes + healthy(LISTED, watched.minute), watched.minute + 8)
 
     assert {alert for alert in alerts if "servers" in alert} == set()
-    assert alerts["NomadPollFailing timeout"].last == watched.minute + 8
 
 
 @full
-def test_partner_still_contradicts_after_a_restart_that_has_left_a_pending_alert(watched, exporter):
+def test_partner_still_contradicts_after_an_election_and_a_restart(watched, exporter):
     partner = watched.start_exporter(LISTED.config, "e2:9441")
     watched.watch(2)
     restart_after_election(watched, partner)
@@ -282,24 +281,6 @@ def test_exporter_that_stays_cut_off_does_not_keep_a_lost_quorum(watched, export
     assert alerts_of(exporter.scrapes + partner.scrapes)[QUORUM_LOST] == alerts_of(exporter.scrapes)[QUORUM_LOST]
 
 
-@full
-def test_partner_whose_clock_is_ahead_neither_hides_nor_keeps_an_alert(watched, exporter):
-    partner = watched.start_exporter(listing(LISTED.setups[:2]), "e2:9441")
-    partner.clock_ahead = 300.0
-    watched.watch(3)
-    with faults.expiring(S2, days=6)(watched), faults.expiring(S3, days=6)(watched):
-        watched.watch(8)
-    watched.watch(3)
-
-    alone = alerts_of(exporter.scrapes)
-    together = alerts_of(exporter.scrapes + partner.scrapes)
-
-    assert "NomadCertificateExpiring s3 s3.global" in alone
-    assert {alert: span.last for alert, span in together.items()} == {alert: span.last for alert, span in alone.items()}
-    # Only the second sample shows that an exporter whose clock is behind keeps calling an alert due.
-    assert all(together[alert].first <= span.first + 1 for alert, span in alone.items())
-
-
 # Exporters that come and go.
 
 
@@ -312,13 +293,13 @@ def test_total_loss_pages_although_the_exporter_has_never_seen_a_server():
     assert "NomadNoLeader servers critical" in alerts
 
 
-@pytest.mark.parametrize(("servers", "expected"), [(3, {"NomadQuorumLost"}), (1, set())])
-def test_silent_agents_without_a_role_or_a_past_page_if_they_are_several(servers, expected):
+@pytest.mark.parametrize("servers", [3, 1])
+def test_silent_agents_without_a_role_page_because_they_may_be_servers(servers):
     setups = machines(servers, clients=0)
 
     scrapes = observe(Site(setups, listing(setups)), 5, killed(*SERVERS[:servers]), start=0)
 
-    assert pages(scrapes) == expected
+    assert pages(scrapes) == {"NomadQuorumLost"}
     assert all("default/" not in texts["summary"] for _, texts in scrapes.texts(["NomadAgentNotLive"], 5))
 
 
@@ -352,25 +333,6 @@ def test_agent_that_never_responded_does_not_turn_the_loss_of_the_exporter_into_
     assert {alert for alert in alerts_of(scrapes, 15) if "critical" in alert} == {"NomadExporterDown critical"}
 
 
-def test_rules_that_were_just_loaded_raise_nothing_that_is_over():
-    setups = machines(servers=3, clients=2)
-    with WatchedCluster(setups) as watched:
-        exporter = watched.start_exporter(listing(setups))
-        with killed(S2, S3)(watched):
-            watched.watch(START)
-            exporter.stop()
-        with killed("c1", "c2")(watched):
-            watched.watch(1)
-            exporter.start("new:9441")
-            watched.watch(4)
-    groups = json.loads(for_tests(RULES.read_text()))["groups"]
-    before_first_minute = json.dumps({"groups": [group for group in groups if group["name"] != "nomad-history"]})
-
-    alerts = exporter.scrapes.alerts(rules=[before_first_minute])[watched.minute]
-
-    assert [describe(alert) for alert in alerts if alert.get("nomad_fault") == "servers"] == []
-
-
 def test_sidecar_that_survives_most_servers_and_their_sidecars_raises_the_lost_quorum(watched):
     survivor, *others = (watched.start_exporter(listing([each]), each.name) for each in watched.setups)
     watched.watch(START)
@@ -384,33 +346,50 @@ def test_sidecar_that_survives_most_servers_and_their_sidecars_raises_the_lost_q
     assert alerts[QUORUM_LOST].first <= START + 4
 
 
-def test_client_that_does_not_return_after_a_reboot_pages_nobody():
-    with WatchedCluster(machines(servers=1, clients=1)) as watched:
-        on_server, on_client = (watched.start_exporter(listing([each]), each.name) for each in watched.setups)
+def test_client_that_does_not_return_after_a_reboot_pages_nobody_if_any_exporter_has_a_ready_agent():
+    with WatchedCluster(machines(servers=1, clients=2)) as watched:
+        on_server, on_client, on_other = (watched.start_exporter(listing([each]), each.name) for each in watched.setups)
         watched.watch(START)
         watched.cluster.kill("c1")
         on_client.start()
         watched.watch(7)
 
-    assert pages(on_client.scrapes) == pages(on_client.scrapes + on_server.scrapes) == set()
+    assert pages(on_client.scrapes + on_server.scrapes) == pages(on_client.scrapes + on_other.scrapes) == set()
 
 
-@pytest.mark.parametrize(
-    "shares", [[["c1"], ["c2"]], pytest.param([["c1", "c2"]], marks=full)], ids=["an exporter each", "one exporter"]
-)
-def test_silent_agents_that_were_seen_as_clients_are_no_lost_quorum(shares):
-    with WatchedCluster(machines(servers=1, clients=2)) as watched:
-        configs = [listing(each for each in watched.setups if each.name in names) for names in shares]
-        exporters = [watched.start_exporter(config, f"e{number}") for number, config in enumerate(configs)]
-        watched.watch(START)
-        with killed("c1", "c2")(watched):
-            for exporter in exporters:
-                exporter.start()
-            watched.watch(5)
-    scrapes = sum((exporter.scrapes for exporter in exporters), Scrapes())
+def test_restart_in_a_total_outage_neither_ends_nor_repeats_the_page(watched, exporter):
+    with killed(*SERVERS)(watched):
+        watched.watch(3)
+        exporter.start("new:9441")
+        watched.watch(6)
+    repair = watched.minute
+    watched.watch(6)
 
-    assert "NomadQuorumLost" not in pages(scrapes)
-    assert "NomadQuorumLost" in pages(scrapes.since(START + 1)), "without their past, the agents may be servers"
+    [span] = [span for alert, span in alerts_of(exporter.scrapes).items() if "NomadQuorumLost" in alert]
+
+    assert span.first <= START + 2
+    assert repair <= span.last < repair + 4
+
+
+def test_listed_region_whose_servers_never_answered_pages_although_another_region_works():
+    site = Site(FEDERATED.setups, listing(FEDERATED.setups))
+
+    alerts = alerts_of(observe(site, 5, killed("w1.west"), start=0))
+
+    assert {alert for alert in alerts if "critical" in alert} == {"NomadQuorumLost servers west critical"}
+
+
+def test_servers_that_return_from_a_power_failure_end_their_alerts_although_a_voter_stays_missing(watched):
+    exporter = watched.start_exporter(DISCOVERED.config)
+    watched.watch(START)
+    watched.cluster.kill(S3)
+    with killed(S1, S2)(watched):
+        watched.watch(6)
+        exporter.stop()
+    exporter.start("new:9441")
+    watched.watch(5)
+
+    assert firing(exporter) == {S3_IS_DEAD}
 
 
 def test_page_about_a_seed_that_never_responded_ends_when_it_responds(watched):
@@ -495,7 +474,7 @@ def test_agent_that_died_while_its_exporter_was_away_keeps_its_region(agent, min
         pytest.param("ACLs off and certificates on their last day", 1, marks=full),
     ],
 )
-def test_restart_delays_no_pending_alert_and_a_later_outage_ends_none(name, minutes):
+def test_restart_begins_a_wait_only_once_more_and_a_later_outage_ends_no_alert(name, minutes):
     incident = INCIDENTS[name]
     with WatchedCluster(incident.site.setups) as watched, ExitStack() as repairs:
         exporter = watched.start_exporter(incident.site.config)
@@ -504,20 +483,17 @@ def test_restart_delays_no_pending_alert_and_a_later_outage_ends_none(name, minu
             repairs.enter_context(fault(watched))
         watched.watch(minutes + 0.5)
         exporter.start("new:9441")
-        watched.watch(incident.all_fire + 3 - watched.minute)
+        watched.watch(0.5)
+        restart = watched.minute
+        watched.watch(incident.all_fire + 1 - START)
+        scrapes = exporter.scrapes
     much_later = watched.minute + 10
 
-    alerts = alerts_of(exporter.scrapes, much_later)
+    alerts = alerts_of(scrapes, much_later)
 
     for alert, delays in incident.alerts.items():
-        assert alerts[alert].first <= START + delays.start, alert
+        assert alerts[alert].first <= restart + delays.start, alert
         assert alerts[alert].last == much_later, alert
-
-
-def test_alert_that_begins_just_after_the_loss_of_its_exporter_is_held():
-    scrapes = observe(LISTED, 9, killed(S3))
-
-    assert alerts_of(scrapes, 20)[S3_HAS_FAILED].last == 20
 
 
 def test_server_that_was_away_for_a_minute_raises_nothing_after_the_loss_of_its_exporter():
@@ -528,16 +504,17 @@ def test_election_that_an_exporter_has_seen_just_before_its_restart_pages_nobody
     restart_after_election(watched, exporter)
     watched.watch(5)
 
-    assert 'due_timestamp_seconds{alert="NomadNoLeader"' in exporter.scrapes[START].body
+    assert 'nomad_cluster_has_leader{nomad_cluster="default",nomad_region="global"} 0' in exporter.scrapes[START].body
     assert pages(exporter.scrapes) == set()
 
 
-def test_changed_for_replaces_the_whole_wait():
-    rules = [for_tests(RULES.read_text().replace("for: 20m", "for: 2m"))]
+def test_for_of_the_user_adds_to_the_wait_of_the_exporter():
+    changes = RuleChanges(alerts={("NomadAgentNotLive", "warning"): AlertChange(wait="2m")})
+    scrapes = observe(LISTED, 7, killed(S3))
 
-    alerts = told(observe(LISTED, 4, killed(S3)).alerts(rules=rules))
+    changed = told(scrapes.alerts(rules=[for_tests(change_rules(RULES.read_text(), changes))]))
 
-    assert alerts["NomadNoFailureTolerance servers"].first == START + 3
+    assert changed[S3_IS_DEAD].first == alerts_of(scrapes)[S3_IS_DEAD].first + 2
 
 
 def test_polls_that_fail_from_the_start_are_told_sooner():
@@ -631,7 +608,7 @@ def test_dead_server_that_nobody_replaces_on_nomad_2_keeps_an_alert(servers, is_
 
 
 @full
-def test_server_that_keeps_failing_is_one_alert_unless_a_partner_sees_no_fault(watched, exporter):
+def test_server_that_keeps_failing_is_one_alert(watched, exporter):
     def keep_failing() -> None:
         for _ in range(6):
             with killed(S3)(watched):
@@ -649,7 +626,6 @@ def test_server_that_keeps_failing_is_one_alert_unless_a_partner_sees_no_fault(w
     # A new exporter ends the alert, as a successor and as a partner, until it has seen the fault return itself.
     for earlier in (exporter.scrapes.until(halfway), exporter.scrapes):
         assert S3_IS_DEAD in map(describe, (earlier + late.scrapes).alerts()[watched.minute])
-    assert S3_IS_DEAD not in alerts_of(exporter.scrapes + healthy(LISTED, watched.minute))
 
 
 @full
@@ -758,34 +734,21 @@ def test_client_that_dies_in_a_long_outage_keeps_an_alert_although_the_new_leade
     assert "NomadClientsUnreachable" not in alerts
 
 
-def outage_with_exporters_on_nodes(minutes_after_death, hostname=""):
-    """Kill c1, wait, and keep the only server down for long. Return the alerts, and the minute of the recovery."""
-    with WatchedCluster(machines(servers=1, clients=2)) as watched:
-        configs = {each.name: listing([each], name=hostname or each.name) for each in watched.setups}
-        exporters = [watched.start_exporter(config, name) for name, config in configs.items()]
+@pytest.mark.parametrize("minutes", [2.3, LONG_OUTAGE])
+def test_exporter_on_a_client_that_dies_in_an_outage_keeps_its_alert_until_that_of_the_node(minutes):
+    with WatchedCluster(ONE_OF_EACH) as watched:
+        central = watched.start_exporter(DISCOVERED.config)
+        on_client = watched.start_exporter(listing(ONE_OF_EACH[1:]), "c1:9441")
         watched.watch(START)
         watched.cluster.kill("c1")
-        watched.watch(minutes_after_death)
         with killed(S1)(watched):
-            watched.watch(LONG_OUTAGE)
-        recovery = watched.minute
+            watched.watch(minutes)
         watched.watch(12)
-    return alerts_of(sum((exporter.scrapes for exporter in exporters), Scrapes())), recovery
 
+    alerts = alerts_of(central.scrapes + on_client.scrapes)
 
-@pytest.mark.parametrize("hostname", ["", "ubuntu"])
-def test_exporter_on_a_client_that_dies_in_a_long_outage_keeps_its_alert_until_that_of_the_node(hostname):
-    alerts, _ = outage_with_exporters_on_nodes(0, hostname)
-
-    not_live = alerts[f"NomadAgentNotLive {hostname or 'c1'} c1 clients"]
-    assert not_live.last + 1 >= alerts["NomadNodeDown c1 clients"].first
+    assert alerts[C1_IS_DEAD].last >= alerts["NomadNodeDown c1 clients"].first
     assert "NomadClientsUnreachable" not in alerts
-
-
-def test_exporter_on_a_client_that_was_down_before_an_outage_leaves_it_to_the_alert_of_the_node_again():
-    alerts, recovery = outage_with_exporters_on_nodes(2)
-
-    assert alerts[C1_IS_DEAD].last <= recovery + 1
 
 
 def test_client_that_returns_from_a_power_failure_gets_its_all_clear_although_a_server_stays_dead():

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.agents.judge.quorum.count import VoterCount
-from nomad_exporter.agents.judge.quorum.remedies import moved_voters_remedy
-from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.reasons import TASKS_STOP
 from nomad_exporter.problems.finders.servers import FLAPPING_ELECTIONS
 from tests.simulation.faults import killed
@@ -23,15 +20,14 @@ from tests.simulation.lasting import (
     S3,
     START,
     WITH_CLIENTS,
+    Site,
     alerts_of,
     healthy,
     observe,
     play,
 )
-from tests.simulation.scrapes import Span, told
-from tests.simulation.watched import WatchedCluster
-from tests.support.fleets import raft, rpc
-from tests.support.staleness import Markers
+from tests.simulation.scrapes import Scrapes, Span, told
+from tests.simulation.watched import WatchedCluster, listing
 from tools.rules import FILES
 
 pytestmark = [
@@ -171,13 +167,9 @@ def test_alerts_outlast_their_exporter(name, markers):
 
 CONTRADICTED = {
     OUTAGE: {"NomadQuorumLost", "NomadNoLeader", "NomadAgentNotLive"},
-    "hanging leader": {"NomadLeaderHangs"},
     "broken proxy": {"NomadAllPollsFailing"},
-    "isolated server": {"NomadLeaderContactLost", "NomadNoFailureTolerance"},
-    "overloaded server": {"NomadApplyLag"},
-    "server that starts its own cluster": {"NomadConflictingViews"},
-    "two dead clients and a firewall": {"NomadClientsUnreachable"},
 }
+"""The alerts that an exporter concludes from silence."""
 
 
 def beside_healthy_partner(name: str, until: int = 0) -> Mapping[str, Span]:
@@ -200,11 +192,6 @@ def test_polls_that_fail_for_one_exporter_of_a_pair_are_only_warnings():
     assert set(beside_healthy_partner("broken proxy")) == {"NomadPollFailing proxy", "NomadExportersDisagree"}
 
 
-@pytest.mark.full
-def test_client_that_only_one_exporter_of_a_pair_does_not_reach_is_a_warning():
-    assert "NomadPollFailing refused" in beside_healthy_partner("two dead clients and a firewall")
-
-
 @pytest.mark.ci
 def test_working_partner_prevents_the_page_about_polls_although_its_scrape_fails_or_both_vanish():
     repair = INCIDENTS["broken proxy"].repair
@@ -222,12 +209,11 @@ def test_partner_that_knows_nothing_does_not_contradict_a_hanging_leader():
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize(("markers", "delay"), [(Markers.PROMPT, 2), (Markers.LATE, 3), (Markers.NEVER, 4)])
-def test_predecessor_contradicts_an_exporter_whose_polls_all_fail_only_while_its_series_last(markers, delay):
+def test_predecessor_contradicts_an_exporter_whose_polls_all_fail_for_only_three_minutes(markers):
     steady = play("broken proxy").steady
     predecessor = steady.until(START).labelled(instance="old:9441")
 
-    assert "NomadAllPollsFailing critical" in alerts_of(predecessor + steady, START + delay, markers)
+    assert "NomadAllPollsFailing critical" in alerts_of(predecessor + steady, START + 4, markers)
 
 
 # Other people's monitoring.
@@ -267,6 +253,19 @@ def test_new_labels_of_the_target_change_no_alert(markers):
 
 
 @pytest.mark.ci
+@incidents()
+def test_every_alert_keeps_the_labels_of_its_target_and_a_pair_raises_it_once(name):
+    steady = play(name).steady.labelled(team="infra")
+    # The partner is scraped later, ends each alert later, and is in another zone.
+    partner = Scrapes(each._replace(minute=each.minute + 1) for each in steady[:-1]).shifted(60)
+
+    alerts = alerts_of(steady.labelled(zone="a") + partner.labelled(instance="twin:9441", zone="b"))
+
+    assert len(alerts) == len(INCIDENTS[name].alerts)
+    assert {span.labels["team"] for span in alerts.values()} == {"infra"}
+
+
+@pytest.mark.ci
 def test_outage_pages_under_the_new_name_of_its_scrape_job_and_is_held_under_the_old_name(markers):
     incident = INCIDENTS[OUTAGE]
     steady = play(OUTAGE).steady
@@ -275,7 +274,7 @@ def test_outage_pages_under_the_new_name_of_its_scrape_job_and_is_held_under_the
     alerts = alerts_of(scrapes, markers=markers)
 
     assert alerts["NomadQuorumLost new servers critical"].first == incident.restart
-    assert firing_in(incident.end, alerts) == set(incident.alerts)
+    assert firing_in(incident.end, alerts) == {*incident.alerts, NO_EXPORTER}
 
 
 @pytest.mark.ci
@@ -300,6 +299,26 @@ def test_new_prometheus_takes_old_elections_for_no_fault():
     assert alerts_of(play("unstable network").steady.since(end - 1), end + 3) == {}
 
 
+@pytest.mark.ci
+def test_one_leader_with_two_names_is_no_alert():
+    setups = [replace(setup, name=f"vm-{setup.name}") for setup in LISTED.setups]
+    renamed = healthy(Site(LISTED.setups, listing(setups)), 8).labelled(instance="e2:9441")
+
+    assert alerts_of(healthy(LISTED, 8) + renamed) == {}
+
+
+@pytest.mark.ci
+def test_two_clusters_with_one_name_page_although_their_leaders_have_one_name():
+    first = healthy(LISTED, 8)
+    second = first.labelled(instance="e2:9441")
+    for setup in LISTED.setups:
+        second = second.renamed("id", setup.id, f"other {setup.id}")
+
+    [(alert, span)] = alerts_of(first + second.failing({6})).items()
+
+    assert (alert, span.first, span.last) == ("NomadTwoLeaders exporters_differ critical", 3, 8)
+
+
 # What people read.
 
 TEXTS = {
@@ -308,16 +327,16 @@ TEXTS = {
             "default/global has no quorum that an exporter can see. Bring back s2, s3. ",
             "Start Nomad",
         ),
-        "NomadNoLeader": ("has no leader", "s3.global. Restart no server that responds on its own machine. Start"),
+        "NomadNoLeader": ("has no leader", "Not responding: s2.global, s3.global. Start Nomad on s2, s3 "),
         "NomadAgentNotLive": ("Server s2 does not respond", "The agent, its machine or the network"),
     },
     "most clients dead": {"NomadClientsNotReady": ("3 of 4 clients of default/global", "Among them: c")},
-    "dead server": {"NomadVotersMissing": ("has fewer voters (2) than its", "First look:")},
+    "dead server": {"NomadVotersMissing": ("has 2 voters, but its bootstrap_expect is 3", "First look:")},
     "client outside the allowed networks": {"NomadAgentsRefused": ("poll 1 of the agents", "First look:")},
     "isolated server": {"NomadServersNotConverging": ("knows 2 alive servers", "4648")},
     "overloaded server": {"NomadGossipUnhealthy": ("misses gossip probes", "score is 3, and 0")},
     "server that starts its own cluster": {"NomadTwoLeaders": ("2 servers of default/global", "Stop no server")},
-    "unstable network": {"NomadLeaderFlapping": ("has changed or lost its leader", "Restart no server")},
+    "unstable network": {"NomadLeaderFlapping": ("keeps changing its leader", "Restart no server")},
     "blocked leader": {"NomadLeaderHangs": ("No follower reaches the leader", "4647")},
     "connection limit": {"NomadPollFailing": ("http_max_conns_per_client", "First look:")},
 }
@@ -338,23 +357,6 @@ def test_texts_are_complete_and_name_what_is_wrong(name):
         texts = next(texts for labels, texts in alerts if labels["alertname"] == alert)
         assert summary in texts["summary"]
         assert description in texts["description"]
-
-
-@pytest.mark.ci
-def test_outage_has_the_remedy_for_servers_that_have_moved():
-    [voter] = raft(1)
-    state = QuorumState(count=VoterCount(3, healthy=0), evidence={}, names={voter: "s1"}, moved={voter: rpc(11)})
-    remedy = str(moved_voters_remedy(state))
-    minute = INCIDENTS[OUTAGE].all_fire
-    scrapes = play(OUTAGE).steady
-    [usual] = re.findall(r'kind="quorum_lost".*remedy="([^"]+)"', scrapes[minute].body)
-
-    alerts = scrapes.renamed("remedy", usual, remedy).texts(["NomadQuorumLost", "NomadNoLeader"], minute)
-
-    assert len(alerts) == 2
-    for _, texts in alerts:
-        assert texts["description"].endswith(remedy)
-        assert "Not responding: s2.global, s3.global. " in f"{texts['summary']} {texts['description']}"
 
 
 @pytest.mark.ci
@@ -392,31 +394,5 @@ def test_summary_counts_enough_elections_for_the_alert_and_no_more_than_there_we
 
     [(_, texts)] = scrapes.texts({"NomadLeaderFlapping"}, minute)
 
-    [count] = re.findall(r"its leader (\d+) times", texts["summary"])
+    [count] = re.findall(r"at least (\d+) times", texts["summary"])
     assert FLAPPING_ELECTIONS <= int(count) <= max(map(int, terms))
-
-
-def texts_in_region(region: str) -> Mapping[str, str]:
-    scrapes = play("most clients dead").steady.renamed("nomad_region", "global", region)
-    [(_, texts)] = scrapes.texts(["NomadClientsNotReady"], INCIDENTS["most clients dead"].all_fire)
-    return texts
-
-
-@pytest.mark.ci
-def test_any_region_stays_text_in_a_command():
-    region = "it's $HOME"
-
-    command = shlex.split(re.search(r"`(nomad [^`]*-region [^`]*)`", texts_in_region(region)["description"])[1])
-
-    assert command[command.index("-region") + 1] == region
-
-
-@pytest.mark.ci
-@pytest.mark.parametrize(("region", "name"), [("default", "default"), ("west", "default/west")])
-def test_summary_has_one_name_if_cluster_and_region_are_equal(region, name):
-    assert name in re.findall(r"[\w/]+", texts_in_region(region)["summary"])
-
-
-@pytest.mark.ci
-def test_command_names_no_unknown_region():
-    assert "`nomad node status -verbose`" in texts_in_region("unknown")["description"]

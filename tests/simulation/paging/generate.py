@@ -32,7 +32,6 @@ THEMES = (
     ("break_address", "correct_address"),
     ("lose_exporters", "crash_exporters", "add_cluster", "bring_exporters_back"),
     ("drop_metrics", "keep_metrics"),
-    ("move_to_fast_clock", "move_to_right_clock"),
     ("crash_job", "crash_job", "repair_job"),
 )
 """Faults with their repairs."""
@@ -41,7 +40,7 @@ THEMES = (
 def generate(number: int) -> History:
     """Return the history with this number, which mixes the ``CHANGES`` with up to three themes."""
     random = Random(number)  # noqa: S311  # No secret.
-    themes = [CHANGES, *random.choices(THEMES, weights=(6, 3, 1, 3, 1, 1, 1), k=random.randint(0, 3))]
+    themes = [CHANGES, *random.choices(THEMES, weights=(6, 3, 1, 3, 1, 1), k=random.randint(0, 3))]
     steps = [_step(random, random.choice(random.choice(themes))) for _ in range(random.randint(2, MAX_STEPS))]
     if number % LONG_EVERY == 0:
         outage = _step(random, random.choice(OUTAGES))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -25,10 +24,6 @@ MOMENT_SECONDS = 15
 """How often the truth is noted. An election is shorter."""
 
 
-EVIDENCE_SECONDS = 3 * 3600
-"""For how long the rules remember the IDs of a cluster's servers."""
-
-
 class Fact(Enum):
     """What can be true at a moment."""
 
@@ -36,13 +31,13 @@ class Fact(Enum):
     NO_EXPORTER = auto()
     WRONG_ADDRESS = auto()
     DEAD_SEED = auto()
-    WRONG_CLOCK = auto()
     DROPPED_METRICS = auto()
     BROKEN_JOB = auto()
-    RENAMED_WITHOUT_EVIDENCE = auto()
-    """No server was seen under both the present and an earlier name of the cluster, within three hours."""
+    RENAMED_AND_MOVED = auto()
+    """An exporter has vanished that had an earlier name of the cluster."""
 
-    RENAMED_WITH_BROKEN_JOB = auto()
+    ONLY_AGENT_RENAMED = auto()
+    """An exporter of one agent has vanished, and its successor has another name for that agent."""
 
     NEW_NAME = auto()
     """No exporter has seen a quorum under the present names of the cluster and its agents."""
@@ -55,7 +50,6 @@ class Settings:
     cluster: str = "default"
     agent_prefix: str = ""
     has_wrong_address: bool = False
-    clock_ahead: float = 0.0
 
 
 class Monitoring:
@@ -71,7 +65,6 @@ class Monitoring:
         self.cluster.world.rng.seed(history.chance)
         self.servers = {setup.name: setup for setup in setups if setup.server}
         self.has_jobs = self.layout in ("server seed", "pair") and history.clients > 0
-        self.has_had_broken_job = False
         self.settings = Settings()
         self.lasting: set[Fact] = set()
         """The facts that a step has set, because they cannot be read from the cluster or the exporters."""
@@ -83,9 +76,6 @@ class Monitoring:
         self._addresses = (f"pod-{number}:9441" for number in count(1))
         self._names_with_quorum: set[tuple[str, str]] = set()
         self._crashed: dict[str, WatchedExporter] = {}
-        self._servers_seen_at: dict[str, int] = {}
-        """The second in which an exporter has last reached a server, by the name of the cluster."""
-        self._cluster_names = {self.settings.cluster}
         self._on_client: WatchedExporter | None = None
         if self.layout == "shared instance":
             self._on_client = self.watched.start_exporter(listing(setups[-1:]))
@@ -97,6 +87,11 @@ class Monitoring:
         if self.layout in ON_SERVERS:
             return list(self.servers)
         return ["1", "2"] if self.layout in ("pair", "listed pair") else ["1"]
+
+    @property
+    def has_lost_a_pod(self) -> bool:
+        """Whether an exporter has vanished or is down, so that a change of the configuration does not reach it."""
+        return bool(self._crashed) or not all(exporter.is_target for exporter in self.exporters)
 
     @property
     def scrapes(self) -> Scrapes:
@@ -111,7 +106,6 @@ class Monitoring:
     def start_pod(self, place: str) -> None:
         """Start an exporter at a new address. Any earlier exporter of that place keeps running."""
         exporter = self.watched.start_exporter(self._config(place), next(self._addresses))
-        exporter.clock_ahead = self.settings.clock_ahead
         self.exporters.append(exporter)
         self.running[place] = exporter
         if place in self._crashed:
@@ -157,33 +151,14 @@ class Monitoring:
         names = (self.settings.cluster, self.settings.agent_prefix)
         if has_quorum and self.running and not self.settings.has_wrong_address:
             self._names_with_quorum.add(names)
-        self._note_evidence()
         is_true = {
             Fact.NO_QUORUM: not has_quorum,
-            Fact.RENAMED_WITHOUT_EVIDENCE: len(self._cluster_names) > 1,
             Fact.NO_EXPORTER: not self.running,
             Fact.WRONG_ADDRESS: self.settings.has_wrong_address,
             Fact.DEAD_SEED: not self.cluster.world.agents["s1.global"].is_running,
-            Fact.WRONG_CLOCK: any(exporter.clock_ahead for exporter in self.running.values()),
             Fact.NEW_NAME: self.settings.has_wrong_address or names not in self._names_with_quorum,
         }
         return self.lasting | {fact for fact in is_true if is_true[fact]}
-
-    def _note_evidence(self) -> None:
-        """Note the cluster's present name, and whether its earlier names could still be recognized as the same."""
-        name = self.settings.cluster
-        agents = self.cluster.world.agents
-        reached = ["s1"] if self.layout in WITH_SEED else self.servers
-        is_reaching = any(agents[self.servers[server].full_name].is_running for server in reached)
-        if self.running:
-            self._cluster_names.add(name)
-        if self.running and is_reaching and not self.settings.has_wrong_address:
-            self._servers_seen_at[name] = self.seconds
-        if name in self._servers_seen_at:
-            earlier = [self._servers_seen_at.get(each, -math.inf) for each in self._cluster_names - {name}]
-            if self.seconds - min(earlier, default=self.seconds) > EVIDENCE_SECONDS:
-                self.lasting.add(Fact.RENAMED_WITHOUT_EVIDENCE)
-            self._cluster_names = {name}
 
     def _config(self, place: str) -> Document:
         cluster = self.settings.cluster

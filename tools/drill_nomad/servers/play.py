@@ -191,7 +191,7 @@ class Play:
 
 
 def _alerts(exporter: Exporter) -> set[str]:
-    """Return the names of the alerts that are due or pending."""
+    """Return the names of the alerts that are due."""
     pattern = r'^nomad_alert_due_timestamp_seconds\{.*\balert="(\w+)".*\} [1-9]'
     return set(re.findall(pattern, exporter.metrics(), re.MULTILINE))
 

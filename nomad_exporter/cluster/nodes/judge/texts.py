@@ -61,7 +61,7 @@ _REFUSED_ADVICE = (
 
 _DRIVER_ADVICE = (
     "Check the service behind the driver, such as the Docker daemon. Until the repair, Nomad places no task that "
-    "needs the driver on the node."
+    "needs the driver on the node. Do not restart Nomad, because that can hide the fault."
 )
 
 _GONE_DRIVER_ADVICE = "Start the service behind the driver, such as the Docker daemon, and let it start at boot."

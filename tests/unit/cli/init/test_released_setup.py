@@ -67,7 +67,7 @@ def test_renewed_files_have_every_saved_setting(init):
     alerts = load_alerts(rule_files)
     released_alerts = load_alerts([RELEASED / "prometheus/nomad-jobs.rules.yml"])
     assert labels_and_links(released_alerts).items() <= labels_and_links(alerts).items()
-    waits = {(alert["alert"], alert["labels"]["severity"]): alert["for"] for alert in alerts}
+    waits = {(alert["alert"], alert["labels"]["severity"]): alert.get("for") for alert in alerts}
     assert waits["NomadDeploymentFailed", "critical"] == "10m"
     assert "NomadAclOff" not in {alert["alert"] for alert in alerts}
     assert "https://wiki.example.org/nomad-runbooks" in Path("setup/grafana/dashboards/nomad-fleet.json").read_text()

@@ -46,7 +46,8 @@ class Run:
         for pause in pauses:
             self.now += pause
             record = self.record = next_step(self.record, found, self.now).record
-            context = Context(replace(situation, now=self.now), [*record.problems, *record.implied], record.all_clears)
+            problems = [*record.problems, *record.implied]
+            context = Context(replace(situation, now=self.now), problems, record.all_clears, record.exported)
             self.alerts = next_alerts(self.alerts, context)
         return self
 
@@ -54,18 +55,28 @@ class Run:
     def due(self):
         return {dict(labels)["alert"]: time for labels, time in self.alerts.due.items()}
 
+    def texts_of(self, alert):
+        """Return the texts of the only due alert with this name."""
+        [alert_id] = self.values_of("id", alert)
+        return self.alerts.texts[alert_id]
+
     @property
-    def pending(self):
-        return {dict(labels)["alert"] for labels in self.alerts.pending}
+    def refuted(self):
+        return {str(premise) for premise, is_refuted in self.alerts.refuted.items() if is_refuted}
+
+    @property
+    def waiting(self):
+        return {key.row.name for key, alert in self.alerts.by_key.items() if not alert.has_begun}
 
     @property
     def judged(self):
-        return {judgement.alert for judgement in self.alerts.judgements}
+        """The judged alerts. For NomadAgentNotLive, that is the alert about servers."""
+        return {judgement.alert for judgement in self.alerts.judgements if not judgement.scope.endswith(", clients")}
 
     @property
     def due_lines(self):
         lines = render_alerts(self.alerts, Format.TEXT).decode().splitlines()
-        return [line for line in lines if line.startswith("nomad_alert_due") and "pending=" not in line]
+        return [line for line in lines if line.startswith("nomad_alert_due")]
 
     def values_of(self, label, alert):
         """Return the values of a label among the due alerts with this name."""

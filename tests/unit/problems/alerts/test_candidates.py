@@ -54,7 +54,7 @@ def test_alert_about_the_servers_explains_only_the_vague_problems_of_its_cluster
 def test_alert_that_has_not_begun_explains_nothing():
     run = settled().see_twice(HEALTHY, 600, problem(Kind.NODES_UNREAD), problem(Kind.VOTERS_MISSING))
 
-    assert (run.pending, run.due.keys()) == ({"NomadVotersMissing"}, {OTHER})
+    assert (run.waiting, run.due.keys()) == ({"NomadVotersMissing"}, {OTHER})
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,6 @@ from nomad_exporter.problems.alerts.conditions import (
     MOST_CLIENTS_SECONDS,
     NO_NODES_SECONDS,
     REJOIN_SECONDS,
-    UNREACHABLE_SECONDS,
 )
 from nomad_exporter.problems.finders.agents import ELECTION_SECONDS
 from nomad_exporter.problems.finders.nodes import REBOOT_SECONDS
@@ -43,6 +42,7 @@ from tests.unit.problems.alerts.runs import HEALTHY, ONE_DEAD, STEP, TWO_DEAD, l
 
 NOT_LIVE = "NomadAgentNotLive"
 UNREACHABLE = "NomadClientsUnreachable"
+UNREACHABLE_SECONDS = 540
 NOT_READY = "NomadClientsNotReady"
 
 LEADERLESS = {name: leaderless(server) for name, server in cluster(3).items()}
@@ -99,7 +99,7 @@ def test_servers_that_the_exporter_cannot_ask_are_no_evidence_that_the_leader_is
     run = settled().see_twice(situation_of(fleet), 105)
 
     assert Kind.NO_LEADER in {each.kind for each in run.record.problems}
-    assert "NomadNoLeader" not in {*run.due, *run.pending}
+    assert "NomadNoLeader" not in run.due
 
 
 @pytest.mark.parametrize(
@@ -194,15 +194,6 @@ def test_client_with_heartbeats_is_unreachable_only_after_its_death_would_have_b
     assert due_after(UNREACHABLE_SECONDS - 1, with_nodes(listed(node("c1")), c1=SILENT_CLIENT)) == set()
 
 
-def test_unreachable_client_stays_pending_until_its_problem_is_confirmed():
-    unreachable = problem(Kind.CLIENT_UNREACHABLE, name="c1", about=About(is_only_client=True, node_id="id-c1"))
-
-    run = after(unreachable.wait - STEP, WITH_NODES, unreachable)
-
-    assert (run.pending, run.due) == ({UNREACHABLE}, {})
-    assert run.see(WITH_NODES, STEP, unreachable).due.keys() == {UNREACHABLE}
-
-
 @pytest.mark.parametrize(
     ("kind", "situation", "seconds"),
     [
@@ -280,11 +271,11 @@ def test_alert_about_a_dropped_server_lasts_while_it_joins_again(is_confirmed, a
     assert run.see_twice(HEALTHY, REJOIN_SECONDS, FEWER_VOTERS, joining).due.keys() == {alert}
 
 
-@pytest.mark.parametrize(("seconds", "pending"), [(239, set()), (240, {"NomadPollFailing"})])
-def test_failing_poll_is_pending_for_the_last_minute_of_its_wait(seconds, pending):
+@pytest.mark.parametrize(("seconds", "due"), [(299, set()), (300, {"NomadPollFailing"})])
+def test_failing_poll_waits_for_five_minutes(seconds, due):
     failing = problem(Kind.POLL_FAILING, name="s1", reason=FailureReason.TIMEOUT)
 
-    assert settled().see_twice(HEALTHY, seconds, failing).pending == pending
+    assert settled().see_twice(HEALTHY, seconds, failing).due.keys() == due
 
 
 # The clients of a region as a whole.
@@ -305,19 +296,18 @@ def severities_after(seconds, situation):
 
 
 @pytest.mark.parametrize(
-    ("missing", "total", "by_list", "by_polls"),
+    ("missing", "total", "severities"),
     [
-        (1, 1, set(), set()),
-        (2, 20, set(), set()),
-        (2, 19, {"warning"}, {"warning"}),
-        (2, 4, {"warning"}, {"warning"}),
-        # With a list, the rules choose between the two, because only they know the ephemeral nodes.
-        (2, 3, {"warning", "critical"}, {"critical"}),
+        (1, 1, set()),
+        (2, 20, set()),
+        (2, 19, {"warning"}),
+        (2, 4, {"warning"}),
+        (2, 3, {"critical"}),
     ],
 )
-def test_more_than_a_tenth_of_the_clients_is_a_warning_and_more_than_half_critical(missing, total, by_list, by_polls):
-    assert severities_after(600, with_lost_nodes(missing, total, seconds=600)) == by_list
-    assert severities_after(600, situation_of(cluster(3) | polled_clients(missing, total))) == by_polls
+def test_more_than_a_tenth_of_the_clients_is_a_warning_and_more_than_half_critical(missing, total, severities):
+    assert severities_after(600, with_lost_nodes(missing, total, seconds=600)) == severities
+    assert severities_after(600, situation_of(cluster(3) | polled_clients(missing, total))) == severities
 
 
 @pytest.mark.parametrize(
@@ -360,11 +350,11 @@ def test_clients_as_a_whole_are_judged_by_a_list_of_nodes_or_by_polls_of_several
     assert (NOT_READY in settled(situation).judged) is is_judged
 
 
-@pytest.mark.parametrize(("ready", "pending"), [(["c2"], {"NomadClientsIneligible"}), (["c2", "c3"], set())])
-def test_maintenance_counts_from_half_of_the_running_nodes(ready, pending):
+@pytest.mark.parametrize(("ready", "waiting"), [(["c2"], {"NomadClientsIneligible"}), (["c2", "c3"], set())])
+def test_maintenance_counts_from_half_of_the_running_nodes(ready, waiting):
     nodes = listed(node("c1", eligible=False), *map(node, ready))
 
-    assert settled().see(with_nodes(nodes), STEP).pending == pending
+    assert settled().see(with_nodes(nodes), STEP).waiting == waiting
 
 
 # Jobs.

@@ -14,7 +14,7 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.problems.alerts.judgements import EVERYTHING
 from nomad_exporter.problems.alerts.table import ALERTS, JOB_ALERTS, Topic
-from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.problems.traits import NEVER
@@ -123,7 +123,7 @@ def test_jobs_are_judged_as_soon_as_no_first_read_is_worth_waiting_for(unread, i
     ("old_fault", "in_doubt"),
     [
         pytest.param(problem(Kind.SERVERS_FAILED, about=About(missing=("s4",))), {"NomadServerFailed"}, id="waits"),
-        pytest.param(problem(Kind.ACL_OFF, name="c1", is_confirmed=True), set(), id="has begun"),
+        pytest.param(problem(Kind.SCHEDULING_STALLED, is_confirmed=True), set(), id="has begun"),
         pytest.param(of_job(Kind.JOB_DEGRADED, is_confirmed=False), {row.name for row in JOB_ALERTS}, id="job waits"),
         pytest.param(of_job(Kind.JOB_DEGRADED, is_confirmed=True), set(), id="job has begun"),
         pytest.param(of_job(Kind.DEPLOYMENT_WAITS, is_confirmed=False), set(), id="notice about a job"),
@@ -133,11 +133,11 @@ def test_old_fault_holds_back_only_the_alerts_that_it_may_still_raise(old_fault,
     assert unjudged(settled(seeing(), old_fault)) == in_doubt
 
 
-@pytest.mark.parametrize(("member", "in_doubt"), [("", {NOT_LIVE}), ("s4.global", set())])
-def test_old_silence_leaves_a_doubt_after_its_alert_only_if_the_agent_may_be_anybody(member, in_doubt):
-    run = settled(seeing(), problem(Kind.AGENT_SILENT, name="a1", about=About(member=member), is_confirmed=True))
+@pytest.mark.parametrize(("member", "judges_clients"), [("", False), ("s4.global", True)])
+def test_old_silence_leaves_a_doubt_about_clients_only_if_the_agent_may_be_one(member, judges_clients):
+    run = settled(seeing(), problem(Kind.AGENT_SILENT, name="a1", about=About(member=member)))
 
-    assert (run.due.keys(), unjudged(run)) == ({NOT_LIVE}, in_doubt)
+    assert ("region global, clients" in scopes_of(NOT_LIVE, run)) is judges_clients
 
 
 @pytest.mark.parametrize(
@@ -162,6 +162,15 @@ def test_exporter_that_is_locked_out_from_its_start_does_not_judge_the_agents(fl
     assert ("NomadCertificateExpiring" in settled(situation_of(fleet)).judged) is is_judged
 
 
+def test_missing_voter_keeps_no_alert_about_a_client_or_about_a_server_that_answers():
+    earlier = settled().see(situation_of(with_dead("s1")), REBOOT + STEP)
+
+    run = settled(seeing(discoveries=[DISCOVERY]), problem(Kind.VOTERS_MISSING))
+
+    assert "region global, clients" in scopes_of(NOT_LIVE, run)
+    assert earlier.values_of("id", NOT_LIVE) < {judgement.id for judgement in run.alerts.last_clear}
+
+
 def test_doubt_in_one_region_leaves_the_other_regions_judged():
     west = replace(HEALTHY.clusters[0], region="west")
     situation = replace(HEALTHY, clusters=[*HEALTHY.clusters, west])
@@ -177,14 +186,14 @@ def test_doubt_in_one_region_leaves_the_other_regions_judged():
 def test_alerts_that_a_predecessor_had_without_a_region_are_judged_too():
     run = settled(seeing())
 
-    assert scopes_of("NomadQuorumLost", run) == scopes_of(NOT_LIVE, run) == {"region global", "region unknown"}
+    assert scopes_of("NomadQuorumLost", run) == scopes_of("NomadAclOff", run) == {"region global", "region unknown"}
     assert scopes_of("NomadNodeDown", run) == scopes_of("NomadJobDown", run) == {"region global"}
 
 
 def test_exporter_of_a_single_agent_judges_only_that_agent_but_the_servers_of_its_region():
     run = settled(situation_of(cluster(3, monitor=[1])))
 
-    assert scopes_of(NOT_LIVE, run) == {"agent s1"}
+    assert scopes_of("NomadAclOff", run) == {"agent s1", "region unknown"}
     assert "region global" in scopes_of("NomadQuorumLost", run)
 
 
@@ -227,10 +236,14 @@ def test_no_whole_topic_is_judged_while_discovery_may_miss_a_region(kind):
     assert whole_topics(run.see(situation, STEP, gap)) == set()
 
 
-def test_only_an_alert_about_a_job_tells_when_its_subject_was_last_clear():
-    run = settled(seeing())
+def test_alert_was_last_clear_when_its_fault_began_and_is_clear_again_after_its_end():
+    def last_clear():
+        return {(each.alert, each.subject): time for each, time in run.alerts.last_clear.items()}
 
-    run.see(seeing(), STEP, of_job(Kind.JOB_DOWN, is_confirmed=True), problem(Kind.ACL_OFF, is_confirmed=True))
+    run = settled(seeing()).see(seeing(), STEP, of_job(Kind.JOB_DOWN, is_confirmed=True))
+    began = run.now.wall
 
-    last_clear = {(each.alert, each.subject): time for each, time in run.alerts.last_clear.items()}
-    assert last_clear == {("NomadJobDown", "default/web"): run.now.wall}
+    run.see(seeing(), 60, of_job(Kind.JOB_DOWN, is_confirmed=True))
+    assert last_clear() == {("NomadJobDown", "default/web"): began}
+    run.see(seeing(), 300)
+    assert last_clear() == {("NomadJobDown", "default/web"): run.now.wall}

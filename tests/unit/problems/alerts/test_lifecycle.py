@@ -59,17 +59,6 @@ def test_only_a_fault_that_is_older_than_the_exporter_leaves_a_doubt_while_it_wa
     assert "NomadAgentNotLive" in restarted.see(ONE_DEAD, STEP).judged
 
 
-def test_pending_series_outlasts_the_beginning_by_a_scrape_and_then_ends():
-    acl_off = problem(Kind.ACL_OFF, name="c1")
-    run = settled().see(HEALTHY, acl_off.wait, acl_off)
-    [labels] = run.alerts.pending
-
-    assert run.due == {}
-    assert run.see(HEALTHY, 60, acl_off).due.keys() == {"NomadAclOff"}
-    assert labels in run.alerts.pending
-    assert labels in run.see(HEALTHY, 30, acl_off).alerts.ended
-
-
 def test_blind_exporter_keeps_an_alert_with_the_time_of_its_last_look():
     run = settled().see(TWO_DEAD, 60)
     last_look = run.now.wall

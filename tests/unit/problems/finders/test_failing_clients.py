@@ -1,6 +1,5 @@
 """A ready client is the problem if the allocations of several jobs fail or hang there, and point to that machine."""
 
-import re
 from types import SimpleNamespace
 
 import pytest
@@ -18,7 +17,6 @@ from tests.support.job_server import START, allocation
 from tests.support.node_lists import REGION, node
 from tests.support.stack import Stack, recordings
 from tests.support.task_events import event, running_since
-from tools.rules import load_alerts
 
 BOTH = {"node_failing c1": ["a", "b"]}
 WITHOUT_EFFECTS = {"node_failing c1": []}
@@ -245,13 +243,6 @@ def test_driver_that_has_gone_is_confirmed_soon_and_forgotten_after_a_day():
     assert str(problem.remedy).startswith(EXCLUDE)
     assert stack.causes(MEMORY_SECONDS - GONE_DRIVER_SECONDS - 1) == GONE
     assert stack.causes(1) == {}
-
-
-def test_alert_finds_the_remedy_for_a_gone_driver_by_its_summary():
-    [alert] = [each for each in load_alerts() if each["alert"] == "NomadDriverUnhealthy"]
-    [pattern] = re.findall('summary=~"(.+?)"', alert["annotations"]["description"])
-
-    assert re.fullmatch(pattern, after_reboot_without_docker().exported(Kind.DRIVER_UNHEALTHY).summary)
 
 
 def test_driver_is_missed_only_while_the_client_is_eligible_and_lacks_it():

@@ -1,0 +1,47 @@
+"""Which alerts a partner may refute, and what an exporter refutes itself."""
+
+from nomad_exporter.problems.alerts.lifecycle import as_stalled
+from nomad_exporter.problems.kinds import REBOOT
+from tests.support.fleets import cluster, dead
+from tests.support.situations import situation_of
+from tests.unit.problems.alerts.runs import HEALTHY, ONE_DEAD, STEP, TWO_DEAD, settled
+
+NO_LEADER = "no leader in global"
+
+
+def premises(run):
+    return {labels["alert"]: labels.get("premise") for labels in map(dict, run.alerts.due)}
+
+
+def test_leader_refutes_an_outage_of_its_region_and_of_the_unknown_region():
+    assert {NO_LEADER, "no leader in unknown"} <= settled().refuted
+
+
+def test_exporter_refutes_through_an_election_but_not_until_its_own_alert_begins():
+    run = settled().see(TWO_DEAD, STEP)
+
+    assert NO_LEADER in run.refuted
+    assert (NO_LEADER in run.see(TWO_DEAD, STEP).refuted, run.due) == (False, {})
+    assert premises(run.see(TWO_DEAD, STEP)) == {"NomadQuorumLost": NO_LEADER}
+
+
+def test_alert_about_a_dead_server_has_a_premise_only_while_no_leader_is_seen():
+    run = settled().see(ONE_DEAD, REBOOT + STEP)
+
+    assert premises(run)["NomadAgentNotLive"] is None
+    assert premises(run.see(TWO_DEAD, 2 * STEP))["NomadAgentNotLive"] == NO_LEADER
+    assert not run.alerts.ended
+
+
+def test_no_partner_refutes_what_an_exporter_says_about_its_only_agent():
+    [server] = cluster(3, monitor=[1]).values()
+
+    run = settled(situation_of({"s1": server})).see(situation_of({"s1": dead(server)}), REBOOT + STEP)
+
+    assert premises(run)["NomadAgentNotLive"] is None
+
+
+def test_stalled_exporter_refutes_nothing_and_says_that_it_cannot_alert():
+    stalled = as_stalled(settled(HEALTHY).alerts)
+
+    assert (any(stalled.refuted.values()), stalled.watched) == (False, {"default": 0})

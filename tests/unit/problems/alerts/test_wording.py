@@ -1,0 +1,80 @@
+"""The texts that the exporter serves for its alerts."""
+
+import re
+import shlex
+from dataclasses import replace
+from string import Formatter
+
+import pytest
+
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.alerts.facts import AlertFacts
+from nomad_exporter.problems.alerts.table import ALERTS, OTHER_PROBLEM
+from nomad_exporter.problems.kinds import REBOOT, Kind
+from nomad_exporter.problems.problem import About
+from tests.support.fleets import rpc
+from tests.unit.problems.alerts.runs import HEALTHY, ONE_DEAD, STEP, TWO_DEAD, Run, problem, settled
+
+
+def test_every_placeholder_is_a_fact():
+    texts = [text for row in (*ALERTS, OTHER_PROBLEM) for text in row.texts]
+    placeholders = {name for text in texts for _, name, _, _ in Formatter().parse(text) if name}
+
+    assert [name for name in placeholders if not isinstance(getattr(AlertFacts, name, None), property)] == []
+
+
+def test_texts_follow_the_fault_while_the_labels_stay():
+    run = settled().see(ONE_DEAD, REBOOT + STEP)
+    due = run.alerts.due.keys()
+
+    assert run.texts_of("NomadAgentNotLive").summary.startswith("Server s3 does not respond in default/global")
+    run.see(HEALTHY, STEP)
+    assert run.texts_of("NomadAgentNotLive").summary == "Ended: s3 does not respond."
+    assert run.alerts.due.keys() == due
+
+
+def test_new_exporter_words_an_old_fault_while_it_waits_because_prometheus_may_hold_its_alert():
+    [held] = settled().see(ONE_DEAD, REBOOT + STEP).values_of("id", "NomadAgentNotLive")
+
+    run = Run().see(ONE_DEAD, STEP)
+
+    assert run.due == {}
+    assert "s3 does not respond" in run.alerts.texts[held].summary
+
+
+def test_outage_of_servers_that_have_moved_has_the_remedy_of_its_problem():
+    [state] = TWO_DEAD.clusters
+    voter = next(iter(state.quorum.lost))
+    moved = replace(state, quorums=(replace(state.quorum, moved={voter: rpc(11)}),))
+
+    run = settled().see(replace(TWO_DEAD, clusters=[moved]), 120)
+
+    for alert in ("NomadQuorumLost", "NomadNoLeader"):
+        summary, description, _ = run.texts_of(alert)
+        assert "Raft still has the old addresses of servers that have moved" in description
+        assert "Not responding: s2.global, s3.global. " in f"{summary} {description}"
+
+
+def failed_server(region, member):
+    failed = replace(problem(Kind.SERVERS_FAILED, about=About(missing=(member,))), region=RegionKey("default", region))
+    return settled().see_twice(HEALTHY, 600, failed).texts_of("NomadServerFailed")
+
+
+def test_any_name_stays_text_in_a_command():
+    region = "it's $HOME"
+    member = "-{0} $(id)"
+
+    command = re.findall("`(.*?)`", failed_server(region, member).description)[-1]
+
+    assert shlex.split(command)[-3:] == [f"-region={region}", "--", member]
+
+
+@pytest.mark.parametrize(
+    ("region", "place", "option"),
+    [("west", "default/west", " -region=west"), ("default", "default", " -region=default"), ("unknown", "default", "")],
+)
+def test_texts_name_a_region_only_if_that_helps(region, place, option):
+    summary, description, _ = failed_server(region, "s4")
+
+    assert summary.startswith(f"Other servers of {place} report")
+    assert f"`nomad server members{option}`" in description
