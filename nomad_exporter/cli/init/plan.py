@@ -21,6 +21,7 @@ from nomad_exporter.cli.init.rules import CHANGED_MARK
 from nomad_exporter.cli.init.saved_file import SAVED_FILE, VERSION, Saved, format_saved
 from nomad_exporter.cli.init.settings import check_paths, load_without_token
 from nomad_exporter.cli.init.survey import Cluster, survey_clusters
+from nomad_exporter.cli.init.waits import describe_waits
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.file import File
 from nomad_exporter.config.load import read_file
@@ -48,6 +49,8 @@ class Plan:
     job: ExporterJob | NoJob
     texts: Mapping[Path, str]
     saved_text: str
+    waits: Sequence[str]
+    """Sentences about the alerts whose wait the user has changed."""
     warnings: Sequence[str]
 
 
@@ -87,6 +90,7 @@ def make_plan(request: InitRequest) -> Plan:
         job=job,
         texts=texts,
         saved_text=saved_text,
+        waits=list(describe_waits(changes)),
         warnings=warnings,
     )
 

@@ -35,7 +35,7 @@ def report(request: InitRequest, plan: Plan, outcomes: Mapping[Path, FileOutcome
     comments = list(_describe_remembered(request, plan))
     if outcomes.get(SAVED_FILE) is FileOutcome.REPLACED:
         comments += _describe_changes(directory, plan.choice, is_config_written=is_config_written)
-    for comment in comments:
+    for comment in (*comments, *plan.waits):
         click.echo(f"# {printable(comment)}")
     print_warnings(plan.exporter.config.warnings)
     if warns_of_config:

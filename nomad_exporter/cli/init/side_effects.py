@@ -106,14 +106,15 @@ def _about_wait(alert: _Alert) -> Iterator[str]:
     from nomad_exporter.problems.alerts.table import LOOK_BACKS
 
     look_back = LOOK_BACKS.get(alert.name)
-    if look_back and _to_seconds(alert.change.wait) >= _to_seconds(look_back):
+    if look_back and to_seconds(alert.change.wait) >= to_seconds(look_back):
         yield (
             f"{alert.name}: the rule looks back for only {look_back}, so with for: {alert.change.wait} it may never "
             "fire. Choose a shorter time."
         )
 
 
-def _to_seconds(duration: str) -> int:
+def to_seconds(duration: str) -> int:
+    """Return the whole seconds of a duration of Prometheus."""
     return sum(int(number) * _UNIT_SECONDS[unit] for number, unit in re.findall(r"(\d+)([a-z]+)", duration))
 
 
