@@ -48,7 +48,10 @@ class OngoingProblem(NamedTuple):
 
     began: Instant
     is_old: bool
-    """Whether the exporter's first look has found the fault, so that it may have been confirmed before a restart."""
+    """Whether the fault may be much older than its first sight, and so may have been confirmed before a restart.
+
+    That holds for the exporter's first look, and for a job whose region has been unread for long.
+    """
 
     is_announced: bool = False
     """Whether a step has reported the fault as confirmed, and so must report its end."""
@@ -136,13 +139,16 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
     decided = worst_first(confirm(with_histories(found, histories, now), now.wall, confirmed_keys))
     problems = [problem for problem in decided if not problem.is_implied]
 
+    long_unread = {region for kind, region, *_ in confirmed_keys if kind is Kind.JOBS_UNREAD}
     ongoing_problems = {}
     confirmed = []
     closed = dict(before.ongoing_problems)
     for key, problem in _leading_problems(problems).items():
         ongoing = before.ongoing_problems.get(key)
         if ongoing is None or _is_superseded(ongoing, problem):
-            ongoing = OngoingProblem(problem, _start_of(problem, now), is_old=before.first_look_began is not None)
+            was_hidden = problem.about.job_key is not None and problem.region in long_unread
+            is_old = before.first_look_began is not None or was_hidden
+            ongoing = OngoingProblem(problem, _start_of(problem, now), is_old=is_old)
         else:
             ongoing = _continued(closed.pop(key), problem, now)
         if problem.is_confirmed and not ongoing.is_announced and not problem.repeats_its_cause:

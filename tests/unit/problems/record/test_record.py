@@ -264,6 +264,13 @@ def test_first_look_ends_although_something_stays_unknown():
     ]
 
 
+@pytest.mark.parametrize(("seconds_unread", "is_in_doubt"), [(30, False), (1000, True)])
+def test_broken_job_is_in_doubt_if_the_jobs_have_been_unread_for_long(seconds_unread, is_in_doubt):
+    recording = Recording().run(STEP).run(seconds_unread, UNREAD)
+
+    assert doubts(recording.run(STEP, of_job(Kind.JOB_DOWN, is_confirmed=False))) == [is_in_doubt]
+
+
 def test_symptom_after_a_confirmed_fault_is_in_doubt():
     assert doubts(Recording().run(300, SILENT).run(STEP, NOT_READY)) == [True]
 
