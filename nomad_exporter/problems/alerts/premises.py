@@ -3,11 +3,14 @@
 An exporter that is cut off sees the same as an exporter whose servers are dead. So its alerts name their premise, such
 as "no leader in global". Each exporter also says which premises it knows to be false, and the rules ignore an alert
 whose premise a partner refutes. An exporter never names a premise that it refutes itself.
+
+Alerts outlast their fault, and must not reach the pager when the exporter's link heals. So they then name a premise
+about the past, such as "recently no leader in global", which only an exporter without such alerts refutes.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -17,6 +20,9 @@ from nomad_exporter.problems.alerts.context import Context
 
 ELECTION_SECONDS = 20.0
 """For how long a leader that was seen still refutes a premise. That outlasts an election, but no wait of an outage."""
+
+RECOVERY_SECONDS = 180.0
+"""For how long alerts name a premise about the past. An alert that lasts longer is about a fault of its own."""
 
 
 class Lack(StrEnum):
@@ -32,9 +38,16 @@ class Premise(NamedTuple):
 
     lack: Lack
     region: RegionKey
+    is_past: bool = False
 
     def __str__(self) -> str:
-        return f"{self.lack} in {self.region.name}"
+        text = f"{self.lack} in {self.region.name}"
+        return f"recently {text}" if self.is_past else text
+
+    @property
+    def past(self) -> Premise:
+        """The premise that the region has lacked the same until a moment ago."""
+        return self._replace(is_past=True)
 
 
 def find_leaders(before: Mapping[RegionKey, Instant], context: Context) -> Mapping[RegionKey, Instant]:
@@ -45,7 +58,7 @@ def find_leaders(before: Mapping[RegionKey, Instant], context: Context) -> Mappi
 
 
 def find_refuted(leaders: Mapping[RegionKey, Instant], context: Context) -> Mapping[Premise, bool]:
-    """Return whether the exporter refutes each premise about its regions."""
+    """Return whether the exporter refutes each premise about the present state of its regions."""
     refuted: dict[Premise, bool] = {}
     for region in context.regions:
         is_there = {
@@ -58,3 +71,18 @@ def find_refuted(leaders: Mapping[RegionKey, Instant], context: Context) -> Mapp
             for premise in (Premise(lack, region), anywhere):
                 refuted[premise] = refuted.get(premise, False) or is_there[lack]
     return refuted
+
+
+def find_relied_on(
+    before: Mapping[Premise, Instant], of_alerts: Collection[Premise], refuted: Mapping[Premise, bool], context: Context
+) -> Mapping[Premise, Instant]:
+    """Return when each premise of the exporter's alerts last seemed true, if that was within the time of a recovery."""
+    now = context.situation.now
+    last_true = {premise: before.get(premise) if refuted.get(premise) else now for premise in of_alerts}
+    return {premise: at for premise, at in last_true.items() if at and now.since(at) * context.speed < RECOVERY_SECONDS}
+
+
+def with_past(refuted: Mapping[Premise, bool], relied_on: Collection[Premise]) -> Mapping[Premise, bool]:
+    """Add whether the exporter refutes each premise about the past. It does not while its own alerts rely on it."""
+    past = {premise.past: is_refuted and premise not in relied_on for premise, is_refuted in refuted.items()}
+    return {**refuted, **past}

@@ -207,6 +207,15 @@ def test_exporter_that_is_cut_off_pages_only_without_a_partner(watched, exporter
     assert set(alerts_of(exporter.scrapes + partner)) == {"NomadExportersDisagree"}
 
 
+def test_exporter_whose_link_heals_raises_nothing_beside_a_partner(watched, exporter):
+    exporter.cut_off.update(SERVERS)
+    watched.watch(5)
+    exporter.cut_off.clear()
+    watched.watch(5)
+
+    assert alerts_of(exporter.scrapes + healthy(LISTED, watched.minute)) == {}
+
+
 @full
 def test_election_that_the_partner_sees_does_not_confirm_an_exporter_that_is_cut_off(watched, exporter):
     partner = watched.start_exporter(LISTED.config, "e2:9441")
