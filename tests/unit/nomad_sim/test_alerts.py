@@ -6,7 +6,8 @@ import re
 
 import pytest
 
-from nomad_exporter.problems.alerts.table import ALL_ROWS
+from nomad_exporter.base import durations
+from nomad_exporter.problems.alerts.table import ALL_ROWS, AlertRow
 from nomad_sim.alerts import MAX_SECONDS, MAX_SPEED, RULE_FILES, production_rules, speed, speed_up
 from nomad_sim.incidents.catalogue import INCIDENTS
 from tools.rules import load_alerts
@@ -46,7 +47,12 @@ def test_alerts_follow_the_pace_of_the_cluster(pace: float, expected: float) -> 
 
 def test_alerts_fire_within_a_step() -> None:
     """The range that begins before the fault, the time until gossip notices it, and the wait."""
-    slower = {row.name for row in ALL_ROWS if (row.fires_after or 0) + 300 > MAX_SECONDS}
+    of_expressions = {row.name: row.wait for row in ALL_ROWS if not isinstance(row, AlertRow)}
+    waits = [(row.name, row.wait) for row in ALL_ROWS]
+    for rule in load_alerts():
+        waits.append((rule["alert"], of_expressions.get(rule["alert"], 0) + durations.seconds(rule.get("for", "0s"))))
+
+    slower = {name for name, wait in waits if wait + 300 > MAX_SECONDS}
 
     assert slower == {"NomadVersionSkew", "NomadClientsIneligible"}
 
