@@ -124,7 +124,7 @@ JOBS = Scenario(
         ),
         _of_job(
             "variable-missing",
-            "task app's template or secret on shared waits",
+            "task app on shared waits",
             repair=(change_variable, submit(_NEEDS_VARIABLE)),
         ),
         _of_job("prestart-hangs", "migrate", within=SLOW_OR_STUCK_SECONDS),

@@ -113,8 +113,8 @@ CAUSES: Mapping[Cause, CauseRow] = {
         "allocation's events have the error.",
     ),
     Cause.TEMPLATE_WAITING: CauseRow(
-        "{task}'s template or secret on {node} waits for {detail}",
-        "Create what the task waits for, or let the task read it. The events of the allocation name it.",
+        "{task} on {node} waits for {detail}",
+        "Create what its template or secret block needs, or let the task read it. The allocation's events name it.",
     ),
     Cause.PRESTART_WAITING: CauseRow(
         "the prestart {task} on {node} has not ended",

@@ -432,7 +432,7 @@ def test_failed_deployment_has_the_cause_of_the_canary_that_it_has_stopped(serve
         ([event("Started", 0)], "an allocation on c1 was not healthy in time"),
         (
             [event("Template", 0, DisplayMessage="Missing: vault")],
-            "task app's template or secret on c1 waits for a Vault secret",
+            "task app on c1 waits for a Vault secret",
         ),
     ],
 )

@@ -9,7 +9,7 @@ from tests.support.stack import Stack, recordings
 
 PULL = "the image of task app could not be pulled on"
 NO_TOKEN = "task app on c1 got no token from Vault, because"
-WAITS = "task app's template or secret on c1 waits for a Vault secret"
+WAITS = "task app on c1 waits for a Vault secret"
 
 TOLD = {
     "bad-entrypoint": ("driver", "the driver could not start task app on c1 ", "Check the command"),

@@ -45,7 +45,7 @@ DISCONNECTED = "1 allocation is on a disconnected client"
 NEXT = "the next launch is due at 2026-12-26 13:00 UTC"
 EXITED = "task web exited with code 1"
 LOOP = f"crash loop: {EXITED}"
-TEMPLATE = "task web's template or secret on c1 waits for a Vault secret"
+TEMPLATE = "task web on c1 waits for a Vault secret"
 STOPPED = "an allocation on c1 was stopped by a drain or by a user"
 
 OUT_OF_MEMORY = trouble("out_of_memory")
