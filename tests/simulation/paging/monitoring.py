@@ -29,6 +29,7 @@ class Fact(Enum):
 
     NO_QUORUM = auto()
     NO_EXPORTER = auto()
+    EXPORTER_STARTED = auto()
     WRONG_ADDRESS = auto()
     DEAD_SEED = auto()
     DROPPED_METRICS = auto()
@@ -71,6 +72,7 @@ class Monitoring:
         self.facts: defaultdict[int, list[set[Fact]]] = defaultdict(list)
         """The facts of each moment, by the minute of the next scrape."""
         self.seconds = 0
+        self._last_start = 0
         self.exporters: list[WatchedExporter] = []
         self.running: dict[str, WatchedExporter] = {}
         self._addresses = (f"pod-{number}:9441" for number in count(1))
@@ -108,6 +110,7 @@ class Monitoring:
         exporter = self.watched.start_exporter(self._config(place), next(self._addresses))
         self.exporters.append(exporter)
         self.running[place] = exporter
+        self._last_start = self.seconds
         if place in self._crashed:
             self._crashed.pop(place).stop(is_target=False)
         if self._on_client:
@@ -119,6 +122,7 @@ class Monitoring:
         """Start the exporter of a place again, at the same address."""
         self.running[place].config = self._config(place)
         self.running[place].start()
+        self._last_start = self.seconds
 
     def remove_pod(self, place: str) -> None:
         """Stop any exporter of a place, and remove its target."""
@@ -154,6 +158,7 @@ class Monitoring:
         is_true = {
             Fact.NO_QUORUM: not has_quorum,
             Fact.NO_EXPORTER: not self.running,
+            Fact.EXPORTER_STARTED: self.seconds - self._last_start <= MOMENT_SECONDS,
             Fact.WRONG_ADDRESS: self.settings.has_wrong_address,
             Fact.DEAD_SEED: not self.cluster.world.agents["s1.global"].is_running,
             Fact.NEW_NAME: self.settings.has_wrong_address or names not in self._names_with_quorum,
