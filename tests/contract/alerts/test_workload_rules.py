@@ -159,7 +159,7 @@ def confirmed_problem(job, until):
     labels = f'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="{job}"'
     over = problem(labels, "job_down", cause="ended")
     return {
-        f'nomad_internal:job_and_node_alerts:due{{{labels},alert="NomadJobDown"}}': [(1, until + 2), *GONE],
+        f'nomad:alerts:due{{{labels},alert="NomadJobDown"}}': [(1, until + 2), *GONE],
         over: [(None, until), (1, 2), *GONE],
     }
 
