@@ -4,8 +4,9 @@ An exporter that is cut off sees the same as an exporter whose servers are dead.
 as "no leader in global". Each exporter also says which premises it knows to be false, and the rules ignore an alert
 whose premise a partner refutes. An exporter never names a premise that it refutes itself.
 
-Alerts outlast their fault, and must not reach the pager when the exporter's link heals. So they then name a premise
-about the past, such as "recently no leader in global", which only an exporter without such alerts refutes.
+When a cut-off exporter reaches the servers again, its alerts stay due until their all-clear. They must still page
+nobody, so they now name a premise about the past, such as "recently no leader in global". A partner that has seen the
+leader all along refutes that premise. After a real outage, the partner has the same alerts, and does not refute it.
 """
 
 from __future__ import annotations
@@ -76,13 +77,13 @@ def find_refuted(leaders: Mapping[RegionKey, Instant], context: Context) -> Mapp
 def find_relied_on(
     before: Mapping[Premise, Instant], of_alerts: Collection[Premise], refuted: Mapping[Premise, bool], context: Context
 ) -> Mapping[Premise, Instant]:
-    """Return when each premise of the exporter's alerts last seemed true, if that was within the time of a recovery."""
+    """Return when each premise of the alerts last seemed true. Leave out those older than ``RECOVERY_SECONDS``."""
     now = context.situation.now
     last_true = {premise: before.get(premise) if refuted.get(premise) else now for premise in of_alerts}
     return {premise: at for premise, at in last_true.items() if at and now.since(at) * context.speed < RECOVERY_SECONDS}
 
 
 def with_past(refuted: Mapping[Premise, bool], relied_on: Collection[Premise]) -> Mapping[Premise, bool]:
-    """Add whether the exporter refutes each premise about the past. It does not while its own alerts rely on it."""
+    """Add the premises about the past. The exporter does not refute one on which its own alerts still rely."""
     past = {premise.past: is_refuted and premise not in relied_on for premise, is_refuted in refuted.items()}
     return {**refuted, **past}

@@ -114,7 +114,7 @@ CAUSES: Mapping[Cause, CauseRow] = {
     ),
     Cause.TEMPLATE_WAITING: CauseRow(
         "{task} on {node} waits for {detail}",
-        "Create what its template or secret block needs, or let the task read it. The allocation's events name it.",
+        "Create what the template or secret block needs, or let the task read it. The allocation's events name it.",
     ),
     Cause.PRESTART_WAITING: CauseRow(
         "the prestart {task} on {node} has not ended",
