@@ -83,7 +83,15 @@ def find_relied_on(
     return {premise: at for premise, at in last_true.items() if at and now.since(at) * context.speed < RECOVERY_SECONDS}
 
 
-def with_past(refuted: Mapping[Premise, bool], relied_on: Collection[Premise]) -> Mapping[Premise, bool]:
-    """Add the premises about the past. The exporter does not refute one on which its own alerts still rely."""
-    past = {premise.past: is_refuted and premise not in relied_on for premise, is_refuted in refuted.items()}
+def with_past(
+    before: Mapping[Premise, bool], refuted: Mapping[Premise, bool], relied_on: Collection[Premise]
+) -> Mapping[Premise, bool]:
+    """Add the premises about the past. The exporter does not refute one on which its own alerts still rely.
+
+    While the exporter lacks something itself, it keeps its word about the past, because it has seen that time.
+    """
+    past = {
+        premise.past: premise not in relied_on if is_refuted else before.get(premise.past, False)
+        for premise, is_refuted in refuted.items()
+    }
     return {**refuted, **past}

@@ -43,6 +43,14 @@ def test_exporter_that_sees_a_leader_again_refutes_a_blind_partner_but_not_its_o
     assert RECENTLY_NO_LEADER in run.see(HEALTHY, 6 * STEP).refuted
 
 
+def test_exporter_that_loses_the_leader_still_refutes_what_a_partner_says_about_the_time_before():
+    assert settled().see(TWO_DEAD, 4 * STEP).refuted & {NO_LEADER, RECENTLY_NO_LEADER} == {RECENTLY_NO_LEADER}
+
+
+def test_exporter_that_has_never_seen_a_leader_refutes_nothing_about_it():
+    assert settled(TWO_DEAD).refuted & {NO_LEADER, RECENTLY_NO_LEADER} == set()
+
+
 def test_server_that_stays_dead_after_an_outage_is_not_judged_while_a_partner_can_refute_it():
     run = settled().see(TWO_DEAD, REBOOT + STEP).see(ONE_DEAD, RECOVERY_SECONDS - STEP)
 
