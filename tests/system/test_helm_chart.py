@@ -607,6 +607,7 @@ def with_alerts(**changes: Any) -> dict[str, Any]:
 SIDE_EFFECTS: dict[str, dict[str, Any]] = {
     "some alerts": {**CHANGED_ALERTS, "NomadJobDown": {"enabled": False, "critical": {"enabled": True}}},
     "labels": {"NomadJobDown": {"warning": {"labels": dict.fromkeys([*IDENTIFYING_LABELS, "team"], "a")}}},
+    "unknown alert": {"NomadSomethingElseAltogether": {"info": {"enabled": False}}, "NomadAclOff": {"severity": "low"}},
     "waits": {name: {"for": "23h60m"} for name in ALERT_NAMES},
     "severities": {"NomadQuorumLost": {"severity": "info"}, "NomadVotersMissing": {"severity": "critical"}},
 }
@@ -623,6 +624,12 @@ def test_notes_have_the_same_warnings_as_init(changes: dict[str, Any], tmp_path:
     warnings = re.findall(r"^Nomad\w+: .*", notes, re.MULTILINE)
     assert warnings, installed.stderr
     assert warnings == check_rule_changes(read_rule_changes(file))
+
+
+def test_unknown_alert_changes_no_rule() -> None:
+    known = {"NomadAclOff": {"enabled": False}}
+
+    assert render(with_alerts(**known, NomadAllocationsLost={"info": {"for": "1m"}})) == render(with_alerts(**known))
 
 
 def with_labels(labels: dict[str, str]) -> dict[str, Any]:
@@ -651,7 +658,6 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     "password in an address": ({"config": {"agents": [{"address": "https://a:b@c"}]}}, r"agents.0.address"),
     "empty allow": ({"config": {"discover": [{"address": "https://a", "allow": []}]}}, r"discover.0.allow"),
     "duration without a unit": ({"config": {"poll": {"interval": 15}}}, r"poll.interval.*string"),
-    "unknown alert": (with_alerts(NomadQuorumLoss={}), r'unknown alert "NomadQuorumLoss" \(known: .*NomadQuorumLost,'),
     "unknown severity": (
         with_alerts(NomadExporterDown={"info": {}}),
         r'NomadExporterDown: unknown severity or key "info" \(known: critical, warning, enabled,',

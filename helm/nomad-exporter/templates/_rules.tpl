@@ -74,7 +74,7 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
 {{- toYaml $rules }}
 {{- end }}
 
-{{/* Refuse changes of unknown alerts and severities; call with a list of the rules and the changes. */}}
+{{/* Refuse unknown severities and keys of known alerts; call with a list of the rules and the changes. */}}
 {{- define "nomad-exporter.checkAlerts" -}}
 {{- $severities := dict }}
 {{- range $group := (index . 0).groups }}
@@ -84,12 +84,10 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
     {{- end }}
   {{- end }}
 {{- end }}
-{{- range $alert, $change := index . 1 }}
-  {{- if not (hasKey $severities $alert) }}
-    {{- fail (printf "prometheusRule.alerts: unknown alert %q (known: %s)" $alert (keys $severities | sortAlpha | join ", ")) }}
-  {{- end }}
-  {{- $known := concat (get $severities $alert) (list "enabled" "for" "labels" "runbooks" "severity") }}
-  {{- range $key, $_ := $change }}
+{{- $changes := index . 1 }}
+{{- range $alert, $ofAlert := $severities }}
+  {{- $known := concat $ofAlert (list "enabled" "for" "labels" "runbooks" "severity") }}
+  {{- range $key, $_ := get $changes $alert | default dict }}
     {{- if not (has $key $known) }}
       {{- fail (printf "prometheusRule.alerts.%s: unknown severity or key %q (known: %s)" $alert $key (join ", " $known)) }}
     {{- end }}

@@ -39,9 +39,11 @@ The lifetimes are a copy of LOOK_BACKS in nomad_exporter/problems/alerts/table.p
 {{- end }}
 
 {{- /* The rules as they are shipped, each with its change. */}}
+{{- $knownNames := list }}
 {{- range $path, $_ := .Files.Glob "files/prometheus/*.rules.yml" }}
   {{- range $group := ($.Files.Get $path | fromYaml).groups }}
     {{- range $rule := $group.rules }}
+      {{- $knownNames = append $knownNames $rule.alert }}
       {{- if has $rule.alert $enabledNames }}
         {{- $severity := $rule.labels.severity }}
         {{- $ofAlert := get (default dict $.Values.prometheusRule.alerts) $rule.alert | default dict }}
@@ -60,6 +62,12 @@ The lifetimes are a copy of LOOK_BACKS in nomad_exporter/problems/alerts/table.p
         {{- end }}
       {{- end }}
     {{- end }}
+  {{- end }}
+{{- end }}
+
+{{- range $name, $_ := .Values.prometheusRule.alerts }}
+  {{- if not (has $name $knownNames) }}
+    {{- $lines = append $lines (printf "%s: no alert of this release has that name, so its changes are ignored." $name) }}
   {{- end }}
 {{- end }}
 

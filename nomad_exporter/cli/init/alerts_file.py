@@ -23,7 +23,6 @@ from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cli.init.rules import AlertChange, RuleChanges
 from nomad_exporter.config import parsers, yaml
 from nomad_exporter.config.errors import DocumentError, UnreadableFile
-from nomad_exporter.config.quoting import mask_unless_word, suggest
 from nomad_exporter.config.yaml import YamlNode
 
 Entries = Mapping[str, YamlNode]
@@ -55,10 +54,12 @@ def read_changes(file: Path, severities: Severities) -> RuleChanges:
         raise DocumentError(f"--alerts-file {error}") from None
     top = _entries(document, KEYS)
     _reject_ephemeral_nodes(top.get("ephemeralNodes"))
+    alerts = _entries(top.get("alerts"))
     return RuleChanges(
         runbooks=_read_runbooks(top.get("runbooks")),
         alert_labels=_read_labels_of_all_alerts(top.get("alertLabels")),
-        alerts=_read_alerts(top.get("alerts"), severities),
+        alerts=_read_alerts({name: node for name, node in alerts.items() if name in severities}, severities),
+        unknown_alerts=[name for name in alerts if name not in severities],
     )
 
 
@@ -80,12 +81,9 @@ def _reject_ephemeral_nodes(section: YamlNode | None) -> None:
         )
 
 
-def _read_alerts(section: YamlNode | None, severities: Severities) -> Mapping[tuple[str, str], AlertChange]:
-    if section is None:
-        return {}
-    _reject_unknown_alerts(section, severities)
+def _read_alerts(alerts: Entries, severities: Severities) -> Mapping[tuple[str, str], AlertChange]:
     changes = {}
-    for alert, node in _entries(section, severities).items():
+    for alert, node in alerts.items():
         for severity, change in _read_alert(node, severities[alert]).items():
             changes[alert, severity] = change
     return changes
@@ -104,22 +102,6 @@ def _read_alert(node: YamlNode, severities: Collection[str]) -> Mapping[str, Ale
             "To choose which jobs page you, set --verdict.critical-jobs instead."
         )
     return changes
-
-
-def _reject_unknown_alerts(section: YamlNode, known: Collection[str]) -> None:
-    """Raise DocumentError for an unknown alert. The usual error for an unknown key would list all alerts."""
-    for name, node in _entries(section).items():
-        if name in known:
-            continue
-        shown_name = name if name.isalpha() else mask_unless_word(name)
-        # Every name begins with "Nomad", which would make all names look similar.
-        similar = suggest(_stem(name), {_stem(alert): alert for alert in known})
-        hint = f"did you mean {similar}?" if similar else "the exporter lists all alerts at /runbooks"
-        replace(node, key=section.key).fail(f"unknown alert {shown_name} ({hint})")
-
-
-def _stem(alert: str) -> str:
-    return alert.lower().removeprefix("nomad")
 
 
 def _override(change: AlertChange, entries: Entries) -> AlertChange:

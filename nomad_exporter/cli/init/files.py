@@ -53,7 +53,7 @@ def read_rule_changes(alerts_file: Path | None) -> RuleChanges:
 
 def check_rule_changes(changes: RuleChanges) -> list[str]:
     """Return a warning for each side effect of the ``changes`` with the rules and inhibit rules of this release."""
-    if not changes.alerts and not changes.alert_labels:
+    if not (changes.alerts or changes.alert_labels or changes.unknown_alerts):
         return []
     files = _read_setup_files()
     alerts = list_alerts(files[path] for path in _select(files, RULE_FILES))

@@ -44,6 +44,8 @@ class RuleChanges:
     """The labels to add to all alerts. Those of an ``AlertChange`` take precedence."""
     alerts: Mapping[tuple[str, str], AlertChange] = field(default_factory=dict)
     """The change of each rule, by its alert and its original severity."""
+    unknown_alerts: Sequence[str] = field(default=(), compare=False)
+    """The names that the user has given, but that no alert has. They change nothing."""
 
 
 def list_alerts(rule_files: Iterable[str]) -> list[Rule]:

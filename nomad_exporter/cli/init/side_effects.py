@@ -12,6 +12,7 @@ from itertools import product
 from typing import Any
 
 from nomad_exporter.cli.init.rules import AlertChange, Rule, RuleChanges
+from nomad_exporter.config.quoting import mask_unless_word, suggest
 
 InhibitRule = Mapping[str, Any]
 
@@ -56,6 +57,7 @@ def list_side_effects(rules: Iterable[Rule], inhibit_rules: Iterable[InhibitRule
     enabled_names = {alert.name for alert in enabled}
     lines = list(_about_inhibition(enabled, inhibit_rules))
     lines.extend(_about_labels("alertLabels", changes.alert_labels))
+    lines.extend(_about_unknown_alert(name, alerts) for name in changes.unknown_alerts)
     for alert in alerts:
         if alert.change.is_enabled:
             lines.extend(_about_severity(alert))
@@ -70,6 +72,18 @@ def _with_change(rule: Rule, changes: RuleChanges) -> _Alert:
     severity = rule["labels"]["severity"]
     change = changes.alerts.get((rule["alert"], severity), AlertChange())
     return _Alert(rule["alert"], severity, change)
+
+
+def _about_unknown_alert(name: str, alerts: Iterable[_Alert]) -> str:
+    shown_name = name if name.isalpha() else mask_unless_word(name)
+    warning = f"{shown_name}: no alert of this release has that name, so its changes are ignored."
+    # Every name begins with "Nomad", which would make all names look similar.
+    similar = suggest(_stem(name), {_stem(alert.name): alert.name for alert in alerts})
+    return f"{warning} The most similar name is {similar}." if similar else warning
+
+
+def _stem(alert: str) -> str:
+    return alert.lower().removeprefix("nomad")
 
 
 def _about_missing_rule(alert: _Alert) -> str:

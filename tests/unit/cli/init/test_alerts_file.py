@@ -67,8 +67,6 @@ WRONG = {
     "alertLabels: {alert_source: mine}": "alertLabels.alert_source: must not be set",
     "alerts: [NomadJobDown]": "alerts: must be a mapping",
     "alerts: {NomadJobDown: false}": "alerts.NomadJobDown: must be a mapping",
-    "alerts: {JobsDown: {}}": "alerts: unknown alert JobsDown (did you mean NomadJobDown?)",
-    "alerts: {NomadSomethingElseAltogether: {}}": "unknown alert NomadSomethingElseAltogether (the exporter lists all",
     "alerts: {NomadExporterCertificateExpiring: {info: {}}}": "NomadExporterCertificateExpiring.info: unknown key",
     of_alert("critical: {enable: false}"): "critical.enable: unknown key (did you mean enabled?)",
     of_alert("enabled: "): "enabled: must be true or false",
@@ -96,6 +94,13 @@ WRONG = {
 def test_wrong_file_is_refused_with_its_cause(read, text, message):
     with pytest.raises(DocumentError, match=rf"alerts\.yml:\d+: .*{re.escape(message)}"):
         read(text)
+
+
+def test_unknown_alert_leaves_the_other_changes_as_they_are(read):
+    changes = read("alerts: {NomadAllocationsLost: {info: {for: 1m}}, NomadJobDown: {enabled: false}}")
+
+    assert changes == read(of_alert("enabled: false"))
+    assert changes.unknown_alerts == ["NomadAllocationsLost"]
 
 
 def test_advice_for_equal_severities_keeps_both_rules(read):

@@ -23,6 +23,8 @@ def check(tmp_path):
 
 
 RISKY = {
+    "JobsDown: {}": "its changes are ignored. The most similar name is NomadJobDown.",
+    "NomadSomethingElseAltogether: {}": "NomadSomethingElseAltogether: no alert of this release has that name",
     "NomadNodeDown: {severity: Critical}": "no route for the severity Critical",
     "NomadNodeDown: {labels: {severity: urgent}}": "no route for the severity urgent",
     "NomadJobDown: {severity: critical, warning: {enabled: false}}": "the jobs that are not critical never raise",
