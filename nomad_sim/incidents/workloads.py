@@ -165,5 +165,5 @@ TELEMETRY_FILTERED = Incident(
         ),
         Step("The client is restarted without the filter.", (Action("restart", (Role.CLIENT,)),), _RESTARTED),
     ),
-    alerts=("NomadTelemetryIncomplete",),
+    alerts=("NomadTelemetryMissing",),
 )

@@ -215,7 +215,6 @@ GUESSES = (
     "NomadAllocationsQueued",
     "NomadAllocationsPending",
     "NomadAllocationsFailing",
-    "NomadAllocationsUnknown",
     "NomadTaskRestarting",
     "NomadTaskOutOfMemory",
 )
@@ -304,7 +303,7 @@ NOTIFICATIONS = {
         [("tickets", 1), ("tickets", 2)],
     ),
     "no exporter": ([NO_EXPORTER], [("pager", 1)]),
-    "lost allocations": ([from_telemetry("NomadAllocationsLost", "info")], [("nobody", 1)]),
+    "note about a job": ([from_telemetry("NomadTaskRestarting", "info")], [("nobody", 1)]),
 }
 """The alerts of an incident, and the receiver and the number of alerts of each notification."""
 

@@ -42,13 +42,15 @@ def prometheus():
         eventually(lambda: started.query("nomad_cluster_jobs offset 2s"))  # For the column Since.
         for fault in ("run-big-job", "run-crashing-job"):
             assert demo.do("s1.global", fault).ok
-        eventually(lambda: started.query("nomad:task_restarting:count"), 3 * PATIENCE)
+        eventually(lambda: started.query('ALERTS{alertname="NomadTaskRestarting"}'), 3 * PATIENCE)
         yield started
 
 
 def expr(prometheus, title, **fixed):
     [board] = [board for board in map(load, FILES) if board["title"] == QUERIES[title].board]
-    return expand(QUERIES[title].expr, select_all(board, prometheus, **fixed))
+    # The demo is 60 times as fast, but only its rules know that.
+    query = QUERIES[title].expr.replace("offset 10m", "offset 10s")
+    return expand(query, select_all(board, prometheus, **fixed))
 
 
 @pytest.mark.parametrize(

@@ -23,10 +23,8 @@ LEADERS = "nomad_nomad_heartbeat_active and nomad_nomad_job_status_running"
 LEADER = single(LEADERS, by=CLUSTER)
 """The server whose job summary is current: a former leader serves its last one for a minute."""
 
-EVIDENCE = "nomad:telemetry_leader:info"
+EVIDENCE = "nomad:job_allocations:count"
 """Has series only if the rules are there and have data."""
-
-OR_NONE = f"or 0 * group({EVIDENCE})"
 
 GAPS = clusters.lacking(f"({LEADERS})", "a region has no telemetry of a leader")
 
@@ -48,26 +46,30 @@ def total_allocations(status: str) -> str:
     return f"sum({by_server} and on (job, instance) {LEADER})"
 
 
-def record(name: str, *matchers: str) -> str:
-    """Return the series of a record for the selected jobs. It has no zeros, so it costs less than the summary."""
-    return f"nomad:{name}:count{{{', '.join((*matchers, RECORDED))}}}"
-
-
 def by_job(series: str) -> str:
     """Return the sum for each job."""
     return f"sum by ({JOB}) ({series})"
 
 
 def allocations(pattern: str) -> str:
-    """Return the recorded allocations whose status matches ``pattern``."""
-    return record("job_allocations", f'status=~"{pattern}"')
+    """Return the recorded allocations with a status. The record has no zeros, so it costs less than the summary."""
+    return f'nomad:job_allocations:count{{status=~"{pattern}", {RECORDED}}}'
+
+
+def failed(time: str) -> str:
+    """Return the allocations of each selected task group that failed in ``time``, which is a range in PromQL."""
+    return f'sum_over_time(nomad:job_allocations:increase{{status="failed", {RECORDED}}}{time})'
 
 
 QUEUED = of_leader("nomad_nomad_job_summary_queued")
 
-PENDING = by_job(record("job_pending"))
+PENDING = by_job(
+    f"{allocations('starting')} and {allocations('starting')} offset 10m "
+    "unless ignoring (exported_job, status) last_over_time(nomad:job_allocations:increase[10m])"
+)
+"""In a rolling update, some allocation is always starting, but others end meanwhile."""
 
-FAILING = record("job_failing")
+LATELY_FAILED = failed("[1h]")
 
 NEVER_RAN = f"{allocations('failed')} unless on ({JOB}) {allocations('running|complete')}"
 """The failures of the jobs that may have failed before the rules saw them."""
@@ -75,30 +77,19 @@ NEVER_RAN = f"{allocations('failed')} unless on ({JOB}) {allocations('running|co
 RESTARTS: Parts = {comment: by_job(restarts) for comment, restarts in tasks.restarting(RECORDED).items()}
 
 FAILURES: Parts = {
-    "Failures of jobs that have not recovered.": by_job(FAILING),
+    "Failures in the last hour.": by_job(LATELY_FAILED),
     "Failures of jobs that have only failed.": by_job(NEVER_RAN),
 }
 
-
-STILL_STARTING = (
-    f"{allocations('starting')} and nomad:job_allocations:count offset 10m "
-    f"unless on ({JOB}) last_over_time(nomad:job_allocations:increase[10m])"
+WITHOUT_FAILURES = missing(
+    "the recent failures",
+    "last_over_time(nomad:job_allocations:increase[1h])",
+    {"their count has risen": f"delta({allocations('failed')}[50m]) > 0"},
 )
-"""What the rule behind ``PENDING`` reads."""
-
-WITHOUT_PENDING = missing("the pending jobs", record("job_pending"), {"allocations do not start": STILL_STARTING})
-
-FAILING_ALERTS = (
-    'ALERTS{alertname="NomadAllocationsFailing", nomad_cluster=~"$nomad_cluster", nomad_region=~"$nomad_region", '
-    f"{RECORDED}}}"
-)
-
-# The alert outlasts the record by four minutes.
-WITHOUT_FAILING = missing("the failing jobs", f"last_over_time({FAILING}[10m])", {"they have an alert": FAILING_ALERTS})
 
 WITHOUT_ALLOCATIONS = missing(
     "the recorded allocations",
-    record("job_allocations"),
+    f"nomad:job_allocations:count{{{RECORDED}}}",
     {"the leader has queued ones": QUEUED, "the leader has failed ones": of_leader("nomad_nomad_job_summary_failed")},
 )
 
@@ -117,18 +108,19 @@ TELEMETRY = Row(
         problem_tile(
             "Jobs not starting",
             "Jobs whose allocations have been pending on a client for ten minutes.",
-            f"count({PENDING}) {OR_NONE}",
-            gaps={**GAPS, **WITHOUT_PENDING},
+            f"count({PENDING})",
+            evidence=EVIDENCE,
+            gaps=GAPS,
             needs=needs.LEADER_RULES,
             width=5,
         ),
         problem_tile(
             "Failed recently",
-            "Jobs whose allocations failed, until the telemetry proves their recovery. That can be long after a "
-            "repair. The tiles at the top say whether a job is broken now.",
-            f"count({by_job(f'{FAILING} or {NEVER_RAN}')})",
+            "Jobs with an allocation that failed in the last hour, or with only failed allocations. "
+            "The tiles at the top say whether a job is broken now.",
+            f"count({by_job(f'{LATELY_FAILED} or {NEVER_RAN}')})",
             evidence=EVIDENCE,
-            gaps={**GAPS, **WITHOUT_FAILING, **WITHOUT_ALLOCATIONS},
+            gaps={**GAPS, **WITHOUT_FAILURES, **WITHOUT_ALLOCATIONS},
             needs=needs.LEADER_RULES,
         ),
         tasks.restarting_tasks(RECORDED, width=5),
@@ -156,7 +148,7 @@ TELEMETRY = Row(
             all_clear=AllClear(
                 "The telemetry shows no such job",
                 EVIDENCE,
-                {**GAPS, **WITHOUT_PENDING, **WITHOUT_FAILING, **WITHOUT_ALLOCATIONS},
+                {**GAPS, **WITHOUT_FAILURES, **WITHOUT_ALLOCATIONS, **tasks.unrecorded("[1h]")},
             ),
             needs=needs.LEADER_RULES,
         ),
@@ -164,12 +156,6 @@ TELEMETRY = Row(
 )
 
 STATUS_COLORS = {"running": Color.GOOD, "starting": Color.NOTICE, "queued": Color.WARNING, "unknown": Color.UNKNOWN}
-
-
-def failures(time: str) -> str:
-    """Return the allocations of each selected job that failed in ``time``, which is a range in PromQL."""
-    return f'sum by ({JOB}) (sum_over_time(nomad:job_allocations:increase{{{RECORDED}, status="failed"}}{time}))'
-
 
 NAME = "{{nomad_namespace}}/{{nomad_job}} in {{nomad_cluster}}/{{nomad_region}}"
 
@@ -190,8 +176,8 @@ ALLOCATIONS = Row(
             "Failed allocations",
             f"Failures in the hour before each time, in total and for the {MAX_LINES} jobs with the most.",
             {
-                "total": f"sum({failures('[1h]')}) {OR_NONE}",
-                NAME: highest(failures("[1h]"), failures(WHOLE_RANGE), JOB),
+                "total": f'sum({LATELY_FAILED}) or 0 * group({EVIDENCE}{{status="running"}})',
+                NAME: highest(by_job(LATELY_FAILED), by_job(failed(WHOLE_RANGE)), JOB),
             },
             colors={"total": Color.PLAIN},
             needs=needs.LEADER_RULES,

@@ -5,7 +5,7 @@ The lifetimes are a copy of LOOK_BACKS in nomad_exporter/problems/alerts/table.p
 */}}
 {{- define "nomad-exporter.sideEffects" -}}
 {{- $identifying := list "alertname" "cluster" "job" "instance" "nomad_cluster" "nomad_region" "agent" "member" "nomad_namespace" "nomad_job" "task_group" "task" "driver" "disk" "cause" "reason" "source" "filter" "kind" }}
-{{- $lifetimes := dict "NomadAllocationsLost" "15m" "NomadTaskOutOfMemory" "1h" "NomadAllocationsFailing" "1d" "NomadClientsNotPolled" "1d" "NomadExporterDown" "1d" "NomadServerExportersDown" "1d" "NomadJobsUnread" "1d" }}
+{{- $lifetimes := dict "NomadTaskOutOfMemory" "1h" "NomadAllocationsFailing" "70m" "NomadClientsNotPolled" "1d" "NomadExporterDown" "1d" "NomadServerExportersDown" "1d" "NomadJobsUnread" "1d" }}
 {{- $urgency := dict "info" 0 "warning" 1 "critical" 2 }}
 {{- $jobsOfSeverity := dict "critical" "the critical jobs" "warning" "the jobs that are not critical" }}
 {{- $aboutLabel := "%s: the label %s tells alerts apart. With a fixed value, the rule can fail, and Alertmanager can group or hide the wrong alerts. Use another name." }}

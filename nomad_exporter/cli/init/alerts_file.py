@@ -54,12 +54,12 @@ def read_changes(file: Path, severities: Severities) -> RuleChanges:
         raise DocumentError(f"--alerts-file {error}") from None
     top = _entries(document, KEYS)
     _reject_ephemeral_nodes(top.get("ephemeralNodes"))
-    alerts = _entries(top.get("alerts"))
+    names = _entries(top.get("alerts")).keys()
     return RuleChanges(
         runbooks=_read_runbooks(top.get("runbooks")),
         alert_labels=_read_labels_of_all_alerts(top.get("alertLabels")),
-        alerts=_read_alerts({name: node for name, node in alerts.items() if name in severities}, severities),
-        unknown_alerts=[name for name in alerts if name not in severities],
+        alerts=_read_alerts(_entries(top.get("alerts"), known=names), severities),
+        unknown_alerts=[name for name in names if name not in severities],
     )
 
 
@@ -82,8 +82,11 @@ def _reject_ephemeral_nodes(section: YamlNode | None) -> None:
 
 
 def _read_alerts(alerts: Entries, severities: Severities) -> Mapping[tuple[str, str], AlertChange]:
+    """Return the changes of the known alerts."""
     changes = {}
     for alert, node in alerts.items():
+        if alert not in severities:
+            continue
         for severity, change in _read_alert(node, severities[alert]).items():
             changes[alert, severity] = change
     return changes

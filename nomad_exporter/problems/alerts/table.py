@@ -424,16 +424,13 @@ JUDGED_BY_PROMETHEUS = (
     RuleRow("NomadTaskOutOfMemory", needs="telemetry", look_back="1h"),
     RuleRow("NomadAllocationsQueued", needs="telemetry", wait=780),
     RuleRow("NomadAllocationsPending", needs="telemetry", wait=780),
-    RuleRow("NomadAllocationsFailing", needs="telemetry", latest_end=240, look_back="1d"),
-    RuleRow("NomadAllocationsLost", needs="telemetry", severity="info", look_back="15m"),
-    RuleRow("NomadAllocationsUnknown", needs="telemetry"),
+    RuleRow("NomadAllocationsFailing", needs="telemetry", latest_end=180, look_back="70m"),
     RuleRow("NomadEvaluationsWaiting", needs="telemetry"),
     RuleRow("NomadNodeMemoryLow", needs="telemetry with node metrics"),
     RuleRow("NomadNodeDiskLow", needs="telemetry with node metrics"),
-    RuleRow("NomadServerDiskSlow", needs="telemetry", latest_end=540),
-    RuleRow("NomadAgentOpenFilesHigh", needs="telemetry"),
+    RuleRow("NomadServerDiskSlow", needs="telemetry", latest_end=360),
+    RuleRow("NomadAgentOpenFilesHigh", needs="telemetry", latest_end=300),
     RuleRow("NomadTelemetryMissing", needs="telemetry and agent"),
-    RuleRow("NomadTelemetryIncomplete", needs="telemetry and agent"),
 )
 """The alerts whose rules decide alone."""
 

@@ -50,10 +50,10 @@ EXPECTED_ALERTS = {
     "quorum-lost": ExpectedAlerts(10, 4, ("NomadAgentNotLive",)),
     "leader-killed": ExpectedAlerts(23, 4),
     "follower-cut-off": ExpectedAlerts(17, 4, ("NomadServerFailed",)),
-    "client-cut-off": ExpectedAlerts(4, 4, ("NomadAllocationsLost",)),
+    "client-cut-off": ExpectedAlerts(4, 4),
     "service-down": ExpectedAlerts(3, 4),
     "checks-fail": ExpectedAlerts(3, 4),
-    "client-disconnected": ExpectedAlerts(4, 4, ("NomadAllocationsLost",)),
+    "client-disconnected": ExpectedAlerts(4, 4),
     "client-unreachable": ExpectedAlerts(13, 4),
     "driver-unhealthy": ExpectedAlerts(5, 4),
     "token-revoked": ExpectedAlerts(12, 2),
@@ -69,7 +69,7 @@ EXPECTED_ALERTS = {
     "task-crashes": ExpectedAlerts(12, 4, ("NomadDeploymentFailed",)),
     "task-out-of-memory": ExpectedAlerts(5, 4),
     "scheduler-paused": ExpectedAlerts(2, 4),
-    "telemetry-filtered": ExpectedAlerts(20, 2),
+    "telemetry-filtered": ExpectedAlerts(12, 2),
 }
 
 LONG = {

@@ -16,8 +16,8 @@ pytestmark = [
 STEP = 5
 SERVERS = ("s1.global", "s2.global", "s3.global")
 
-UNRELATED = {"NomadAllocationsLost", "NomadTelemetryIncomplete"}
-"""The first notifies nobody. The second fires because these agents publish only a part of their telemetry."""
+UNRELATED = {"NomadTelemetryMissing"}
+"""These agents publish only a part of their telemetry."""
 
 
 class Play:

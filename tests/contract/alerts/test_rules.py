@@ -20,9 +20,7 @@ from tools.catalogue import FAMILY_NAMES
 from tools.generate_rules import PARTS, generate
 from tools.rules import (
     FILES,
-    JOB_RULES,
     RULES,
-    WORKLOAD_RULES,
     Rule,
     load_alerts,
     load_groups,
@@ -53,8 +51,7 @@ def test_generated_rules_are_current(file) -> None:
 
 
 def test_rules_stay_small_enough_for_a_review() -> None:
-    files = (RULES, JOB_RULES)
-    records = {rule["record"]: rule["expr"] for rule in load_rules(files) if "record" in rule}
+    records = {rule["record"]: rule["expr"] for rule in ALL_RULES if "record" in rule}
 
     def size(expression: str) -> int:
         """Return the characters of an expression and of the records behind it, without comments and indentation."""
@@ -64,18 +61,22 @@ def test_rules_stay_small_enough_for_a_review() -> None:
         expressions = [expression, *(records[name] for name in names)]
         return sum(len(" ".join(re.sub(r"#.*", "", each).split())) for each in expressions)
 
-    sizes = [size(alert["expr"]) for alert in load_alerts(files)]
+    sizes = [size(alert["expr"]) for alert in load_alerts()]
 
-    assert sum(len(file.read_text().splitlines()) for file in files) <= 1100
-    assert len(records) <= 8
+    assert sum(len(file.read_text().splitlines()) for file in FILES) <= 1500
+    assert len(records) <= 20
     assert statistics.median(sizes) <= 1200
     assert max(sizes) <= 1800
 
 
-def test_only_one_rule_reads_alerts() -> None:
-    readers = [rule.get("alert") or rule["record"] for rule in ALL_RULES if "ALERTS" in rule["expr"]]
+def test_no_rule_reads_alerts() -> None:
+    assert [rule for rule in ALL_RULES if "ALERTS" in rule["expr"]] == []
 
-    assert readers == ["NomadAllocationsFailing"]  # Its comment says why.
+
+def test_no_rule_needs_the_rule_engine_of_prometheus() -> None:
+    """Vmalert 1.79 refuses a file with another key. It writes records late, so no offset finds the last but one."""
+    assert {key for rule in ALL_RULES for key in rule} == {"record", "alert", "expr", "for", "labels", "annotations"}
+    assert [rule for rule in ALL_RULES if re.search(r"offset \d+s", rule["expr"])] == []
 
 
 def test_no_record_reads_its_own_past() -> None:
@@ -92,14 +93,6 @@ def test_no_rule_reads_a_missing_record() -> None:
 
     assert read
     assert read - {rule.get("record") for rule in ALL_RULES} == set()
-
-
-def test_texts_about_telemetry_leave_out_a_region_that_is_unknown_or_named_like_its_cluster() -> None:
-    conditions = re.findall(r"([^{]*)\}\}/\{\{ \$labels.nomad_region", WORKLOAD_RULES.read_text())
-
-    assert {each.strip() for each in conditions} == {
-        'if not (eq $labels.nomad_region $labels.nomad_cluster "unknown" "")'
-    }
 
 
 @pytest.mark.parametrize("file", sorted(RULES.parent.glob("*.yml")), ids=lambda file: file.name)

@@ -7,10 +7,8 @@ from itertools import accumulate
 import pytest
 
 from tests.support.rule_tests import (
-    RULER_LABELS,
     START,
     RuleTest,
-    alert_texts,
     begun,
     changed,
     ended,
@@ -29,18 +27,22 @@ LONG = 120
 
 GONE = [("stale", 0)]
 
-QUEUED, PENDING, FAILING, RESTARTING, WAITING, MEMORY, DISK, MISSING = (
-    {(f"Nomad{name}", "warning"): 1}
-    for name in (
-        *("AllocationsQueued", "AllocationsPending", "AllocationsFailing", "TaskRestarting", "EvaluationsWaiting"),
-        *("NodeMemoryLow", "NodeDiskLow", "TelemetryMissing"),
-    )
-)
-UNKNOWN, KILLED, INCOMPLETE = (
-    {(f"Nomad{name}", "warning"): 1} for name in ("AllocationsUnknown", "TaskOutOfMemory", "TelemetryIncomplete")
-)
-SLOW_DISK, OPEN_FILES = ({(f"Nomad{name}", "warning"): 1} for name in ("ServerDiskSlow", "AgentOpenFilesHigh"))
-LOST = {("NomadAllocationsLost", "info"): 1}
+
+def warning(name):
+    return {(name, "warning"): 1}
+
+
+QUEUED = warning("NomadAllocationsQueued")
+PENDING = warning("NomadAllocationsPending")
+FAILING = warning("NomadAllocationsFailing")
+RESTARTING = warning("NomadTaskRestarting")
+KILLED = warning("NomadTaskOutOfMemory")
+WAITING = warning("NomadEvaluationsWaiting")
+MEMORY = warning("NomadNodeMemoryLow")
+DISK = warning("NomadNodeDiskLow")
+SLOW_DISK = warning("NomadServerDiskSlow")
+OPEN_FILES = warning("NomadAgentOpenFilesHigh")
+MISSING = warning("NomadTelemetryMissing")
 
 
 def only(series, pattern):
@@ -57,27 +59,17 @@ def renamed(series, old, new):
 
 def lasting(recording, agent):
     """Return the series of an agent that stays as it was recorded, without the families of other subjects."""
-    subjects = "^up|_job_|heartbeat_active|broker_(total|eval)|uptime|host_(memory|disk)|allocs_(restart|failed)"
+    subjects = "^up|_job_|heartbeat_active|broker_total|host_(memory|disk)|allocs_(restart|failed)|allocations_pending"
     return {key: [(value, LONG)] for key, value in only(scraped(recording, agent), subjects).items()}
 
 
-def polled(agent, role, *, is_leader=False):
+def polled(agent, role):
     """Return the exporter's series about a running agent."""
-    labels = f'job="nomad",instance="e1",nomad_cluster="prod",agent="{agent}"'
-    values = {f"nomad_agent_up{{{labels}}}": 1, f'nomad_agent_info{{{labels},nomad_region="global",role="{role}"}}': 1}
-    if "server" in role:
-        values[f"nomad_agent_leader{{{labels}}}"] = int(is_leader)
-    return {key: [(value, LONG)] for key, value in values.items()}
+    labels = f'job="nomad",instance="e1",nomad_cluster="prod",agent="{agent}",nomad_region="global",role="{role}"'
+    return {f"nomad_agent_info{{{labels}}}": [(1, LONG)]}
 
 
-READY_CLIENTS = (
-    'nomad_cluster_clients{job="nomad",instance="e1",nomad_cluster="prod",nomad_region="global",state="ready"}'
-)
-EXPORTER = polled("s1", "server", is_leader=True) | polled("s2", "server") | polled("c1", "client")
-EXPORTER[READY_CLIENTS] = [(1, LONG)]
-JUDGED = 'nomad_alert_judged_timestamp_seconds{job="nomad",instance="e1",nomad_cluster="prod",alert="NomadPollFailing"}'
-EXPORTER[JUDGED] = [(1, LONG)]
-
+EXPORTER = polled("s1", "server") | polled("s2", "server") | polled("c1", "client")
 TELEMETRY = lasting("workloads/leader", "s1") | lasting("workloads/follower", "s2") | lasting("workloads/client", "c1")
 RECORDED = EXPORTER | TELEMETRY
 
@@ -116,16 +108,13 @@ def merged(parts):
 
 def with_new_leader(series, at, after=0):
     """Return the series if s1 steps down at a minute, keeps its summary for another, and s3 leads ``after`` minutes."""
-    former = changed(
-        ended(series, at + 1, "_job_|eval_waiting"), ("(heartbeat_active|agent_leader).*s1", steps(0)), start=at
-    )
-    return former | begun(renamed(only(series, '"s1"'), '"s1', '"s3'), at + after)
+    return ended(series, at + 1, "_job_") | begun(renamed(only(series, '"s1"'), '"s1', '"s3'), at + after)
 
 
-def with_outage(series, at, until):
-    """Return the series if the exporter is away between two minutes. Its successor judges after two more minutes."""
-    successor = begun(only(series, '"e1"'), until) | begun({JUDGED: series[JUDGED]}, until + 2)
-    return series | untargeted(only(series, '"e1"'), at) | renamed(successor, '"e1"', '"e2"')
+def with_restart(series, at):
+    """Return the series if the exporter is replaced at a minute, and its successor is scraped two minutes later."""
+    of_exporter = only(series, '"e1"')
+    return series | untargeted(of_exporter, at) | renamed(begun(of_exporter, at + 2), '"e1"', '"e2"')
 
 
 def in_west(series):
@@ -155,13 +144,16 @@ def named(job, name="web", exporter="e1"):
     return listed(job) | renamed(muted(job), "_muted{", f'_name_info{{instance="{exporter}",name="{name}",')
 
 
-def confirmed_problem(job, until):
+def repaired(job, at):
+    """Return the series of a job's problem, which ends at a minute."""
     labels = f'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="{job}"'
-    over = problem(labels, "job_down", cause="ended")
-    return {
-        f'nomad:alerts:due{{{labels},alert="NomadJobDown"}}': [(1, until + 2), *GONE],
-        over: [(None, until), (1, 2), *GONE],
-    }
+    return {problem(labels, "job_down", cause="ended"): [(None, at), (1, 2), *GONE]}
+
+
+def all_clear(job, at):
+    """Return the series by which the exporter ends the alert about a job at a minute."""
+    labels = f'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="{job}"'
+    return {f'nomad_alert_due_timestamp_seconds{{{labels},alert="NomadJobDown"}}': [(1, at), (0, 10), *GONE]}
 
 
 def case(name, series, firing):
@@ -172,10 +164,15 @@ def always(firing, first=1, last=40):
     return dict.fromkeys(range(first, last + 1), firing)
 
 
+def on_a_client(series):
+    """Return the series with a client that has pending allocations."""
+    return changed(series, ("allocations_pending", steps(1)))
+
+
 TOO_BIG = CALM | begun(only(RECORDED, "too-big"), START)
 CRASHED = CALM | begun(only(RECORDED, "crashes"), START)
-LOOP = web(starting=steps(1)) | counter(steps(*range(2, 80, 3)))
-WEB_WAITS = renamed(only(RECORDED, "eval_waiting"), "crashes", "web")
+STUCK = on_a_client(web(running=steps(0), starting=steps(3)))
+LOOP = on_a_client(web(starting=steps(1))) | counter(steps(*range(2, 150, 3)))
 ONCE = [(1, 1), *GONE]
 """A counter of one event, which Nomad drops after a minute."""
 
@@ -186,32 +183,28 @@ FAULTS = {
         20,
         QUEUED,
     ),
-    "allocations do not start": (web(running=steps(0), starting=steps(3)), 20, PENDING),
-    "system job fails on most nodes": (web(running=steps(1), failed=steps(2)), 15, FAILING),
-    "next run of a failed periodic job begins": (
-        CALM | submitted("cron/periodic-1", failed=steps(1)) | submitted("cron/periodic-2", 8, running=steps(1)),
+    "allocations do not start": (STUCK, 20, PENDING),
+    "next run of a failed periodic job fails, too": (
+        CALM
+        | submitted("cron/periodic-1", failed=steps(1))
+        | submitted("cron/periodic-2", 18, running=steps(1, 0), failed=steps(0, 1)),
         15,
         FAILING,
     ),
     "job crashes": (CRASHED, 15, FAILING),
     "batch job fails before its first scrape": (CALM | submitted("batch", failed=steps(2)), 15, FAILING),
     "update crashes": (web(complete=steps(4), running=steps(0), failed=steps(0, 3)), 16, FAILING),
-    "one allocation of three waits": (web(running=steps(2), failed=steps(1)) | WEB_WAITS, 15, FAILING),
-    "one allocation of a dispatched run waits": (
-        CALM
-        | submitted("work/dispatch-1", running=steps(2), failed=steps(1))
-        | renamed(WEB_WAITS, "web", "work/dispatch-1"),
+    "replacements run only for a moment": (
+        web(running=steps(*[0] * 15, 1, 1, 0), failed=steps(3, 4, every=17)),
         15,
         FAILING,
     ),
-    "disconnected allocations are not replaced": (web(running=steps(1), unknown=steps(2)), 15, UNKNOWN),
-    "replacements fail at once": (web(failed=steps(*range(1, 20), every=3)), 15, FAILING),
-    "task restarts without a pause": (LOOP, 11, RESTARTING),
-    "counter expires between restarts": (CALM | counter([(1, 1), *GONE, (None, 2)] * 9), 22, RESTARTING),
+    "task restarts without a pause": (LOOP, 10, RESTARTING),
+    "counter expires between restarts": (CALM | counter([(1, 1), *GONE, (None, 2)] * 9), 19, RESTARTING),
     "evaluations wait": (changed(CALM, ("total_ready.*s1", steps(40))), 15, WAITING),
-    "memory is full": (changed(CALM, ("memory_available.*ready", steps(1000))), 15, MEMORY),
-    "disk is full": (changed(CALM, ("used_percent.*ready", steps(95))), 15, DISK),
-    "inodes run out": (changed(CALM, ("inodes_percent.*ready", steps(95))), 15, DISK),
+    "memory is full": (changed(CALM, ("memory_available", steps(1000))), 15, MEMORY),
+    "disk is full": (changed(CALM, ("used_percent", steps(95))), 15, DISK),
+    "inodes run out": (changed(CALM, ("inodes_percent", steps(95))), 15, DISK),
 }
 """Series, the minute from which an alert fires, and that alert."""
 
@@ -223,26 +216,21 @@ def with_failed_scrape(series, at):
 def situations(name, series, fires, firing):
     on_time = {fires - 1: {}, **always(firing, fires)}
     yield case(name, series, on_time)
-    yield case(f"{name}, and a scrape fails", with_failed_scrape(series, fires - 3), on_time)
+    yield case(f"{name}, and a scrape fails", with_failed_scrape(series, fires + 1), on_time)
     yield case(f"{name}, and the leader changes", with_new_leader(series, fires - 3), on_time)
 
 
 NOT_SCRAPED = changed(ended(CALM, START, "^nomad_client"), ("^up.*c1", steps(0)))
 NEVER_SCRAPED = changed(EXPORTER | only(TELEMETRY, "^up"), ("^up", steps(0)), start=0)
 NO_LONGER_SCRAPED = changed(ended(CALM, START, "^nomad_(nomad|client)"), ("^up", steps(0)))
-C1_IS_DOWN = changed(NOT_SCRAPED, ("nomad_agent_up", steps(0))) | {
+C1_IS_DOWN = NOT_SCRAPED | {
     'nomad_exporter_poll_failing{job="nomad",instance="e1",nomad_cluster="prod",agent="c1",source="self"}': [
         (None, START),
         (1, LONG),
     ]
 }
 
-FROM_RULER = "".join(f',{name}="{value}"' for name, value in RULER_LABELS.items())
-LAST_RECORD = {
-    'nomad:job_allocations:count{nomad_cluster="prod",nomad_region="global",nomad_namespace="default",'
-    f'nomad_job="web",exported_job="web",task_group="main",status="lost"{FROM_RULER}}}': [(1, 1)]
-}
-"""What a Prometheus recorded before it was stopped."""
+OLD_FAILURES = without(RECORDED, "too-big")
 
 HARMLESS = {
     "calm cluster": CALM,
@@ -250,6 +238,8 @@ HARMLESS = {
     "batch job that ends well at its third try": CALM
     | submitted("batch", failed=steps(1, 2), running=steps(1, 0, every=20), complete=steps(0, 1, every=20))
     | counter([(3, 1), *GONE]),
+    "short batch job that ends well at its third try": CALM
+    | submitted("batch", failed=steps(1, 2), complete=steps(0, 1)),
     "stopped job": web(running=steps(0), complete=steps(4)),
     "stopped job that failed once": web(failed=steps(1), running=steps(3, 3, 0), complete=steps(1, 1, 4)),
     "stopped job that did not fit": CALM | submitted("big", queued=steps(1, 0, every=12)),
@@ -257,194 +247,119 @@ HARMLESS = {
     "canary that fails and is reverted": web(running=steps(6, 3), failed=steps(0, 3)),
     "batch job that retries its last allocation": CALM
     | submitted("batch", running=steps(9, 1), complete=steps(0, 8), failed=steps(0, 0, 1)),
-    "disconnected client after a repaired failure": web(failed=steps(1)) | begun(WEB_WAITS, 20),
-    "disconnected allocations that are replaced": web(unknown=steps(3)),
-    "client that reconnects soon": web(running=steps(0, 3, every=9), unknown=steps(3, 0, every=9)),
-    "stopped job with unknown allocations": web(running=steps(0), unknown=steps(3)) | stopped("web", START),
-    "stopped job whose counts are wrong": web(queued=steps(3), starting=steps(9)) | stopped("web", START),
-    "muted job": web(queued=steps(3), starting=steps(9), unknown=steps(30), lost=steps(3))
-    | counter(steps(*range(2, 80, 3)))
-    | counter(ONCE, "oom_killed")
-    | muted("web"),
+    "stopped job whose counts are wrong": on_a_client(web(queued=steps(3), starting=steps(9))) | stopped("web", START),
+    "count of starting allocations that no client confirms": web(starting=steps(9)),
+    "muted job": on_a_client(web(queued=steps(3), starting=steps(9))) | muted("web"),
+    "muted job with faults of its tasks": LOOP | counter(ONCE, "oom_killed") | muted("web"),
     "muted job that crashes": CRASHED | muted("crashes"),
-    "canaries of an old job that fail": web(20, running=steps(6, 3), failed=steps(0, 3)),
-    "failure after scaling down": web(20, running=steps(1), complete=steps(3), failed=steps(0, 1)),
     "update that fails and is reverted": web(20, running=steps(2, 1, 3), complete=steps(2), failed=steps(0, 3)),
-    "summary that lacks a job once": without(RECORDED, "too-big") | interrupted(only(RECORDED, "summary.*crashes"), 9),
-    "rolling update": web(
-        queued=steps(*[1, 0] * 15),
-        starting=steps(1, 0, every=30),
-        running=steps(*[2, 3] * 15),
-        complete=steps(*range(2, 32)),
+    "summary that lacks a job once": OLD_FAILURES | interrupted(only(RECORDED, "summary.*crashes"), 9),
+    "rolling update": on_a_client(
+        web(
+            queued=steps(*[1, 0] * 15),
+            starting=steps(1, 0, every=30),
+            running=steps(*[2, 3] * 15),
+            complete=steps(*range(2, 32)),
+        )
     ),
-    "drain": ended(web(queued=steps(2, 0), running=steps(1, 3), complete=steps(3)), 6, "^nomad_client")
-    | begun(renamed(only(CALM, "^nomad_client.*ready"), '"eligible', '"ineligible'), START),
-    "failure that Nomad repairs": web(failed=steps(3), running=steps(0, 3)) | ended(begun(WEB_WAITS, 5), 7),
+    "failure that Nomad repairs": web(failed=steps(3), running=steps(0, 3)),
     "restart of a whole job": merged(counter([(None, at), (1, 1), *GONE], allocation=at) for at in range(20)),
-    "failed scrape after three restarts": with_failed_scrape(CALM | counter([(3, 3), *GONE]), 6),
+    "failed scrape during three restarts": with_failed_scrape(CALM | counter([(3, 3), *GONE]), 6),
     "queue of dispatched jobs that moves": merged(
         submitted(f"work/dispatch-{at}", at, queued=steps(1, 0, every=8)) for at in range(5, 40, 4)
     ),
-    "start of Prometheus after old failures": begun(without(RECORDED, "too-big"), 10),
-    "restart of Prometheus that takes four minutes": LAST_RECORD | begun(CALM, 4),
-    "change of the leader after old failures": with_new_leader(without(RECORDED, "too-big"), 10),
-    "time without a leader": with_new_leader(without(RECORDED, "too-big"), 5, after=20),
-    "old summary of a former leader": CALM | lasting("workloads-no-leader/candidate", "s0"),
+    "start of Prometheus after old failures": begun(OLD_FAILURES, 10),
+    "change of the leader after old failures": with_new_leader(OLD_FAILURES, 10),
+    "time without a leader": with_new_leader(OLD_FAILURES, 5, after=20),
     "old series of a node": changed(CALM, ("available.*initializing", steps(1)), ("percent.*initializing", steps(99))),
-    "mounted image": CALM | renamed(changed(only(CALM, "used_percent"), ("", steps(100))), "vda", "loop0"),
+    "mounted image": renamed(changed(CALM, ("used_percent", steps(100))), "/dev/vda", "/dev/loop0"),
     "agent that is down": C1_IS_DOWN,
     "agent that is down, while one of that name runs in another region": in_west(CALM) | C1_IS_DOWN,
+    "agent that dies with the exporter": NOT_SCRAPED | untargeted(EXPORTER, START),
     "cluster without telemetry": EXPORTER,
     "cluster without jobs": changed(without(CALM, "job_summary"), ("job_status", steps(0)), start=0),
-    "cluster without clients": changed(without(CALM, '"c1"'), ("heartbeat_active|_clients", steps(0)), start=0),
+    "cluster without clients": without(CALM, '"c1"'),
     "client that is no target": without(CALM, '"c1:4646"'),
 }
 
-COLLECTED = CALM | submitted("cron", 0, running=steps(0)) | ended(submitted("cron/periodic-1", failed=steps(1)), 20)
-"""A run fails, and Nomad collects it as garbage. The summary of its parent has only zeros."""
+TASK_FAULTS = counter([(1, 4), *GONE], allocation="other") | counter([(1, 2), *GONE], "oom_killed")
 
-TWO_RUN = changed(CALM, ("summary_running.*web", steps(2)), start=0)
-HALF_IS_LEFT = changed(
-    TWO_RUN,
-    ("summary_running.*web", steps(1)),
-    ("summary_complete.*web", steps(2)),
-    ("summary_failed.*web", steps(0, 2, 3)),
-    start=20,
-)
-"""An update stops one allocation of two, and the new version crashes."""
-
-FULL = changed(CALM, ("memory_available.*ready", steps(1000)), ("used_percent.*ready", steps(95)))
-
-TASK_FAULTS = counter([(4, 1), *GONE]) | counter([(1, 2), *GONE], "oom_killed")
-
-PAST_FAULTS = web(lost=steps(3)) | TASK_FAULTS
-"""Events of the job web that count for a while. The client exports the kill for a minute longer than the others."""
-
-FILTERED = "job_summary|_host_|total_ready"
+REPAIRS = [
+    case("job that fits again", changed(TOO_BIG, ("queued.*too-big", steps(1, 0, every=20))), {24: QUEUED, 25: {}}),
+    case(
+        "allocations that start at last",
+        changed(STUCK, ("starting.*web", steps(3, 0, every=20))),
+        {24: PENDING, **always({}, 25)},
+    ),
+    case("job that runs again", web(failed=steps(3), running=steps(0, 3, every=15)), {21: FAILING, **always({}, 22)}),
+    case("failed job that is stopped", CRASHED | stopped("crashes", 25), {24: FAILING, **always({}, 25)}),
+    case("purged jobs", ended(TOO_BIG | CRASHED, 25, "too-big|crashes"), {24: QUEUED | FAILING, **always({}, 28)}),
+    case("removed cluster", untargeted(TOO_BIG | CRASHED, 25), {24: QUEUED | FAILING, **always({}, 28)}),
+    case(
+        "job that is purged and submitted again",
+        ended(CRASHED, 20, "crashes") | submitted("crashes", 22, running=steps(1)),
+        {19: FAILING, **always({}, 24)},
+    ),
+    case(
+        "good run of a periodic job",
+        CALM | submitted("cron/periodic-1", failed=steps(1)) | submitted("cron/periodic-2", 20, complete=steps(1)),
+        {19: FAILING, **always({}, 20)},
+    ),
+    case("stopped task", LOOP | counter([(None, 15), (1, 1), *GONE], "complete"), {19: RESTARTING, **always({}, 20)}),
+    case(
+        "end of the exporter's problem",
+        CRASHED | TASK_FAULTS | repaired("crashes", 25) | repaired("web", 25),
+        {24: FAILING | RESTARTING | KILLED, **always({}, 25, 100)},
+    ),
+    case(
+        "end of the exporter's alert about a recurring problem",
+        CALM | TASK_FAULTS | all_clear("web", 25),
+        {24: RESTARTING | KILLED, **always({}, 25, 100)},
+    ),
+    case(
+        "repair of a job with another name",
+        CALM | TASK_FAULTS | named("shop") | repaired("shop", 15),
+        {14: RESTARTING | KILLED, **always({}, 15)},
+    ),
+    case(
+        "memory that is freed while the old series of the node remains",
+        changed(CALM, ("available.*initializing", steps(1)), ("available.*ready", steps(1, 10**10, every=15))),
+        {19: MEMORY, 20: {}},
+    ),
+    case(
+        "telemetry that comes back",
+        CALM | ended(only(CALM, "host_"), START) | begun(renamed(only(CALM, "host_"), '"ready', '"new'), 20),
+        {19: MISSING, 20: {}},
+    ),
+]
 
 TIMELINES = [
-    case("outage of the exporter keeps missing telemetry", with_outage(NOT_SCRAPED, 14, 30), always(MISSING, 15, 45)),
-    case(
-        "outage of the exporter keeps filtered telemetry",
-        with_outage(without(CALM, FILTERED), 16, 30),
-        always(dict.fromkeys(INCOMPLETE, 3), 15, 45),
-    ),
-    case("agent that dies with the exporter raises nothing", with_outage(NOT_SCRAPED, START, 60), always({})),
-    case("repaired telemetry ends", changed(CALM, ("^up.*c1", steps(0, 1, every=15))), {19: MISSING, 20: {}}),
-    case(
-        "telemetry that is repaired during an outage ends after it",
-        with_outage(changed(CALM, ("^up.*c1", steps(0, 1, every=20))), 18, 30),
-        {**always(MISSING, 15, 31), **always({}, 32)},
-    ),
-    case(
-        "repaired telemetry ends without any exporter",
-        without(CALM | begun(only(CALM, "job_summary"), 20), '"e1"'),
-        {19: INCOMPLETE, 20: {}},
-    ),
-    case(
-        "second loss of the leader does not revive a purged job",
-        with_new_leader(with_failed_scrape(ended(TOO_BIG, 10, "too-big"), 9), 15, after=25),
-        always({}),
-    ),
-    case(
-        "replacements that run for a short time do not end a failure",
-        web(failed=[(1, 4), (2, 4), *steps(3, 4, 5, every=8)]),
-        {14: {}, **always(FAILING, 15, 36), 40: {}},
-    ),
-    case("failures with recoveries in between raise nothing", web(failed=steps(*range(1, 6), every=8)), always({})),
-    case(
-        "failure after scaling down is compared with the new size",
-        web(failed=steps(1, 2, every=20), running=steps(3, 1, every=3), complete=steps(1, 3, every=3)),
-        always({}, last=45),
-    ),
     case("recorded cluster", RECORDED, {14: {}, 15: QUEUED}),
-    case("client is lost", web(lost=steps(3)), {4: {}, 5: LOST, 19: LOST, 21: {}}),
-    case("second failure is no recovery", web(running=steps(1), failed=steps(2, 4, every=15)), {40: FAILING}),
-    case("loss is no recovery", web(failed=steps(2), running=steps(1, 0), lost=steps(1, 2)), {30: FAILING}),
-    case("running agent is not scraped", NOT_SCRAPED, {14: {}, 15: MISSING}),
-    case("telemetry was never on", NEVER_SCRAPED, always({})),
-    case("telemetry is on only in another region", NEVER_SCRAPED | in_west(CALM), always({})),
-    case("telemetry is on only on the servers", NEVER_SCRAPED | without(CALM, '"c1"'), {12: MISSING}),
-    case("telemetry of all agents breaks", NO_LONGER_SCRAPED, {14: {}, 15: MISSING, 110: MISSING}),
     case("two clusters are two alerts", TOO_BIG | renamed(TOO_BIG, "prod", "dev"), {20: dict.fromkeys(QUEUED, 2)}),
-    case("no leader resolves nothing", with_new_leader(TOO_BIG | CRASHED, 21, 10), always(QUEUED | FAILING, 20)),
-    case("job that Nomad gave up stays", ended(CRASHED, 10, "eval_waiting"), {110: FAILING}),
-    case("failed job that is stopped ends", CRASHED | stopped("crashes", 25), {24: FAILING, 31: {}}),
-    case(
-        "alerts end with the exporter's problem of their job",
-        CRASHED
-        | counter(steps(*range(2, 80, 3)), allocation="other")
-        | confirmed_problem("crashes", until=25)
-        | confirmed_problem("web", until=25),
-        {24: FAILING | RESTARTING, **always({}, 25)},
-    ),
-    case(
-        "kills end with the problem of their job, and a later kill counts again",
-        CALM | counter([(1, 1), *GONE, (None, 18), *ONCE], "oom_killed") | confirmed_problem("web", until=10),
-        {9: KILLED, **always({}, 10, 24), **always(KILLED, 25)},
-    ),
-    case(
-        "failure that ends during a second wait raises nothing",
-        ended(CRASHED, 20, "crashes") | ended(stopped("crashes", 10), 12),
-        always({}),
-    ),
-    case("purged jobs end", ended(TOO_BIG | CRASHED, 25, "too-big|crashes"), {24: QUEUED | FAILING, 31: {}}),
-    case("removed cluster ends", untargeted(TOO_BIG | CRASHED, 25), {24: QUEUED | FAILING, 95: {}}),
-    case("repaired job ends", web(failed=steps(3), running=steps(0, 3, every=15)), {19: FAILING, 26: {}}),
-    case("failed update leaves half", HALF_IS_LEFT, {30: {}, 31: FAILING, 100: FAILING}),
-    case("collected run is still a failure", COLLECTED, always(FAILING, 15)),
-    case("purge of its parent ends a collected run", ended(COLLECTED, 25, "cron"), {24: FAILING, 31: {}}),
-    case(
-        "good run ends a collected run",
-        COLLECTED | submitted("cron/periodic-2", 25, complete=steps(1)),
-        {24: FAILING, 31: {}},
-    ),
-    case(
-        "job that is purged and submitted again ends",
-        ended(CRASHED, 20, "crashes") | submitted("crashes", 22, running=steps(1)),
-        {19: FAILING, **always({}, 26)},
-    ),
+    case("failure counts for longer than the delay of a replacement", CRASHED, {**always(FAILING, 15, 70), 76: {}}),
     case("one kill counts for an hour", CALM | counter(ONCE, "oom_killed"), {4: {}, 5: KILLED, 64: KILLED, 72: {}}),
+    case("kills of a task are one alert", merged(counter(ONCE, "oom_killed", each) for each in "ab"), {10: KILLED}),
+    case(
+        "kill after a repair is told an hour after the repair",
+        CALM | counter([(None, 30), *ONCE], "oom_killed") | repaired("web", 10),
+        {70: {}, 72: KILLED},
+    ),
     case(
         "muted job that is purged stays muted",
-        PAST_FAULTS | ended(listed("web") | muted("web"), START + 1),
+        CALM | TASK_FAULTS | ended(listed("web") | muted("web"), START + 1),
         always({}, last=80),
-    ),
-    case(
-        "job that is no longer muted has its alerts after ten minutes",
-        PAST_FAULTS | listed("web") | ended(muted("web"), START + 1),
-        {14: {}, 18: LOST | RESTARTING | KILLED, **always(RESTARTING | KILLED, 21)},
     ),
     case(
         "job with another name stays muted after its purge",
         CALM | TASK_FAULTS | ended(named("shop") | muted("shop"), START + 1),
         always({}, last=80),
     ),
-    case(
-        "repair of a job with another name ends its kills, but not a later kill",
-        CALM
-        | counter([(1, 1), *GONE, (None, 18), *ONCE], "oom_killed")
-        | named("shop")
-        | confirmed_problem("shop", until=10),
-        {9: KILLED, **always({}, 10, 24), **always(KILLED, 25)},
-    ),
-    case("kills of a task are one alert", merged(counter(ONCE, "oom_killed", each) for each in "ab"), {10: KILLED}),
-    case(
-        "clients of one name in two regions are judged apart",
-        FULL | in_west(renamed(changed(FULL, ("uptime.*ready", steps(10**6))), '"eligible', '"ineligible')),
-        {15: dict.fromkeys(MEMORY | DISK, 2)},
-    ),
-    case(
-        "filtered telemetry is told on time, whatever happens",
-        with_new_leader(with_failed_scrape(without(CALM, FILTERED), 10), 5),
-        {14: {}, **always(dict.fromkeys(INCOMPLETE, 3), 15)},
-    ),
-    case("stopped task ends", LOOP | counter([(None, 15), (1, 1), *GONE], "complete"), {19: RESTARTING, 20: {}}),
-    case(
-        "next run of a periodic job ends it",
-        CALM | submitted("cron/periodic-1", failed=steps(1)) | submitted("cron/periodic-2", 20, complete=steps(1)),
-        {19: FAILING, 26: {}},
-    ),
+    case("running agent is not scraped", NOT_SCRAPED, {14: {}, 15: MISSING}),
+    case("restart of the exporter keeps missing telemetry", with_restart(NOT_SCRAPED, 17), always(MISSING, 15)),
+    case("telemetry was never on", NEVER_SCRAPED, always({})),
+    case("telemetry is on only in another region", NEVER_SCRAPED | in_west(CALM), always({})),
+    case("telemetry is on only on the servers", NEVER_SCRAPED | without(CALM, '"c1"'), {12: MISSING}),
+    case("telemetry of all agents breaks", NO_LONGER_SCRAPED, {14: {}, 110: dict.fromkeys(MISSING, 2)}),
 ]
 
 
@@ -467,7 +382,7 @@ def open_files(*percentages):
 
 
 SLOW_FOR_A_WHILE = [5] * 5 + [1400] * 15 + [5] * 21
-ONE_WARNING = {14: {}, **always(SLOW_DISK, 15, 25), **always({}, 28)}
+ONE_WARNING = {14: {}, **always(SLOW_DISK, 15, 23), **always({}, 24)}
 SLOW_LEADER = raft_writes("leader", [400] * 15)
 
 EARLY_WARNINGS = [
@@ -484,11 +399,6 @@ EARLY_WARNINGS = [
     case(
         "slow disk is one alert if the leader steps down",
         SLOW_LEADER | raft_writes("follower", [400] * 27, at=14),
-        always(SLOW_DISK, 11),
-    ),
-    case(
-        "disk that is slow in waves is one alert",
-        raft_writes("leader", ([400] * 14 + [5] * 3) * 3),
         always(SLOW_DISK, 11),
     ),
     case("slow disk that then hangs stays", SLOW_LEADER, always(SLOW_DISK, 11)),
@@ -509,6 +419,7 @@ EARLY_WARNINGS = [
 ALL = [
     *(each for name, fault in FAULTS.items() for each in situations(name, *fault)),
     *(case(f"{name} raises nothing", series, always({})) for name, series in HARMLESS.items()),
+    *REPAIRS,
     *TIMELINES,
     *EARLY_WARNINGS,
 ]
@@ -532,35 +443,13 @@ def test_rules_use_only_what_nomad_exports():
     assert set(METRIC.findall(WORKLOAD_RULES.read_text())) - NOT_RECORDED <= recorded_labels().keys()
 
 
-NO_CPU = ("job_cpu", steps(0))
-
-
-@pytest.mark.ci
-@pytest.mark.parametrize(
-    ("series", "beginning"),
-    [
-        (TOO_BIG, "CPU is lacking: they need 500000 MHz. First look"),
-        (renamed(TOO_BIG, "too-big", r"c++(\"\\E/periodic-1"), "CPU is lacking: they need 500000 MHz. First look"),
-        (changed(TOO_BIG, NO_CPU, ("job_memory", steps(4096))), "Memory is lacking: they need 4096 MiB. First look"),
-        (changed(TOO_BIG, NO_CPU), "First look"),
-    ],
-    ids=["cpu", "odd name", "memory", "constraint"],
-)
-def test_queued_job_names_what_is_lacking(series, beginning, tmp_path):
-    texts = alert_texts(series, "NomadAllocationsQueued", 20, tmp_path, WORKLOAD_RULES)
-
-    assert texts["description"].startswith(beginning)
-
-
 def test_alerts_about_a_job_have_a_command_with_its_id_and_namespace(tmp_path):
     slow = submitted("slow", starting=steps(1))
-    restarting = counter(steps(*range(2, 80, 3)), allocation="other") | counter(ONCE, "oom_killed")
-    cut_off = submitted("edge", unknown=steps(1))
-    faults = TOO_BIG | CRASHED | web(lost=steps(1, 2, every=40)) | slow | restarting | cut_off
+    faults = on_a_client(TOO_BIG | CRASHED) | slow | TASK_FAULTS
     series = renamed(faults, 'exported_job="', "exported_job=\"-it's-")
-    names = {name for firing in (QUEUED, PENDING, FAILING, LOST, UNKNOWN, RESTARTING, KILLED) for name, _ in firing}
+    names = {name for firing in (QUEUED, PENDING, FAILING, RESTARTING, KILLED) for name, _ in firing}
 
-    alerts = firing_alerts(series, names, 46, tmp_path, WORKLOAD_RULES)
+    alerts = firing_alerts(series, names, 21, tmp_path, WORKLOAD_RULES)
 
     assert {labels["alertname"] for labels, _ in alerts} == names
     for labels, texts in alerts:
@@ -570,22 +459,13 @@ def test_alerts_about_a_job_have_a_command_with_its_id_and_namespace(tmp_path):
 
 
 @pytest.mark.ci
-def test_alerts_about_a_task_have_a_command_with_its_worst_allocation(tmp_path):
-    counters = merged(
-        counter(steps(count), name, allocation)
-        for name in ("restart", "oom_killed")
-        for allocation, count in (("less-", 4), ("worst-", 5))
-    )
+def test_alert_about_restarts_names_the_worst_allocation(tmp_path):
+    counters = merged(counter([(1, count), *GONE], allocation=name) for name, count in (("less-", 4), ("worst-", 5)))
     series = renamed(counters, '"web', r'"c++(\"/periodic-1')
 
-    alerts = firing_alerts(series, ["NomadTaskRestarting", "NomadTaskOutOfMemory"], 12, tmp_path, WORKLOAD_RULES)
+    [(_, texts)] = firing_alerts(series, ["NomadTaskRestarting"], 12, tmp_path, WORKLOAD_RULES)
 
-    [restarting, killed] = [texts for _, texts in alerts]
-    for texts in (restarting, killed):
-        assert re.search(
-            r", then `nomad alloc status -region 'global' -namespace default worst-[-\w]+`\.$", texts["description"]
-        )
-    assert killed["summary"].endswith("Kills so far: at least 9.")
+    assert re.search(r"at least 5 times .* the allocation worst-[-\w]+\.$", texts["description"])
 
 
 NAMES = {
@@ -607,7 +487,7 @@ def test_alerts_about_a_task_have_the_id_of_the_only_job_with_that_name(name, tm
     alerts = firing_alerts(CALM | TASK_FAULTS | series, names, 16, tmp_path, WORKLOAD_RULES)
 
     assert [labels["nomad_job"] for labels, _ in alerts] == [job, job]
-    assert all(f"-- '{job}'`, then `nomad alloc status" in texts["description"] for _, texts in alerts)
+    assert all(f"-- '{job}'`" in texts["description"] for _, texts in alerts)
 
 
 def unlabelled(series):
@@ -621,45 +501,27 @@ def without_host(series):
     return {re.sub(r',host="[^"]*"', "", key): each for key, each in series.items()}
 
 
-CLIENT = '"c1:4646"'
-ALL_SERIES = ["no_broker_series", "no_host_series", "no_job_summary"]
 NAMED_GAUGES = renamed(renamed(CALM, "nomad_nomad_", "nomad_vm_nomad_"), "nomad_client_", "nomad_vm_client_")
-COMBINED = renamed(without(CALM, 'instance="e1".*"c1"'), '"c1', '"s1') | polled("s1", "server,client", is_leader=True)
+COMBINED = renamed(without(CALM, "^nomad_agent_info.*(c1|s1)"), '"c1', '"s1') | polled("s1", "server,client")
+FILTERED = without(CALM, "^nomad_(nomad|client)")
 
-CAUSES = {
-    "summary is filtered": (without(CALM, "job_summary"), ["no_job_summary"]),
-    "summary is filtered while all jobs wait": (
-        changed(without(CALM, "job_summary"), ("status_running", steps(0)), ("status_pending", steps(1)), start=0),
-        ["no_job_summary"],
-    ),
-    "one status is filtered": (without(CALM, "summary_failed"), ["no_job_summary"]),
-    "job status is filtered": (without(CALM, "job_status"), ["no_job_summary"]),
-    "heartbeats are filtered": (without(CALM, "heartbeat"), ["no_job_summary"]),
-    "broker is filtered": (without(CALM, "broker"), ["no_broker_series"]),
-    "node metrics are off": (without(CALM, "_host_|uptime"), ["no_host_series"]),
-    "node metrics of a combined agent are off": (without(COMBINED, "_host_|uptime"), ["no_host_series"]),
-    "uptime is filtered": (without(CALM, "uptime"), ["no_host_series"]),
-    "memory is filtered": (without(CALM, "host_memory"), ["no_host_series"]),
-    "disks are filtered": (without(CALM, "host_disk"), ["no_host_series"]),
-    "everything is filtered": (without(CALM, "^nomad_(nomad|client)"), ALL_SERIES),
-    "gauges have the name of the node": (NAMED_GAUGES, ALL_SERIES),
-    "another region has the series": (without(CALM, "^nomad_(nomad|client)") | in_west(CALM), ALL_SERIES),
+GAPS = {
+    "summary is filtered": (without(CALM, "job_summary"), ["server"]),
+    "broker is filtered": (without(CALM, "broker"), ["server"]),
+    "node metrics are off": (without(CALM, "_host_"), ["client"]),
+    "node metrics of a combined agent are off": (without(COMBINED, "_host_"), ["server,client"]),
+    "memory is filtered": (without(CALM, "host_memory"), ["client"]),
+    "disks are filtered": (without(CALM, "host_disk"), ["client"]),
+    "everything is filtered": (FILTERED, ["client", "server"]),
+    "gauges have the name of the node": (NAMED_GAUGES, ["client", "server"]),
+    "another region has the series": (FILTERED | in_west(CALM), ["client", "server"]),
     "no agent has the labels": (EXPORTER | unlabelled(CALM), ["no_labels"]),
-    "servers lack the labels": (EXPORTER | only(CALM, CLIENT) | unlabelled(without(CALM, CLIENT)), ["no_labels"]),
-    "clients lack the labels": (without(CALM, CLIENT) | unlabelled(only(CALM, CLIENT)), ["no_labels"]),
     "only another region has the labels": (EXPORTER | unlabelled(CALM) | in_west(CALM), ["no_labels"]),
     "only another region has the labels, and hostnames are disabled": (
         without_host(EXPORTER | unlabelled(CALM) | in_west(CALM)),
         ["no_labels"],
     ),
-    "filter beside a cluster that is not monitored": (
-        without(CALM, "^nomad_(nomad|client)") | in_west(unlabelled(CALM)),
-        ALL_SERIES,
-    ),
-    "second scrape job that works while the first fails": (
-        changed(without(CALM, "^nomad_(nomad|client)"), ("^up", steps(0)), start=0) | unlabelled(CALM),
-        [],
-    ),
+    "second scrape job that works while the first fails": (NEVER_SCRAPED | unlabelled(CALM), []),
     "second scrape job": (CALM | unlabelled(CALM), []),
     "second scrape job, and hostnames are disabled": (without_host(CALM | unlabelled(CALM)), []),
     "second scrape job of another region": (EXPORTER | in_west(CALM | unlabelled(CALM)), []),
@@ -669,12 +531,11 @@ CAUSES = {
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("name", CAUSES)
-def test_incomplete_telemetry_is_one_alert_for_each_cause(name, tmp_path):
-    series, causes = CAUSES[name]
+@pytest.mark.parametrize("name", GAPS)
+def test_missing_telemetry_names_the_role_or_the_cause(name, tmp_path):
+    series, expected = GAPS[name]
 
-    alerts = firing_alerts(series, ["NomadTelemetryIncomplete"], 16, tmp_path, WORKLOAD_RULES)
+    alerts = firing_alerts(series, ["NomadTelemetryMissing"], 11, tmp_path, WORKLOAD_RULES)
 
-    assert sorted((labels["nomad_region"], labels["cause"]) for labels, _ in alerts) == [
-        ("global", each) for each in causes
-    ]
+    found = [(labels["nomad_region"], labels.get("role") or labels["cause"]) for labels, _ in alerts]
+    assert sorted(found) == [("global", each) for each in expected]

@@ -85,9 +85,8 @@ def test_alerts_that_prove_a_problem_are_those_that_have_one() -> None:
     assert {name for name in names if not re.fullmatch(WITHOUT_PROBLEM, name)} == judged | about_exporter
 
 
-def test_dashboards_read_only_public_records() -> None:
+def test_dashboards_read_only_records_that_exist() -> None:
     recorded = {rule.get("record") for text in RULES for group in parse_groups(text) for rule in group["rules"]}
     boards = "".join(file.read_text() for file in FILES)
 
     assert set(re.findall(r"\bnomad:\w+:\w+", boards)) <= recorded
-    assert "nomad_internal:" not in boards

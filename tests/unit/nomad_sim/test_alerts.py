@@ -16,14 +16,13 @@ RULES = """\
       - alert: A
         expr: max_over_time(up[2m]) == 0 or x < 300
         for: 90s
-        keep_firing_for: 1h
         annotations:
           description: Nothing for 10m in [prod].
 """
 
 
 def test_only_durations_are_divided() -> None:
-    assert speed_up(RULES, 20) == RULES.replace("[2m]", "[6000ms]").replace("90s", "4500ms").replace("1h", "180000ms")
+    assert speed_up(RULES, 20) == RULES.replace("[2m]", "[6000ms]").replace("90s", "4500ms")
 
 
 def test_range_and_step_of_a_subquery_are_divided() -> None:

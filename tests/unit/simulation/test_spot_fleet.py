@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.simulation.fleet.plan import HOUR, MINUTE, Action, Event, Plan, spot_day
-from tests.simulation.fleet.play import POOL, Alert, Outcome, play
+from tests.simulation.fleet.play import POOL, Alert, play
 from tests.support.rule_tests import shipped_rules
 
 pytestmark = [
@@ -19,16 +19,9 @@ pytestmark = [
 
 SIZE = 12
 
-ALLOCATIONS_LOST = Alert("NomadAllocationsLost", "info")
-"""A note that notifies nobody. It is true whenever a client with allocations is gone without a drain."""
-
 NODE_DOWN = Alert("NomadNodeDown", "warning")
 MOST_CLIENTS_LOST = Alert("NomadClientsNotReady", "critical")
 SOME_CLIENTS_LOST = Alert("NomadClientsNotReady", "warning")
-
-
-def notifying(outcome: Outcome) -> set[Alert]:
-    return outcome.firing.keys() - {ALLOCATIONS_LOST}
 
 
 def test_plan_replaces_every_machine_and_depends_only_on_the_seed() -> None:
@@ -43,8 +36,7 @@ def test_fleet_that_replaces_its_machines_notifies_nobody(tmp_path: Path) -> Non
     plan = spot_day(3, size=SIZE, seconds=2 * HOUR)
     outcome = play(plan, shipped_rules(), tmp_path)
 
-    assert notifying(outcome) == set()
-    assert ALLOCATIONS_LOST in outcome.firing
+    assert outcome.firing == {}
     assert outcome.collected_nodes > 0
     # A restarted exporter cannot know whether a lost client has been missing for long.
     [restart] = (event.time / MINUTE for event in plan.events if event.action is Action.RESTART_EXPORTER)
@@ -63,11 +55,11 @@ def test_loss_of_most_clients_is_critical_until_the_capacity_is_back(tmp_path: P
     outcome = play(Plan(SIZE, 42 * MINUTE, events), shipped_rules(), tmp_path)
     critical = outcome.firing[MOST_CLIENTS_LOST].keys()
 
-    assert notifying(outcome) == {MOST_CLIENTS_LOST, SOME_CLIENTS_LOST, NODE_DOWN}
+    assert outcome.firing.keys() == {MOST_CLIENTS_LOST, SOME_CLIENTS_LOST, NODE_DOWN}
     # The servers notice the loss after 20 s, the exporter reads it within a minute, and then waits for three minutes.
     assert set(range(loss + 5, half_refill + 1)) <= critical <= set(range(loss + 4, half_refill + 6))
     assert (outcome.firing[NODE_DOWN][half_refill], outcome.firing[NODE_DOWN][refill]) == (9, 4)
-    assert max(max(outcome.firing[alert]) for alert in notifying(outcome)) <= refill + 6
+    assert max(max(outcome.firing[alert]) for alert in outcome.firing) <= refill + 6
     assert outcome.collected_nodes == 0
 
 
@@ -79,6 +71,5 @@ def test_ephemeral_pool_may_refill_slowly_and_shrink_without_a_drain(tmp_path: P
     )
     outcome = play(Plan(SIZE, 40 * MINUTE, events), shipped_rules(), tmp_path, ephemeral_pools=[POOL])
 
-    assert notifying(outcome) == set()
+    assert outcome.firing == {}
     assert set(outcome.probes.values()) == {"ok"}
-    assert ALLOCATIONS_LOST in outcome.firing

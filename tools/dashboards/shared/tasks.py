@@ -33,16 +33,13 @@ WITHOUT_NAMES = missing(
 
 GAPS: Parts = {"a monitored client has no telemetry": WITHOUT_TELEMETRY, **WITHOUT_NAMES}
 
-_EVIDENCE = f"nomad:telemetry_client:info and on ({AGENT}) nomad_client_uptime"
-"""The clients whose restarts the rules record. The record alone outlasts its client by three minutes."""
+_EVIDENCE = "nomad_client_uptime"
 
-_RESTARTS = "nomad:task_restarts:increase"
+_RESTARTS = "nomad:task_restarts:count"
 
-_WITHOUT_RESTARTS = missing(
-    "the recorded restarts",
-    f"last_over_time({_RESTARTS}[1h])",
-    {"a task has restarted": "(nomad_client_allocs_restart or nomad:task_restarting:count)"},
-)
+_QUICK = "Quick restarts."
+_SLOW = "Slow restarts."
+_COUNTS = {_QUICK: "max_over_time", _SLOW: "count_over_time"}
 
 _ROWS = 200
 
@@ -121,11 +118,15 @@ def _throttled_share(matchers: str) -> str:
     return f"rate({total}[{STEP}]) / 1e9 and {total} > 0"
 
 
-def _restarts(time: str, matchers: str) -> Parts:
-    """Return the restarts of each selected task in ``time``, which is a range in PromQL, with the ID of its job."""
+def _restarts(function: str, time: str, matchers: str) -> Parts:
+    """Return a ``function`` of each selected task's restarts in the range ``time``, with the ID of its job.
+
+    Nomad's counter begins again after a quiet minute. So its peak counts quick restarts, and the number of its samples
+    counts slow restarts. Each is a lower bound.
+    """
 
     def restarts(own: str = "") -> str:
-        return with_copy(f"sum_over_time({_RESTARTS}{{{own}}}{time})", "exported_job", "nomad_job")
+        return with_copy(f"{function}({_RESTARTS}{{{own}}}{time})", "exported_job", "nomad_job")
 
     same_name = f"on ({CLUSTER}, nomad_namespace, exported_job)"
     return {
@@ -134,16 +135,27 @@ def _restarts(time: str, matchers: str) -> Parts:
     }
 
 
+def unrecorded(time: str) -> Parts:
+    """Return the gap of a panel if a task has restarted in the range ``time``, and no rule has recorded a restart."""
+    restarted = f"last_over_time(nomad_client_allocs_restart{time} offset 2m)"
+    return missing("the recorded restarts", f"last_over_time({_RESTARTS}{time})", {"a task has restarted": restarted})
+
+
 def restarts_table(matchers: str = "") -> Builder[Panel]:
     """Return a table of the tasks that restarted. ``matchers`` select among the series of the rules."""
-    parts = _restarts("[$__range]", matchers)
-    most = {comment: f"topk({_ROWS}, sum by (nomad_namespace, {_TASK}) ({expr}))" for comment, expr in parts.items()}
+    time = "[$__range]"
+    most = {
+        f"{comment} {kind}": f"topk({_ROWS}, max by (nomad_namespace, {_TASK}) ({expr}))"
+        for kind, function in _COUNTS.items()
+        for comment, expr in _restarts(function, time, matchers).items()
+    }
     return table(
         "Restarts of tasks",
-        f"The {_ROWS} tasks with the most restarts in the selected time. `nomad alloc status` has the cause.",
+        f"The {_ROWS} tasks with the most restarts in the selected time. A task may have restarted more often, because "
+        "Nomad keeps its count for only a minute. `nomad alloc status` has the cause.",
         [*_task_columns("nomad_namespace"), Value("Restarts", most)],
         sort=["Restarts"],
-        all_clear=AllClear("No restart was recorded on the clients with telemetry", _EVIDENCE, _WITHOUT_RESTARTS),
+        all_clear=AllClear("No restart was recorded on the clients with telemetry", _EVIDENCE, unrecorded(time)),
         needs=needs.TASK_RULES,
         height=6,
     )
@@ -151,22 +163,24 @@ def restarts_table(matchers: str = "") -> Builder[Panel]:
 
 def restarting(matchers: str = "") -> Parts:
     """Return the recent restarts of the tasks that keep restarting. ``matchers`` select among the rules' series."""
-    # By default, Nomad replaces an allocation after two restarts, so such a crash loop never reaches the rule's four.
-    recent = " or ".join(_restarts("[15m]", matchers).values())
-    return {"Quick restarts.": f"({recent}) >= 2", "Many restarts.": f"nomad:task_restarting:count{{{matchers}}}"}
+    # By default, Nomad replaces an allocation after two restarts, so such a crash loop never reaches the alert's four.
+    quick = " or ".join(_restarts(_COUNTS[_QUICK], "[15m]", matchers).values())
+    slow = " or ".join(_restarts(_COUNTS[_SLOW], "[1h]", matchers).values())
+    return {_QUICK: f"({quick}) >= 2", _SLOW: f"({slow}) >= 4"}
 
 
 def restarting_tasks(matchers: str = "", width: int = 4) -> Builder[Panel]:
     """Return the number of tasks that keep restarting. ``matchers`` select among the series of the rules."""
     return problem_tile(
         "Restarting tasks",
-        "Tasks that have restarted twice in 15 minutes, or four times in an hour, in one of their allocations.",
+        "Tasks that, in one of their allocations, have restarted twice within a minute in the last 15 minutes, or four "
+        "times in the last hour.",
         {
             comment: f"count(group without (agent, alloc_id) ({tasks}))"
             for comment, tasks in restarting(matchers).items()
         },
         evidence=_EVIDENCE,
-        gaps={**GAPS, **_WITHOUT_RESTARTS},
+        gaps={**GAPS, **unrecorded("[1h]")},
         needs=needs.TASK_RULES,
         width=width,
     )
