@@ -28,6 +28,7 @@ from tests.simulation.lasting import (
 )
 from tests.simulation.scrapes import Scrapes, Span, told
 from tests.simulation.watched import WatchedCluster, listing
+from tests.support.rule_tests import RuleTest, run_rule_tests
 from tools.rules import FILES
 
 pytestmark = [
@@ -317,6 +318,25 @@ def test_two_clusters_with_one_name_page_although_their_leaders_have_one_name():
     [(alert, span)] = alerts_of(first + second.failing({6})).items()
 
     assert (alert, span.first, span.last) == ("NomadTwoLeaders exporters_differ critical", 3, 8)
+
+
+@pytest.mark.ci
+def test_pair_that_sees_each_of_several_elections_at_different_moments_pages_nobody(tmp_path):
+    # Each minute has an election, which the second exporter reports 45 seconds later than the first.
+    leads = {
+        ("e1", "s1"): [(1, 1), ("stale", 0), (None, 0.75)] * 4,
+        ("e1", "s2"): [(None, 1), (1, 1), *[("stale", 0), (None, 0.75), (1, 1)] * 3],
+    }
+    leads |= {("e2", agent): [(None, 0.75), *values] for (_, agent), values in leads.items()}
+    series = {}
+    for (instance, agent), values in leads.items():
+        labels = f'job="nomad",instance="{instance}",nomad_cluster="prod",nomad_region="global",agent="{agent}"'
+        series[f"nomad_cluster_leader_info{{{labels}}}"] = values
+        series[f'nomad_agent_info{{{labels},member="{agent}",role="server"}}'] = [(1, 8)]
+        series[f'nomad_agent_member_info{{{labels},member="{agent}",id="{agent}"}}'] = [(1, 8)]
+    test = RuleTest("elections", series, {minute: {} for minute in range(1, 8)}, step=0.25)
+
+    assert run_rule_tests([test], tmp_path) == {}
 
 
 # What people read.
