@@ -79,7 +79,7 @@ def _about_unknown_alert(name: str, alerts: Iterable[_Alert]) -> str:
     warning = f"{shown_name}: no alert of this release has that name, so its changes are ignored."
     # Every name begins with "Nomad", which would make all names look similar.
     similar = suggest(_stem(name), {_stem(alert.name): alert.name for alert in alerts})
-    return f"{warning} The most similar name is {similar}." if similar else warning
+    return f"{warning} If it is misspelled, you may mean {similar}." if similar else warning
 
 
 def _stem(alert: str) -> str:

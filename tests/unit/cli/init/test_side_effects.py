@@ -23,7 +23,7 @@ def check(tmp_path):
 
 
 RISKY = {
-    "JobsDown: {}": "its changes are ignored. The most similar name is NomadJobDown.",
+    "JobsDown: {}": "its changes are ignored. If it is misspelled, you may mean NomadJobDown.",
     "NomadSomethingElseAltogether: {}": "NomadSomethingElseAltogether: no alert of this release has that name",
     "NomadNodeDown: {severity: Critical}": "no route for the severity Critical",
     "NomadNodeDown: {labels: {severity: urgent}}": "no route for the severity urgent",
