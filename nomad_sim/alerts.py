@@ -26,7 +26,7 @@ RULE_FILES = ("nomad.rules.yml", "nomad-jobs.rules.yml", "nomad-workloads.rules.
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 _DURATION = re.compile(
-    r"(?P<before>\[|:|offset |^ +(?:for|interval): )(?P<number>\d+)(?P<unit>[smhd])(?=[]): ]|$)",
+    r"(?P<before>\[|:|offset |^ +(?:for|interval): )(?P<number>\d+)(?P<unit>[smhd])(?=[]):, ]|$)",
     re.MULTILINE,
 )
 

@@ -11,7 +11,7 @@
 # In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
 groups:
   - name: nomad-workloads
-    # Do not change the interval: two records have one sample for each minute.
+    # Do not change the interval: the records have one sample for each minute.
     interval: 1m
     rules:
       # The jobs that raise no alert here, because the exporter knows that they are muted, stopped or repaired.
@@ -22,6 +22,7 @@ groups:
             last_over_time(nomad_job_muted[70m])
             or last_over_time(nomad_job_state{state=~"stopped|scaled_to_zero"}[70m])
             or last_over_time(nomad_problem_start_timestamp_seconds{cause="ended", kind!="deployment_waits"}[1h])
+            # The exporter has ended an alert about the job.
             or last_over_time(nomad_alert_due_timestamp_seconds{alert=~"NomadJob.*"}[1h]) == 0
           )
 
@@ -42,15 +43,18 @@ groups:
             "exported_job", "$1", "name", "(.+)"),
             "namespace", "$1", "nomad_namespace", "(.+)"))
 
-      # The counters of the tasks that have restarted in the last minute. So each sample proves at least one restart.
-      - record: nomad:task_restarts:count
+      # The restarts in the last minute. The counter can have begun again, but each recent sample proves a restart.
+      - record: nomad:task_restarts:increase
         expr: |
-          max by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task, agent, alloc_id) (
-            label_replace(label_replace(
-              nomad_client_allocs_restart{agent!=""},
-              "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
-              "nomad_namespace", "$1", "namespace", "(.+)")
-          )
+          label_replace(label_replace(
+            (
+              clamp_min(nomad_client_allocs_restart - nomad_client_allocs_restart offset 1m, 1)
+              or nomad_client_allocs_restart
+            )
+            # After a restart of Prometheus, an expired counter stays for five minutes.
+            and last_over_time(nomad_client_allocs_restart{agent!=""}[1m]),
+            "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
+            "nomad_namespace", "$1", "namespace", "(.+)")
 
       # The leader's count of allocations by status, without its zeros. Each run is an exported_job of its own.
       - record: nomad:job_allocations:count
@@ -65,13 +69,14 @@ groups:
               "nomad_namespace", "$1", "namespace", "(.+)")
           )
 
-      # The allocations that have ended in the last minute. Those at the first look at a region have ended earlier.
+      # The allocations that have ended since the previous sample. Those at the first look at a region are history.
       - record: nomad:job_allocations:increase
         expr: |
           sum without (exported_job) (
-            nomad:job_allocations:count{status=~"complete|failed"} - nomad:job_allocations:count offset 1m
+            nomad:job_allocations:count{status=~"complete|failed"}
+              - last_over_time(nomad:job_allocations:count[70m] offset 1m)
             or nomad:job_allocations:count{status=~"complete|failed"}
-              and on (nomad_cluster, nomad_region) nomad:job_allocations:count offset 1m
+              and on (nomad_cluster, nomad_region) last_over_time(nomad:job_allocations:count[70m] offset 1m)
           ) > 0
 
       # The default restart policies allow two restarts, and three for a batch job.
@@ -80,10 +85,9 @@ groups:
         expr: |
           max by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task) (
             (
-              label_replace(count_over_time(nomad:task_restarts:count[1h]), "exported_job", "$1", "nomad_job", "(.+)")
-                * on (nomad_cluster, nomad_region, nomad_namespace, exported_job) group_left (nomad_job)
-                  nomad:job_alias:info
-              or on (nomad_cluster, alloc_id, task) count_over_time(nomad:task_restarts:count[1h])
+              sum_over_time(nomad:task_restarts:increase[1h])
+                * on (nomad_cluster, nomad_region, namespace, exported_job) group_left (nomad_job) nomad:job_alias:info
+              or on (nomad_cluster, alloc_id, task) sum_over_time(nomad:task_restarts:increase[1h])
             )
             # The task has ended.
             unless on (nomad_cluster, alloc_id, task)
@@ -101,7 +105,7 @@ groups:
             Intended restarts count too, as for a changed template.
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
             -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
-            {{- with printf `topk(1, count_over_time(nomad:task_restarts:count{nomad_cluster=%q, nomad_region=%q,
+            {{- with printf `topk(1, sum_over_time(nomad:task_restarts:increase{nomad_cluster=%q, nomad_region=%q,
             nomad_namespace=%q, nomad_job=%q, task_group=%q, task=%q}[1h]))` $labels.nomad_cluster $labels.nomad_region
             $labels.nomad_namespace $labels.nomad_job $labels.task_group $labels.task | query }},
             then the events of the allocation {{ . | first | label "alloc_id" }}{{ end }}.
@@ -133,12 +137,14 @@ groups:
             then the events of its allocations.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTaskOutOfMemory'
 
-      # The same run must have waited 13 minutes ago, because a queue of dispatched runs that moves is no fault.
+      # The same run must have waited in 14 of the last 20 minutes, because a queue of runs that moves is no fault.
       - alert: NomadAllocationsQueued
         expr: |
           sum by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            nomad:job_allocations:count{status="queued"} and nomad:job_allocations:count{status="queued"} offset 13m
+            nomad:job_allocations:count{status="queued"} and count_over_time(nomad:job_allocations:count[20m]) >= 14
           )
+          # Nomad keeps the count of a task group that was removed while it waited, so the scheduler must confirm it.
+          and on (nomad_cluster, nomad_region) last_over_time(nomad_nomad_blocked_evals_total_blocked[3m]) > 0
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info
         for: 2m
         labels: {severity: warning, alert_source: nomad-exporter}
@@ -156,13 +162,13 @@ groups:
       - alert: NomadAllocationsPending
         expr: |
           sum by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            nomad:job_allocations:count{status="starting"} and nomad:job_allocations:count{status="starting"} offset 13m
-            # In a rolling update or a drain, other allocations end meanwhile.
-            unless ignoring (exported_job, status) last_over_time(nomad:job_allocations:increase[10m])
-            # An allocation is also pending between two restarts of its task.
+            nomad:job_allocations:count{status="starting"} and count_over_time(nomad:job_allocations:count[20m]) >= 14
+            # Something moves, as in a rolling update, a drain or a loop of restarts.
             unless on (nomad_cluster, nomad_region, nomad_namespace, exported_job, task_group) label_replace(
-              last_over_time(nomad_client_allocs_restart[10m]), "nomad_namespace", "$1", "namespace", "(.+)"
-            )
+              changes(nomad_nomad_job_summary_starting[10m]) > 0
+              or changes(nomad_nomad_job_summary_complete[10m]) > 0
+              or last_over_time(nomad_client_allocs_restart[10m]),
+              "nomad_namespace", "$1", "namespace", "(.+)")
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info
           # The leader's count can stay wrong after an outage, so a client must confirm it.
@@ -185,7 +191,7 @@ groups:
       - alert: NomadAllocationsFailing
         expr: |
           group by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            # The last allocation of the task group that ended has failed.
+            # The last allocation of the task group that ended has failed. A completion counts as 0, and wins a tie.
             last_over_time((
               0 * max without (status) (nomad:job_allocations:increase{status="complete"})
               or max without (status) (nomad:job_allocations:increase{status="failed"})
@@ -296,10 +302,8 @@ groups:
       - alert: NomadAgentOpenFilesHigh
         expr: |
           max by (nomad_cluster, nomad_region, agent) (
-            (
-              max_over_time(process_open_fds{agent!="", nomad_region!=""}[5m])
-              or last_over_time(process_open_fds{agent!="", nomad_region!=""}[1h])
-            ) / last_over_time(process_max_fds{agent!="", nomad_region!=""}[1h])
+            last_over_time(process_open_fds{agent!="", nomad_region!=""}[1h])
+              / last_over_time(process_max_fds{agent!="", nomad_region!=""}[1h])
           ) > 0.8
         for: 10m
         labels: {severity: warning, alert_source: nomad-exporter}

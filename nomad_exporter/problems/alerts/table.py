@@ -420,7 +420,7 @@ JUDGED_BY_PROMETHEUS = (
     RuleRow("NomadExportersDisagree", needs="exporters in one scrape job"),
     RuleRow("NomadExporterReloadFailed", needs="nothing else"),
     RuleRow("NomadVersionSkew", needs="agent", severity="info"),
-    RuleRow("NomadTaskRestarting", needs="telemetry", wait=180),
+    RuleRow("NomadTaskRestarting", needs="telemetry"),
     RuleRow("NomadTaskOutOfMemory", needs="telemetry", look_back="1h"),
     RuleRow("NomadAllocationsQueued", needs="telemetry", wait=780),
     RuleRow("NomadAllocationsPending", needs="telemetry", wait=780),
@@ -429,7 +429,7 @@ JUDGED_BY_PROMETHEUS = (
     RuleRow("NomadNodeMemoryLow", needs="telemetry with node metrics"),
     RuleRow("NomadNodeDiskLow", needs="telemetry with node metrics"),
     RuleRow("NomadServerDiskSlow", needs="telemetry", latest_end=360),
-    RuleRow("NomadAgentOpenFilesHigh", needs="telemetry", latest_end=300),
+    RuleRow("NomadAgentOpenFilesHigh", needs="telemetry"),
     RuleRow("NomadTelemetryMissing", needs="telemetry and agent"),
 )
 """The alerts whose rules decide alone."""

@@ -59,7 +59,7 @@ def renamed(series, old, new):
 
 def lasting(recording, agent):
     """Return the series of an agent that stays as it was recorded, without the families of other subjects."""
-    subjects = "^up|_job_|heartbeat_active|broker_total|host_(memory|disk)|allocs_(restart|failed)|allocations_pending"
+    subjects = "^up|_job_|heartbeat_active|_total_(ready|blocked)|host_(memory|disk)|_restart|_failed|_pending"
     return {key: [(value, LONG)] for key, value in only(scraped(recording, agent), subjects).items()}
 
 
@@ -199,8 +199,10 @@ FAULTS = {
         15,
         FAILING,
     ),
-    "task restarts without a pause": (LOOP, 10, RESTARTING),
+    "task restarts without a pause": (LOOP, 8, RESTARTING),
     "counter expires between restarts": (CALM | counter([(1, 1), *GONE, (None, 2)] * 9), 19, RESTARTING),
+    "task restarts three times in each half hour": (CALM | counter([(3, 1), *GONE, (None, 28)] * 2), 37, RESTARTING),
+    "counter begins again in each minute": (CALM | counter(steps(1)), 10, RESTARTING),
     "evaluations wait": (changed(CALM, ("total_ready.*s1", steps(40))), 15, WAITING),
     "memory is full": (changed(CALM, ("memory_available", steps(1000))), 15, MEMORY),
     "disk is full": (changed(CALM, ("used_percent", steps(95))), 15, DISK),
@@ -264,7 +266,17 @@ HARMLESS = {
     ),
     "failure that Nomad repairs": web(failed=steps(3), running=steps(0, 3)),
     "restart of a whole job": merged(counter([(None, at), (1, 1), *GONE], allocation=at) for at in range(20)),
-    "failed scrape during three restarts": with_failed_scrape(CALM | counter([(3, 3), *GONE]), 6),
+    "three quick restarts": CALM | counter([(2, 1), (3, 1), *GONE]),
+    "restart whose series gets no stale marker": CALM | counter([(1, 1)]),
+    "three restarts that two scrape jobs see": CALM
+    | counter([(3, 1), *GONE])
+    | renamed(counter([(None, 1), (3, 1), *GONE]), 'job="agents"', 'job="twice"'),
+    "two slow starts": on_a_client(web(starting=[(1, 3), (0, 10), (1, 3), (0, LONG)])),
+    "two short waits for a client": web(queued=[(1, 3), (0, 10), (1, 3), (0, LONG)]),
+    "count of queued allocations that the scheduler does not confirm": changed(TOO_BIG, ("total_blocked", steps(0))),
+    "batch job that ends well while there is no leader": with_new_leader(
+        CALM | submitted("batch", failed=steps(1), complete=steps(0, 1, every=4)), 6, after=8
+    ),
     "queue of dispatched jobs that moves": merged(
         submitted(f"work/dispatch-{at}", at, queued=steps(1, 0, every=8)) for at in range(5, 40, 4)
     ),
@@ -282,7 +294,7 @@ HARMLESS = {
     "client that is no target": without(CALM, '"c1:4646"'),
 }
 
-TASK_FAULTS = counter([(1, 4), *GONE], allocation="other") | counter([(1, 2), *GONE], "oom_killed")
+TASK_FAULTS = counter([(4, 1), *GONE], allocation="other") | counter([(1, 2), *GONE], "oom_killed")
 
 REPAIRS = [
     case("job that fits again", changed(TOO_BIG, ("queued.*too-big", steps(1, 0, every=20))), {24: QUEUED, 25: {}}),
@@ -335,6 +347,12 @@ REPAIRS = [
 
 TIMELINES = [
     case("recorded cluster", RECORDED, {14: {}, 15: QUEUED}),
+    case(
+        "loop of a job with another name is not pending",
+        renamed(LOOP, 'exported_job="web",namespace="default",task=', 'exported_job="Shop",namespace="default",task=')
+        | only(web(starting=steps(*[1, 1, 1, 1, 0] * 9)), "summary_starting"),
+        always(RESTARTING, 8),
+    ),
     case("two clusters are two alerts", TOO_BIG | renamed(TOO_BIG, "prod", "dev"), {20: dict.fromkeys(QUEUED, 2)}),
     case("failure counts for longer than the delay of a replacement", CRASHED, {**always(FAILING, 15, 70), 76: {}}),
     case("one kill counts for an hour", CALM | counter(ONCE, "oom_killed"), {4: {}, 5: KILLED, 64: KILLED, 72: {}}),
@@ -403,11 +421,8 @@ EARLY_WARNINGS = [
     ),
     case("slow disk that then hangs stays", SLOW_LEADER, always(SLOW_DISK, 11)),
     case("slow disk ends with its server", ended(SLOW_LEADER, 15, "^up"), {15: SLOW_DISK, **always({}, 24)}),
-    case(
-        "open files near the threshold are one alert",
-        open_files((81, 12), (79, 3), (81, 5), (79, LONG)),
-        {14: {}, **always(OPEN_FILES, 15, 29), **always({}, 30)},
-    ),
+    case("open files end", open_files((81, 12), (79, LONG)), {14: {}, 15: OPEN_FILES, **always({}, 17)}),
+    case("spikes of open files raise nothing", open_files(*[(85, 1), (30, 3)] * 10), always({})),
     case("agent that can no longer count its files is told", ended(open_files((90, LONG)), 8), always(OPEN_FILES, 15)),
     case(
         "open files of another program raise nothing",
@@ -460,7 +475,7 @@ def test_alerts_about_a_job_have_a_command_with_its_id_and_namespace(tmp_path):
 
 @pytest.mark.ci
 def test_alert_about_restarts_names_the_worst_allocation(tmp_path):
-    counters = merged(counter([(1, count), *GONE], allocation=name) for name, count in (("less-", 4), ("worst-", 5)))
+    counters = merged(counter([(count, 1), *GONE], allocation=name) for name, count in (("less-", 4), ("worst-", 5)))
     series = renamed(counters, '"web', r'"c++(\"/periodic-1')
 
     [(_, texts)] = firing_alerts(series, ["NomadTaskRestarting"], 12, tmp_path, WORKLOAD_RULES)

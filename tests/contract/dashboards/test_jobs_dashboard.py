@@ -208,7 +208,7 @@ def test_task_is_listed_once_under_the_id_of_its_job(expect: Expect, name: str) 
         f"nomad_client_allocs_memory_rss{{{task}}}": 10,
         f"nomad_client_allocs_memory_allocated{{{task}}}": 40,
         f"nomad_client_allocs_cpu_total_ticks{{{task}}}": 2,
-        f'nomad:task_restarts:count{{{REGION}, nomad_namespace="shop", nomad_job="{name}"}}': 1,
+        f'nomad:task_restarts:increase{{{task}, nomad_namespace="shop", nomad_job="{name}"}}': 1,
         f'nomad:job_alias:info{{{WEB}, namespace="shop", exported_job="Storefront"}}': 1,
     }
     row = '{nomad_cluster="prod", namespace="shop", nomad_job="web"}'
@@ -253,7 +253,7 @@ def test_crash_loop_is_counted_beside_a_client_without_telemetry(expect: Expect,
     series = {
         f"nomad_agent_info{{{dead}}}": 1,
         f"nomad_exporter_agent_info{{{dead}}}": 1,
-        f'nomad:task_restarts:count{{{WEB}, agent="c1", alloc_id="a1"}}': restarts,
+        f'nomad:task_restarts:increase{{{WEB}, agent="c1", alloc_id="a1"}}': restarts,
     }
 
     expect(series, {"Restarting tasks": {"{}": shown}})

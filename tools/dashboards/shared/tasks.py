@@ -13,7 +13,7 @@ from tools.dashboards.links import row_link
 from tools.dashboards.panels.frame import BELOW
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile
-from tools.dashboards.queries import AGENT, ALIASES, CLUSTER, JOINED, Parts, missing, with_copy, with_job_name
+from tools.dashboards.queries import AGENT, ALIASES, CLUSTER, JOB, JOINED, Parts, missing, with_job_name
 from tools.dashboards.shared import needs
 from tools.dashboards.shared.agents import of_clients
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
@@ -35,11 +35,7 @@ GAPS: Parts = {"a monitored client has no telemetry": WITHOUT_TELEMETRY, **WITHO
 
 _EVIDENCE = "nomad_client_uptime"
 
-_RESTARTS = "nomad:task_restarts:count"
-
-_QUICK = "Quick restarts."
-_SLOW = "Slow restarts."
-_COUNTS = {_QUICK: "max_over_time", _SLOW: "count_over_time"}
+_RESTARTS = "nomad:task_restarts:increase"
 
 _ROWS = 200
 
@@ -118,20 +114,12 @@ def _throttled_share(matchers: str) -> str:
     return f"rate({total}[{STEP}]) / 1e9 and {total} > 0"
 
 
-def _restarts(function: str, time: str, matchers: str) -> Parts:
-    """Return a ``function`` of each selected task's restarts in the range ``time``, with the ID of its job.
-
-    Nomad's counter begins again after a quiet minute. So its peak counts quick restarts, and the number of its samples
-    counts slow restarts. Each is a lower bound.
-    """
-
-    def restarts(own: str = "") -> str:
-        return with_copy(f"{function}({_RESTARTS}{{{own}}}{time})", "exported_job", "nomad_job")
-
-    same_name = f"on ({CLUSTER}, nomad_namespace, exported_job)"
+def _restarts(time: str, matchers: str) -> Parts:
+    """Return the restarts of each selected task in ``time``, which is a range in PromQL, with the ID of its job."""
+    same_name = f"on ({CLUSTER}, namespace, exported_job)"
     return {
-        _BY_ID: f"{restarts(matchers)} unless {same_name} {ALIASES}",
-        _BY_NAME: f"{restarts()} * {same_name} group_left (nomad_job) {ALIASES}{{{matchers}}}",
+        _BY_ID: f"sum_over_time({_RESTARTS}{{{matchers}}}{time}) unless {same_name} {ALIASES}",
+        _BY_NAME: f"sum_over_time({_RESTARTS}{time}) * {same_name} group_left (nomad_job) {ALIASES}{{{matchers}}}",
     }
 
 
@@ -144,15 +132,11 @@ def unrecorded(time: str) -> Parts:
 def restarts_table(matchers: str = "") -> Builder[Panel]:
     """Return a table of the tasks that restarted. ``matchers`` select among the series of the rules."""
     time = "[$__range]"
-    most = {
-        f"{comment} {kind}": f"topk({_ROWS}, max by (nomad_namespace, {_TASK}) ({expr}))"
-        for kind, function in _COUNTS.items()
-        for comment, expr in _restarts(function, time, matchers).items()
-    }
+    parts = _restarts(time, matchers)
+    most = {comment: f"topk({_ROWS}, max by (nomad_namespace, {_TASK}) ({expr}))" for comment, expr in parts.items()}
     return table(
         "Restarts of tasks",
-        f"The {_ROWS} tasks with the most restarts in the selected time. A task may have restarted more often, because "
-        "Nomad keeps its count for only a minute. `nomad alloc status` has the cause.",
+        f"The {_ROWS} tasks with the most restarts in the selected time. `nomad alloc status` has the cause.",
         [*_task_columns("nomad_namespace"), Value("Restarts", most)],
         sort=["Restarts"],
         all_clear=AllClear("No restart was recorded on the clients with telemetry", _EVIDENCE, unrecorded(time)),
@@ -164,19 +148,18 @@ def restarts_table(matchers: str = "") -> Builder[Panel]:
 def restarting(matchers: str = "") -> Parts:
     """Return the recent restarts of the tasks that keep restarting. ``matchers`` select among the rules' series."""
     # By default, Nomad replaces an allocation after two restarts, so such a crash loop never reaches the alert's four.
-    quick = " or ".join(_restarts(_COUNTS[_QUICK], "[15m]", matchers).values())
-    slow = " or ".join(_restarts(_COUNTS[_SLOW], "[1h]", matchers).values())
-    return {_QUICK: f"({quick}) >= 2", _SLOW: f"({slow}) >= 4"}
+    quick = " or ".join(_restarts("[15m]", matchers).values())
+    many = " or ".join(_restarts("[1h]", matchers).values())
+    return {"Quick restarts.": f"({quick}) >= 2", "Many restarts.": f"({many}) >= 4"}
 
 
 def restarting_tasks(matchers: str = "", width: int = 4) -> Builder[Panel]:
     """Return the number of tasks that keep restarting. ``matchers`` select among the series of the rules."""
     return problem_tile(
         "Restarting tasks",
-        "Tasks that, in one of their allocations, have restarted twice within a minute in the last 15 minutes, or four "
-        "times in the last hour.",
+        "Tasks that have restarted twice in 15 minutes, or four times in an hour, in one of their allocations.",
         {
-            comment: f"count(group without (agent, alloc_id) ({tasks}))"
+            comment: f"count(group by ({JOB}, task_group, task) ({tasks}))"
             for comment, tasks in restarting(matchers).items()
         },
         evidence=_EVIDENCE,
