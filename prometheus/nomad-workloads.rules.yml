@@ -164,9 +164,10 @@ groups:
           sum by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
             nomad:job_allocations:count{status="starting"} and count_over_time(nomad:job_allocations:count[20m]) >= 14
             # Something moves, as in a rolling update, a drain or a loop of restarts.
+            # On vmalert, changes() would also count the first sample of a new leader.
             unless on (nomad_cluster, nomad_region, nomad_namespace, exported_job, task_group) label_replace(
-              changes(nomad_nomad_job_summary_starting[10m]) > 0
-              or changes(nomad_nomad_job_summary_complete[10m]) > 0
+              stddev_over_time(nomad_nomad_job_summary_starting[10m]) > 0
+              or stddev_over_time(nomad_nomad_job_summary_complete[10m]) > 0
               or last_over_time(nomad_client_allocs_restart[10m]),
               "nomad_namespace", "$1", "namespace", "(.+)")
           )
