@@ -49,7 +49,7 @@ def running(instance="e1"):
 
 def leading(instance, raft_id):
     """Return the series of an exporter that sees a leader."""
-    identity = series("nomad_agent_info", 1, instance, agent="s1", member="s1.global")
+    identity = series("nomad_agent_info", 1, instance, agent="s1", member="s1.global", role="server")
     member = series("nomad_agent_member_info", 1, instance, agent="s1", member="s1.global", id=raft_id)
     return identity | member | series("nomad_cluster_leader_info", 1, instance, agent="s1")
 
