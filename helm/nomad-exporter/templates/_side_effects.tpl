@@ -4,7 +4,7 @@ nomad_exporter/cli/init/side_effects.py has the same warnings for `nomad-exporte
 The lifetimes are a copy of LOOK_BACKS in nomad_exporter/problems/alerts/table.py.
 */}}
 {{- define "nomad-exporter.sideEffects" -}}
-{{- $identifying := list "alertname" "cluster" "job" "instance" "nomad_cluster" "nomad_region" "agent" "member" "nomad_namespace" "nomad_job" "task_group" "task" "driver" "disk" "cause" "reason" "source" "filter" "kind" }}
+{{- $identifying := list "alertname" "cluster" "job" "instance" "nomad_cluster" "nomad_region" "agent" "member" "nomad_namespace" "nomad_job" "task_group" "task" "driver" "disk" "cause" "reason" "source" "filter" "kind" "role" }}
 {{- $lifetimes := dict "NomadTaskOutOfMemory" "1h" "NomadAllocationsFailing" "70m" "NomadClientsNotPolled" "1d" "NomadExporterDown" "1d" "NomadServerExportersDown" "1d" "NomadJobsUnread" "1d" }}
 {{- $urgency := dict "info" 0 "warning" 1 "critical" 2 }}
 {{- $jobsOfSeverity := dict "critical" "the critical jobs" "warning" "the jobs that are not critical" }}

@@ -54,6 +54,7 @@ def read_changes(file: Path, severities: Severities) -> RuleChanges:
         raise DocumentError(f"--alerts-file {error}") from None
     top = _entries(document, KEYS)
     _reject_ephemeral_nodes(top.get("ephemeralNodes"))
+    # Every name counts as known, so that an unknown alert is no error, and messages do not mask a long name.
     names = _entries(top.get("alerts")).keys()
     return RuleChanges(
         runbooks=_read_runbooks(top.get("runbooks")),

@@ -19,7 +19,7 @@ InhibitRule = Mapping[str, Any]
 IDENTIFYING_LABELS = (
     *("alertname", "cluster", "job", "instance", "nomad_cluster", "nomad_region", "agent", "member"),
     *("nomad_namespace", "nomad_job", "task_group", "task", "driver", "disk", "cause", "reason", "source", "filter"),
-    "kind",
+    *("kind", "role"),
 )
 """The labels that tell the alerts of one rule apart, or by which ``alertmanager.yml`` groups and inhibits alerts."""
 
