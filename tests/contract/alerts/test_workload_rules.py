@@ -400,7 +400,9 @@ def open_files(*percentages):
 
 
 SLOW_FOR_A_WHILE = [5] * 5 + [1400] * 15 + [5] * 21
-ONE_WARNING = {14: {}, **always(SLOW_DISK, 15, 23), **always({}, 24)}
+ONE_WARNING = {14: {}, **always(SLOW_DISK, 15, 22), **always({}, 24)}
+"""The warning ends in minute 23 or 24, because only Prometheus 2 reads a sample at the start of a range."""
+
 SLOW_LEADER = raft_writes("leader", [400] * 15)
 
 EARLY_WARNINGS = [
