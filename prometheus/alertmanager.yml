@@ -195,11 +195,6 @@ inhibit_rules:
     target_matchers: [alert_source="nomad-exporter", alertname="NomadTaskRestarting"]
     equal: [severity, cluster, nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task]
 
-  # An allocation is also pending between two restarts of its task.
-  - source_matchers: [alert_source="nomad-exporter", alertname="NomadTaskRestarting", nomad_job!=""]
-    target_matchers: [alert_source="nomad-exporter", alertname="NomadAllocationsPending"]
-    equal: [severity, cluster, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
-
   # A job that does not start and then fails has one fault. The rules raise these two alerts only in that order.
   - source_matchers: [alert_source="nomad-exporter", alertname="NomadJobNotStarting", nomad_job!=""]
     target_matchers: [alert_source="nomad-exporter", alertname="NomadJobDown"]

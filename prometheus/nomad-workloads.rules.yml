@@ -43,12 +43,13 @@ groups:
             "exported_job", "$1", "name", "(.+)"),
             "namespace", "$1", "nomad_namespace", "(.+)"))
 
-      # The restarts in the last minute. The counter can have begun again, but each recent sample proves a restart.
+      # The restarts in the last minute. The counter exists only after a restart, so the result is at least 1, even if
+      # Nomad has dropped the counter meanwhile, and the difference is 0 or less.
       - record: nomad:task_restarts:increase
         expr: |
           label_replace(label_replace(
             (
-              clamp_min(nomad_client_allocs_restart - nomad_client_allocs_restart offset 1m, 1)
+              clamp_min(nomad_client_allocs_restart - last_over_time(nomad_client_allocs_restart[1m] offset 1m), 1)
               or nomad_client_allocs_restart
             )
             # After a restart of Prometheus, an expired counter stays for five minutes.
@@ -57,7 +58,7 @@ groups:
             "nomad_namespace", "$1", "namespace", "(.+)")
 
       # The leader's count of allocations by status, without its zeros. Each run is an exported_job of its own.
-      - record: nomad:job_allocations:count
+      - record: nomad:allocations:count
         expr: |
           max by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, exported_job, task_group, status) (
             label_replace(label_replace(label_replace(
@@ -69,14 +70,20 @@ groups:
               "nomad_namespace", "$1", "namespace", "(.+)")
           )
 
-      # The allocations that have ended since the previous sample. Those at the first look at a region are history.
-      - record: nomad:job_allocations:increase
+      # The allocations that have ended since the previous sample. Counts that exist when a region is first scraped are
+      # ignored.
+      - record: nomad:allocations:increase
         expr: |
           sum without (exported_job) (
-            nomad:job_allocations:count{status=~"complete|failed"}
-              - last_over_time(nomad:job_allocations:count[70m] offset 1m)
-            or nomad:job_allocations:count{status=~"complete|failed"}
-              and on (nomad_cluster, nomad_region) last_over_time(nomad:job_allocations:count[70m] offset 1m)
+            nomad:allocations:count{status=~"complete|failed"} - (
+              nomad:allocations:count offset 1m
+              # The whole region had no samples, as without a leader.
+              or last_over_time(nomad:allocations:count[70m] offset 1m)
+                unless on (nomad_cluster, nomad_region) nomad:allocations:count offset 1m
+              # The count is new.
+              or 0 * nomad:allocations:count
+                and on (nomad_cluster, nomad_region) last_over_time(nomad:allocations:count[70m] offset 1m)
+            )
           ) > 0
 
       # The default restart policies allow two restarts, and three for a batch job.
@@ -141,9 +148,9 @@ groups:
       - alert: NomadAllocationsQueued
         expr: |
           sum by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            nomad:job_allocations:count{status="queued"} and count_over_time(nomad:job_allocations:count[20m]) >= 14
+            nomad:allocations:count{status="queued"} and count_over_time(nomad:allocations:count[20m]) >= 14
           )
-          # Nomad keeps the count of a task group that was removed while it waited, so the scheduler must confirm it.
+          # Nomad keeps the count of a group that was removed while it waited, so the region must have blocked work.
           and on (nomad_cluster, nomad_region) last_over_time(nomad_nomad_blocked_evals_total_blocked[3m]) > 0
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info
         for: 2m
@@ -162,13 +169,13 @@ groups:
       - alert: NomadAllocationsPending
         expr: |
           sum by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            nomad:job_allocations:count{status="starting"} and count_over_time(nomad:job_allocations:count[20m]) >= 14
-            # Something moves, as in a rolling update, a drain or a loop of restarts.
-            # On vmalert, changes() would also count the first sample of a new leader.
+            nomad:allocations:count{status="starting"} and count_over_time(nomad:allocations:count[20m]) >= 14
+            # Leave out a rolling update, a drain and a loop of restarts.
+            # stddev_over_time() stands in for changes(), which on vmalert counts the first sample of a new leader.
             unless on (nomad_cluster, nomad_region, nomad_namespace, exported_job, task_group) label_replace(
-              stddev_over_time(nomad_nomad_job_summary_starting[10m]) > 0
-              or stddev_over_time(nomad_nomad_job_summary_complete[10m]) > 0
-              or last_over_time(nomad_client_allocs_restart[10m]),
+              stddev_over_time(nomad_nomad_job_summary_complete[10m]) > 0
+              or resets(nomad_nomad_job_summary_starting[20m]) > 2
+              or sum_over_time(nomad_client_allocs_restart[1h:1m]) >= 4,
               "nomad_namespace", "$1", "namespace", "(.+)")
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info
@@ -192,15 +199,15 @@ groups:
       - alert: NomadAllocationsFailing
         expr: |
           group by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            # The last allocation of the task group that ended has failed. A completion counts as 0, and wins a tie.
+            # The last allocation of the task group that ended has failed. A minute with a completion has the value 0.
             last_over_time((
-              0 * max without (status) (nomad:job_allocations:increase{status="complete"})
-              or max without (status) (nomad:job_allocations:increase{status="failed"})
+              0 * max without (status) (nomad:allocations:increase{status="complete"})
+              or max without (status) (nomad:allocations:increase{status="failed"})
             )[70m:1m]) > 0
             # The job was not purged.
-            and ignoring (exported_job, status) nomad:job_allocations:count{status="failed"}
+            and ignoring (exported_job, status) nomad:allocations:count{status="failed"}
             unless ignoring (exported_job, status) (
-              nomad:job_allocations:count{status="running"} and nomad:job_allocations:count{status="running"} offset 2m
+              nomad:allocations:count{status="running"} and nomad:allocations:count{status="running"} offset 2m
             )
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info

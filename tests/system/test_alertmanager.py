@@ -113,7 +113,6 @@ INHIBITED = {
     "no leader, lag": (NO_LEADER, of_server("NomadApplyLag")),
     "no leader, unread jobs": (NO_LEADER, UNREAD),
     "no leader, incomplete jobs": (NO_LEADER, alert("NomadJobsIncomplete")),
-    "restarts, pending allocations": (RESTARTING, from_telemetry("NomadAllocationsPending")),
     "no leader, queued allocations": (NO_LEADER, from_telemetry("NomadAllocationsQueued")),
     "hanging leader, stalled scheduling": (of_servers("NomadLeaderHangs", "critical"), STALLED),
     "stalled scheduling, waiting evaluations": (STALLED, WAITING_EVALUATIONS),

@@ -38,7 +38,7 @@ def prometheus():
     require_tool("prometheus")
     with running_demo("--prometheus", "--pace", "3", "--tls", "--verify-https-client") as demo:
         started = Prometheus(demo.prometheus, Path(), 6)
-        eventually(lambda: started.query("nomad:job_allocations:count"), 3 * PATIENCE)
+        eventually(lambda: started.query("nomad:allocations:count"), 3 * PATIENCE)
         eventually(lambda: started.query("nomad_cluster_jobs offset 2s"))  # For the column Since.
         for fault in ("run-big-job", "run-crashing-job"):
             assert demo.do("s1.global", fault).ok

@@ -46,7 +46,7 @@ def record_demo() -> list[Series]:
             response = requests.get(f"{demo.prometheus}/api/v1/query", {"query": expr}, timeout=MAX_READY_SECONDS)
             return [Series(row["metric"], float(row["value"][1])) for row in response.json()["data"]["result"]]
 
-        eventually(lambda: query("nomad:job_allocations:count"), MAX_READY_SECONDS)
+        eventually(lambda: query("nomad:allocations:count"), MAX_READY_SECONDS)
         demo.do("c2", "kill").raise_for_status()
         demo.do("jobs", "crash-all").raise_for_status()
         both_fire = 'count(ALERTS{alertname=~"Nomad(Job|Node)Down", alertstate="firing"}) >= 2'

@@ -173,7 +173,7 @@ def _variables(board: Board) -> Iterator[Builder[Any]]:
         yield _with_all(_variable(board.role, board.role.capitalize(), select(agents), label="agent"), ".*")
     if board.has_jobs:
         # Jobs are known from the exporter, from Nomad's own telemetry, or from both.
-        names = '__name__=~"nomad_job_info|nomad:job_allocations:count"'
+        names = '__name__=~"nomad_job_info|nomad:allocations:count"'
         of_regions = f'{names}, nomad_cluster=~"$nomad_cluster", nomad_region=~"$nomad_region"'
         namespaces = f"{{{of_regions}}}"
         jobs = f'{{{of_regions}, nomad_namespace=~"$nomad_namespace"}}'

@@ -23,7 +23,7 @@ LEADERS = "nomad_nomad_heartbeat_active and nomad_nomad_job_status_running"
 LEADER = single(LEADERS, by=CLUSTER)
 """The server whose job summary is current: a former leader serves its last one for a minute."""
 
-EVIDENCE = "nomad:job_allocations:count"
+EVIDENCE = "nomad:allocations:count"
 """Has series only if the rules are there and have data."""
 
 GAPS = clusters.lacking(f"({LEADERS})", "a region has no telemetry of a leader")
@@ -53,19 +53,19 @@ def by_job(series: str) -> str:
 
 def allocations(pattern: str) -> str:
     """Return the recorded allocations with a status. The record has no zeros, so it costs less than the summary."""
-    return f'nomad:job_allocations:count{{status=~"{pattern}", {RECORDED}}}'
+    return f'nomad:allocations:count{{status=~"{pattern}", {RECORDED}}}'
 
 
 def failed(time: str) -> str:
     """Return the allocations of each selected task group that failed in ``time``, which is a range in PromQL."""
-    return f'sum_over_time(nomad:job_allocations:increase{{status="failed", {RECORDED}}}{time})'
+    return f'sum_over_time(nomad:allocations:increase{{status="failed", {RECORDED}}}{time})'
 
 
 QUEUED = of_leader("nomad_nomad_job_summary_queued")
 
 PENDING = by_job(
     f"{allocations('starting')} and {allocations('starting')} offset 10m "
-    "unless ignoring (exported_job, status) last_over_time(nomad:job_allocations:increase[10m])"
+    "unless ignoring (exported_job, status) last_over_time(nomad:allocations:increase[10m])"
 )
 """In a rolling update, some allocation is always starting, but others end meanwhile."""
 
@@ -83,13 +83,13 @@ FAILURES: Parts = {
 
 WITHOUT_FAILURES = missing(
     "the recent failures",
-    "last_over_time(nomad:job_allocations:increase[1h])",
+    "last_over_time(nomad:allocations:increase[1h])",
     {"their count has risen": f"delta({allocations('failed')}[50m]) > 0"},
 )
 
 WITHOUT_ALLOCATIONS = missing(
     "the recorded allocations",
-    f"nomad:job_allocations:count{{{RECORDED}}}",
+    f"nomad:allocations:count{{{RECORDED}}}",
     {"the leader has queued ones": QUEUED, "the leader has failed ones": of_leader("nomad_nomad_job_summary_failed")},
 )
 

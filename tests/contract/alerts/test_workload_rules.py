@@ -271,6 +271,12 @@ HARMLESS = {
     "three restarts that two scrape jobs see": CALM
     | counter([(3, 1), *GONE])
     | renamed(counter([(None, 1), (3, 1), *GONE]), 'job="agents"', 'job="twice"'),
+    "batch job that is purged, submitted again, and ends well at its second try": CALM
+    | submitted(
+        "batch",
+        complete=[(1, 5), *GONE, (None, 9), *steps(0, 1, every=5)],
+        failed=[(0, 5), *GONE, (None, 9), *steps(1)],
+    ),
     "two slow starts": on_a_client(web(starting=[(1, 3), (0, 10), (1, 3), (0, LONG)])),
     "two short waits for a client": web(queued=[(1, 3), (0, 10), (1, 3), (0, LONG)]),
     "count of queued allocations that the scheduler does not confirm": changed(TOO_BIG, ("total_blocked", steps(0))),
@@ -352,6 +358,11 @@ TIMELINES = [
         renamed(LOOP, 'exported_job="web",namespace="default",task=', 'exported_job="Shop",namespace="default",task=')
         | only(web(starting=steps(*[1, 1, 1, 1, 0] * 9)), "summary_starting"),
         always(RESTARTING, 8),
+    ),
+    case(
+        "pending allocation stays one alert while others start or restart",
+        changed(STUCK, ("starting.*web", steps(3, 2, every=20))) | counter([(None, 25), *ONCE]),
+        always(PENDING, 20),
     ),
     case("two clusters are two alerts", TOO_BIG | renamed(TOO_BIG, "prod", "dev"), {20: dict.fromkeys(QUEUED, 2)}),
     case("failure counts for longer than the delay of a replacement", CRASHED, {**always(FAILING, 15, 70), 76: {}}),
