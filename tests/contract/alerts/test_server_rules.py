@@ -321,6 +321,21 @@ def test_two_clusters_with_one_name_page_although_their_leaders_have_one_name():
 
 
 @pytest.mark.ci
+def test_page_about_two_clusters_with_one_name_outlasts_an_exporter_that_is_away_for_three_minutes():
+    first = healthy(LISTED, 14)
+    second = first.labelled(instance="e2:9441")
+    for setup in LISTED.setups:
+        second = second.renamed("id", setup.id, f"other {setup.id}")
+
+    alerts = (first + second.failing({6, 7, 8})).alerts()
+
+    paging = [
+        minute for minute, firing in alerts.items() if "NomadTwoLeaders" in {each["alertname"] for each in firing}
+    ]
+    assert sorted(paging) == list(range(3, 15))
+
+
+@pytest.mark.ci
 def test_pair_that_sees_each_of_several_elections_at_different_moments_pages_nobody(tmp_path):
     # Each minute has an election, which the second exporter reports 45 seconds later than the first.
     leads = {

@@ -364,6 +364,16 @@ TIMELINES = [
         changed(STUCK, ("starting.*web", steps(3, 2, every=20))) | counter([(None, 25), *ONCE]),
         always(PENDING, 20),
     ),
+    case(
+        "job that is purged and submitted again fails as often as before",
+        CALM | submitted("batch", failed=[(1, 3), *GONE, (None, 11), *steps(1)], complete=[(0, 1), (1, 2), *GONE]),
+        {29: {}, **always(FAILING, 30)},
+    ),
+    case(
+        "job that fails while there is no leader is told after the election",
+        with_new_leader(CALM | submitted("batch", failed=steps(0, 1, every=4)), 6, after=8),
+        {23: {}, **always(FAILING, 24)},
+    ),
     case("two clusters are two alerts", TOO_BIG | renamed(TOO_BIG, "prod", "dev"), {20: dict.fromkeys(QUEUED, 2)}),
     case("failure counts for longer than the delay of a replacement", CRASHED, {**always(FAILING, 15, 70), 76: {}}),
     case("one kill counts for an hour", CALM | counter(ONCE, "oom_killed"), {4: {}, 5: KILLED, 64: KILLED, 72: {}}),
