@@ -77,7 +77,8 @@ groups:
           sum without (exported_job) (
             nomad:allocations:count{status=~"complete|failed"} - (
               nomad:allocations:count offset 1m
-              # The whole region had no samples, as without a leader.
+              # Look further back only if the whole region had no samples, as without a leader. If only this count
+              # had none, the older samples belong to a job that was purged.
               or last_over_time(nomad:allocations:count[70m] offset 1m)
                 unless on (nomad_cluster, nomad_region) nomad:allocations:count offset 1m
               # The count is new.
@@ -150,7 +151,8 @@ groups:
           sum by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
             nomad:allocations:count{status="queued"} and count_over_time(nomad:allocations:count[20m]) >= 14
           )
-          # Nomad keeps the count of a group that was removed while it waited, so the region must have blocked work.
+          # Nomad keeps the count of a task group that was removed while it was queued.
+          # So the count is believed only if some evaluation of the region is blocked.
           and on (nomad_cluster, nomad_region) last_over_time(nomad_nomad_blocked_evals_total_blocked[3m]) > 0
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info
         for: 2m
