@@ -15,8 +15,8 @@ class Reply:
 
     status: int
     body: bytes
-    headers: Mapping[bytes, bytes] = field(default_factory=dict, compare=False)
-    """The headers, by name in lower case."""
+    headers: Mapping[bytes, bytes] = field(default_factory=dict, compare=False, repr=False)
+    """The headers, by name in lower case. A faulty gateway can repeat a token in them."""
     _: KW_ONLY
     has_sent_token: bool = field(default=True, compare=False)
     """Whether the request had an ACL token."""

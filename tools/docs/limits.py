@@ -22,7 +22,7 @@ from nomad_exporter.cluster.nodes.read.history import HISTORIES_LIMIT
 from nomad_exporter.config import load, yaml
 from nomad_exporter.http_server import connection_limit, protocol, request_limits
 from nomad_exporter.nomad import bounded, raft_configuration
-from nomad_exporter.nomad.client import exchange, sockets
+from nomad_exporter.nomad.client import sockets, stream
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.session import NomadRequest
 from nomad_exporter.nomad.sources import agent_self, format_size, members
@@ -144,7 +144,7 @@ INTERNAL_LIMITS = (
     Limit("size of a credential file", format_size(credential_files.MAX_BYTES), "the file cannot be used"),
     Limit(
         "headers of a response from Nomad",
-        f"{exchange.MAX_HEADERS} names, and {format_size(exchange.OVERHEAD_BYTES)} with the framing",
+        f"100 lines, and {format_size(stream.OVERHEAD_BYTES)}",
         "the poll fails with `protocol`",
     ),
     Limit("servers in a Raft configuration", str(raft_configuration.RAFT_SERVERS_LIMIT), _INVALID),

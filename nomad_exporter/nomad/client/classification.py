@@ -5,13 +5,15 @@ from __future__ import annotations
 import errno
 import socket
 import ssl
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
+from http.client import HTTPException
 
 import requests
+import urllib3
 
 from nomad_exporter.base import durations, logs
 from nomad_exporter.base.credential_files import EXHAUSTED, CredentialError
-from nomad_exporter.nomad.client.errors import InvalidResponse, TooManyBytes
+from nomad_exporter.nomad.client.errors import Dropped, InvalidResponse, TooManyBytes, causes
 from nomad_exporter.nomad.client.proxy import GatewayError, ProxyError
 from nomad_exporter.nomad.client.sockets import ConnectTimeout, connect_timeout
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -40,9 +42,12 @@ FAILURES: tuple[tuple[type[BaseException], FailureReason, str], ...] = (
     (FileNotFoundError, FailureReason.REFUSED, "no such socket"),
     (PermissionError, FailureReason.CREDENTIALS, Mistake.NOT_PERMITTED.value.message),
     (ConnectionError, FailureReason.RESET, _CLOSED),
+    (Dropped, FailureReason.RESET, _CLOSED),
     (InvalidResponse, FailureReason.PROTOCOL, "{error}"),
     (requests.exceptions.InvalidURL, FailureReason.DNS, _INVALID_HOST),
     (ValueError, FailureReason.PROTOCOL, _NOT_HTTP),
+    (HTTPException, FailureReason.PROTOCOL, _NOT_HTTP),
+    (urllib3.exceptions.HTTPError, FailureReason.PROTOCOL, _NOT_HTTP),
     (requests.RequestException, FailureReason.PROTOCOL, _NOT_HTTP),
 )
 """Rows of exception type, reason and template of the detail. The first row that matches counts."""
@@ -97,7 +102,7 @@ def classify(error: BaseException, seconds: float) -> Failure:
     The innermost cause that is recognized determines the failure. The detail never contains a secret or a text from the
     agent.
     """
-    for cause in _causes(error):
+    for cause in causes(error):
         failure = _lack_of_resources(cause) or _listed_failure(cause, seconds) or _unreachable(cause)
         if failure:
             return failure
@@ -107,23 +112,7 @@ def classify(error: BaseException, seconds: float) -> Failure:
 
 def is_unverified_certificate(error: BaseException) -> bool:
     """Return whether the request failed because the agent's certificate could not be verified."""
-    return any(isinstance(cause, ssl.SSLCertVerificationError) for cause in _causes(error))
-
-
-def _causes(error: BaseException) -> Iterator[BaseException]:
-    """Return the exception and its causes, the innermost first."""
-    found: list[BaseException] = []
-    pending: list[object] = [error]
-    while pending:
-        candidate = pending.pop()
-        if not isinstance(candidate, BaseException) or candidate in found:
-            continue
-        found.append(candidate)
-        pending.extend(candidate.args)  # An exception of the library requests can have its cause as an argument.
-        if not candidate.__suppress_context__:
-            pending.append(candidate.__context__)
-        pending.append(candidate.__cause__)
-    return reversed(found)
+    return any(isinstance(cause, ssl.SSLCertVerificationError) for cause in causes(error))
 
 
 def _lack_of_resources(error: BaseException) -> Failure | None:

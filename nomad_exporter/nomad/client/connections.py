@@ -1,25 +1,26 @@
-"""The connections to one agent, as an adapter of the library requests."""
+"""The connections to one agent: how they are opened, and how long they are kept."""
 
 from __future__ import annotations
 
-import select
 import socket
 import ssl
 import time
 import weakref
 from contextlib import suppress
-from typing import Any, NamedTuple
+from functools import partial
+from typing import NamedTuple
 
 from requests import PreparedRequest
-from requests.adapters import HTTPAdapter
 
 from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.client.adapter import Adapter, Limits
 from nomad_exporter.nomad.client.connection_limit import try_half_handshake
-from nomad_exporter.nomad.client.exchange import CLOSED_ERRORS, Dropped, Limits, RawResponse, exchange, format_request
+from nomad_exporter.nomad.client.errors import CLOSED_ERRORS, Dropped
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.proxy import connect_to_proxy, open_tunnel
 from nomad_exporter.nomad.client.resolver import resolve
 from nomad_exporter.nomad.client.sockets import connect, remaining
+from nomad_exporter.nomad.client.stream import Stream
 from nomad_exporter.nomad.client.tls import Certificates, Trust, read_certificates, unverified_context
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.statuses import is_at_connection_limit
@@ -32,13 +33,13 @@ If the lookup fails or takes longer, the poll uses the expired connection again.
 
 
 class _Connection(NamedTuple):
-    """An open socket, and the monotonic time at which it is replaced."""
+    """The adapter of one connection, and the monotonic time at which the connection is replaced."""
 
-    sock: socket.socket
+    adapter: Adapter
     expires_at: float
 
 
-class Connections(HTTPAdapter):
+class Connections:
     """The connections to one agent. Each concurrent request has its own connection.
 
     Between requests, one connection stays open until it expires. Without ``can_keep``, no connection stays open.
@@ -48,7 +49,6 @@ class Connections(HTTPAdapter):
     """
 
     def __init__(self, agent: Agent, trust: Trust | None, network: Network, *, can_keep: bool = True) -> None:
-        super().__init__()
         self.trust = trust
         self.certificates = Certificates()
         self.closures = 0
@@ -61,33 +61,25 @@ class Connections(HTTPAdapter):
         self._is_aborted = False
         network.ages.add(self)
 
-    def init_poolmanager(self, *_: Any, **__: Any) -> None:
-        """Do nothing, because this class replaces the connection pools of urllib3."""
-
-    def send(self, request: PreparedRequest, *_: Any, timeout: Any = None, **__: Any) -> Any:
-        """Send a request and return its ``RawResponse``. ``timeout`` must be the ``Limits`` of the exchange.
-
-        If the agent drops an idle connection just as it is reused, the request is sent again on a new connection.
-        """
-        limits: Limits = timeout  # The adapter interface of requests has no other parameter that can carry the limits.
-        message = format_request(str(request.method), self._request_target(str(request.url)), request.headers)
-        idle = self._take_idle()
-        if idle and time.monotonic() >= idle.expires_at:
-            response = self._replace(idle, message, limits)
-            if response:
-                return response
-            idle = self._with_expiry(idle.sock)
+    def get(self, request: PreparedRequest, limits: Limits) -> Reply:
+        """Send a request and return its reply. If the agent has closed the idle connection, use a new connection."""
+        idle = self._pop_idle()
+        if idle and time.monotonic() >= idle.expires_at and not idle.adapter.stream.has_input():
+            reply = self._replace(idle, request, limits)
+            if reply:
+                return reply
+            idle = self._with_expiry(idle.adapter)
         if idle:
             try:
-                return self._exchange(idle, message, limits)
+                return self._exchange(idle, request, limits)
             except Dropped:
                 if self._is_aborted:
                     raise
                 self.closures += 1
         # Connect outside the except block, so that a second failure does not have the first failure as its context.
-        return self._exchange(self._connect(limits), message, limits)
+        return self._exchange(self._new_connection(limits.deadline), request, limits)
 
-    def _replace(self, expired: _Connection, message: bytes, limits: Limits) -> RawResponse | None:
+    def _replace(self, expired: _Connection, request: PreparedRequest, limits: Limits) -> Reply | None:
         """Send a request on a new connection, and close the ``expired`` connection.
 
         While DNS is down or the agent is at its connection limit, an expired connection is better than none. In these
@@ -96,29 +88,38 @@ class Connections(HTTPAdapter):
         if not self._can_look_up():
             return None
         try:
-            response = self._exchange(self._connect(limits), message, limits)
+            reply = self._exchange(self._new_connection(limits.deadline), request, limits)
         except Dropped:
             return None
         except BaseException:
-            expired.sock.close()
+            expired.adapter.close()
             raise
-        if _is_rejection(response):
+        if is_at_connection_limit(reply):
             return None
-        expired.sock.close()
-        return response
+        expired.adapter.close()
+        return reply
 
-    def _connect(self, limits: Limits) -> _Connection:
+    def _new_connection(self, deadline: float) -> _Connection:
+        """Return a connection that its first request opens, before ``deadline``."""
+        # A pool that all requests shared would drop its open connection after a concurrent request had failed.
+        # An agent at its connection limit then accepts no other, so each connection has its own adapter and pool.
+        stream = Stream(partial(self._connect, deadline), self._network.waiting)
+        # Without TLS, the proxy reads each request. With TLS, it only opens a tunnel.
+        is_for_proxy = self._agent.proxy is not None and self._agent.address.scheme == "http"
+        return self._with_expiry(Adapter(stream, is_for_proxy=is_for_proxy))
+
+    def _connect(self, deadline: float) -> socket.socket:
         context = self.trust.context if self.trust else None
         cpu_before = time.thread_time()
-        sock = self._open(context, limits.deadline)
+        sock = self._open(context, deadline)
         self._network.ages.record(time.thread_time() - cpu_before)
-        return self._with_expiry(sock)
+        return sock
 
     def close(self) -> None:
         """Close the idle connections now, and each connection in use after its request."""
         self._is_closed = True
         while idle := self._pop_idle():
-            idle.sock.close()
+            idle.adapter.close()
 
     def abort(self) -> None:
         """Shut down every open connection, so that a thread that reads from it returns at once.
@@ -167,38 +168,23 @@ class Connections(HTTPAdapter):
         name = self._agent.tls.server_name or self._agent.address.http_host
         return name.rstrip(".")
 
-    def _request_target(self, url: str) -> str:
-        """Return what follows the method in the request line."""
-        if self._agent.proxy and self._agent.address.scheme == "http":
-            return url  # Without TLS, the proxy reads the request, and needs the whole URL.
-        _scheme, _, _host, path = url.split("/", 3)
-        return "/" + path
-
-    def _exchange(self, connection: _Connection, message: bytes, limits: Limits) -> RawResponse:
+    def _exchange(self, connection: _Connection, request: PreparedRequest, limits: Limits) -> Reply:
+        adapter = connection.adapter
         try:
-            response = exchange(connection.sock, message, limits, self._network.waiting)
+            reply = adapter.get(request, limits)
         except BaseException:
-            connection.sock.close()
+            adapter.close()
             raise
         # Nomad closes a connection that it has rejected, whatever the headers say.
-        if response.is_reusable and self._can_keep and not _is_rejection(response):
+        if adapter.stream.is_open and self._can_keep and not is_at_connection_limit(reply):
             self._keep(connection)
         else:
-            connection.sock.close()
-        return response
+            adapter.close()
+        return reply
 
-    def _with_expiry(self, sock: socket.socket) -> _Connection:
-        """Pair the socket with the time at which it is replaced."""
-        return _Connection(sock, time.monotonic() + self._network.ages.find(self._agent.name))
-
-    def _take_idle(self) -> _Connection | None:
-        """Return an idle connection that is still open, or None. Discard those that the agent has closed."""
-        while idle := self._pop_idle():
-            if not _has_input(idle.sock):
-                return idle
-            self.closures += 1
-            idle.sock.close()
-        return None
+    def _with_expiry(self, adapter: Adapter) -> _Connection:
+        """Pair the adapter with the time at which its connection is replaced."""
+        return _Connection(adapter, time.monotonic() + self._network.ages.find(self._agent.name))
 
     def _pop_idle(self) -> _Connection | None:
         # Do not check for an empty list first: another thread could take the connection after the check.
@@ -222,9 +208,9 @@ class Connections(HTTPAdapter):
     def _keep(self, connection: _Connection) -> None:
         """Keep a connection for the next request, unless another connection is idle or file descriptors are scarce."""
         # The system hands out the lowest free descriptor, so a high one means that few are left.
-        is_scarce = self._agent.is_client and connection.sock.fileno() > self._network.max_idle_descriptor
+        is_scarce = self._agent.is_client and connection.adapter.stream.fileno() > self._network.max_idle_descriptor
         if self._idle or is_scarce:
-            connection.sock.close()
+            connection.adapter.close()
         else:
             self._idle.append(connection)
         if self._is_closed:
@@ -269,14 +255,3 @@ class Connections(HTTPAdapter):
         self.open_sockets.add(sock)
         if self._is_aborted:
             self.abort()
-
-
-def _is_rejection(response: RawResponse) -> bool:
-    return is_at_connection_limit(Reply(response.status_code, response.content))
-
-
-def _has_input(sock: socket.socket) -> bool:
-    """Return whether an idle connection was closed by the agent, or has bytes that nobody requested."""
-    poll = select.poll()
-    poll.register(sock, select.POLLIN)
-    return bool(poll.poll(0))

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import socket
+from collections.abc import Mapping
+from contextlib import closing
 from http import HTTPStatus
+from http.client import HTTPConnection, HTTPException
 
 from nomad_exporter.base.credential_files import EXHAUSTED
 from nomad_exporter.nomad.agent import Address, Proxy
-from nomad_exporter.nomad.client.errors import InvalidResponse
-from nomad_exporter.nomad.client.exchange import Limits, exchange, format_request
+from nomad_exporter.nomad.client.errors import Dropped, InvalidResponse
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.sockets import connect
+from nomad_exporter.nomad.client.stream import Stream
 from nomad_exporter.nomad.statuses import GATEWAY_STATUSES
 
 
@@ -52,14 +55,27 @@ def open_tunnel(sock: socket.socket, proxy: Proxy, agent_address: Address, deadl
     Raises ProxyError, or TimeoutError if the proxy does not respond before ``deadline`` (monotonic seconds).
     """
     headers = {"Host": agent_address.host_port, **proxy_headers(proxy)}
-    request = format_request("CONNECT", agent_address.host_port, headers)
     try:
-        status = exchange(sock, request, Limits(deadline, body_limit=0)).status_code
+        status = _send_connect(sock, agent_address.host_port, headers, deadline)
     except TimeoutError:
         raise  # The proxy may be waiting for an agent that hangs.
-    except (OSError, InvalidResponse):
+    except (OSError, HTTPException, Dropped, InvalidResponse):
         raise ProxyError("no valid response of the proxy") from None
     if status in GATEWAY_STATUSES:
         raise GatewayError(status)
     if status != HTTPStatus.OK:
         raise ProxyError(f"the proxy refused CONNECT (HTTP {status})")
+
+
+def _send_connect(sock: socket.socket, target: str, headers: Mapping[str, str], deadline: float) -> int:
+    """Send CONNECT and return the status. The tunnel of urllib3 would neither keep the deadline nor tell the status."""
+    stream = Stream(sock.dup)  # http.client closes its socket after a response without a length.
+    stream.begin(deadline)
+    stream.connect()
+    with closing(HTTPConnection("proxy")) as connection:
+        connection.sock = stream
+        connection.request("CONNECT", target, headers=headers)
+        with connection.getresponse() as response:
+            if stream.has_ended:
+                raise ConnectionResetError
+            return response.status
