@@ -4,20 +4,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import starmap
 
 from nomad_exporter.base.text import truncate
 from nomad_exporter.nomad.job_meta import meta_label
-from nomad_exporter.output.metrics.compression import Part, SharedText
 from nomad_exporter.output.metrics.family import Family, Samples
-from nomad_exporter.output.metrics.formats import (
-    Format,
-    format_header,
-    format_label,
-    format_value,
-    render_family,
-    render_sections,
-)
+from nomad_exporter.output.metrics.formats import Section, format_series, render_family
 from nomad_exporter.problems.alerts.alert import Labels
 from nomad_exporter.problems.alerts.judgements import AlertJudgement
 from nomad_exporter.problems.alerts.lifecycle import Alerts
@@ -78,29 +69,33 @@ def problem_lines(exported: Sequence[ExportedProblem]) -> bytes:
     """Return the sample lines of ``PROBLEMS``. Unlike ``render_family``, this adds the labels of a job's meta."""
     # Prometheus rejects the whole scrape if a series is duplicated.
     values_by_labels = dict(line for exported_problem in exported for line in _lines(exported_problem))
-    return "".join(f"{PROBLEMS.name}{{{labels}}} {value}\n" for labels, value in values_by_labels.items()).encode()
+    return _format_lines(PROBLEMS.name, values_by_labels)
 
 
-def _lines(exported_problem: ExportedProblem) -> Iterator[tuple[str, str]]:
+def _lines(exported_problem: ExportedProblem) -> Iterator[tuple[Labels, float]]:
     judged = exported_problem.problem.about.job
-    meta = [format_label(meta_label(key), value) for key, value in judged.job.meta] if judged else []
+    meta = [(meta_label(key), value) for key, value in judged.job.meta] if judged else []
     for values, start in PROBLEMS.samples(exported_problem):
-        yield ",".join([*map(format_label, _LABELS, values), *meta]), format_value(start)
+        yield (*zip(_LABELS, values, strict=True), *meta), start
+
+
+def _format_lines(name: str, values_by_labels: Mapping[Labels, float]) -> bytes:
+    return b"".join(format_series(name, [(dict(labels), value) for labels, value in values_by_labels.items()]))
 
 
 class ProblemsText:
     """Renders the series of the problems, once for each new list of exported problems. Safe for threads."""
 
     def __init__(self) -> None:
-        self._newest: tuple[Sequence[ExportedProblem], SharedText] = ((), SharedText(()))
+        self._newest: tuple[Sequence[ExportedProblem], bytes] = ((), b"")
 
-    def render(self, exported: Sequence[ExportedProblem], format: Format) -> list[Part]:
-        """Return the header and the lines, or nothing if no problem is exported."""
-        rendered, text = self._newest
+    def section(self, exported: Sequence[ExportedProblem]) -> Section:
+        """Return the series of the ``exported`` problems."""
+        rendered, lines = self._newest
         if exported is not rendered:
-            text = SharedText((problem_lines(exported),))
-            self._newest = (exported, text)
-        return [format_header(PROBLEMS.header, format), text] if text else []
+            lines = problem_lines(exported)
+            self._newest = (exported, lines)
+        return PROBLEMS.header, [lines]
 
 
 _DUE_LABELS = (
@@ -194,14 +189,10 @@ BESIDE_DUE: Sequence[Family[Alerts]] = (
 )
 
 
-def render_alerts(alerts: Alerts | None, format: Format) -> bytes:
-    """Render the series from which the rules select the alerts."""
+def alert_sections(alerts: Alerts | None) -> Iterator[Section]:
+    """Yield the series from which the rules select the alerts."""
     if alerts is None:
-        return b""
-    due = [
-        f"{DUE.name}{{{','.join(starmap(format_label, labels))}}} {time}\n".encode()
-        for labels, time in _due_times(alerts).items()
-    ]
-    sections = [(format_header(DUE.header, format), due)]
-    sections += [(format_header(each.header, format), [render_family(each, alerts, "")]) for each in BESIDE_DUE]
-    return b"".join(render_sections(sections))
+        return
+    yield DUE.header, [_format_lines(DUE.name, _due_times(alerts))]
+    for family in BESIDE_DUE:
+        yield family.header, [render_family(family, alerts, {})]

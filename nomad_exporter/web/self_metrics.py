@@ -1,16 +1,12 @@
-"""The exporter's own metrics: its build, configuration, schedule and process.
-
-This is the only module that imports prometheus_client. The library collects these metrics, and our code renders them.
-"""
+"""The exporter's own metrics: its build, configuration, schedule and process."""
 
 from __future__ import annotations
 
 import platform
 from collections import defaultdict
-from collections.abc import Callable, Iterator
-from typing import NamedTuple
+from collections.abc import Callable, Collection, Iterable, Iterator
 
-from prometheus_client import CollectorRegistry, Counter, Gauge, Metric
+from prometheus_client import CollectorRegistry, Counter, Gauge, Metric, disable_created_metrics
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from prometheus_client.gc_collector import GCCollector
 from prometheus_client.platform_collector import PlatformCollector
@@ -19,16 +15,9 @@ from prometheus_client.registry import Collector
 
 from nomad_exporter import __version__
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.output.metrics.family import Header
-from nomad_exporter.output.metrics.formats import Format, format_header, format_samples
 
-PAGE_SECONDS = 1.0
-"""How long the formatted metrics are cached for other scrapes."""
-
-
-class _CachedPage(NamedTuple):
-    rendered_at: Instant
-    body: bytes
+# The creation time of each counter would be a further series.
+disable_created_metrics()  # type: ignore[no-untyped-call]
 
 
 class SelfMetrics:
@@ -39,7 +28,7 @@ class SelfMetrics:
     """
 
     def __init__(self, dropped_lines: Callable[[], int] = lambda: 0, *, has_process: bool = True) -> None:
-        self._registry = CollectorRegistry()
+        self._registry = CollectorRegistry(auto_describe=True)
         self._registry.register(_DroppedLines(dropped_lines))
         build = Gauge(
             "nomad_exporter_build_info",
@@ -66,7 +55,6 @@ class SelfMetrics:
             "Time of the last successful configuration reload.",
             registry=self._registry,
         )
-        self._cache: dict[Format, _CachedPage] = {}
         self._files_with_failed_reload: set[str] = set()
         self.requests = Requests()
         if has_process:
@@ -91,29 +79,16 @@ class SelfMetrics:
             self._files_with_failed_reload.discard(file)
             self._reload_time.set(at.wall)
         self._reload_successful.set(0 if self._files_with_failed_reload else 1)
-        # A script that reloads and then scrapes must see the result of its reload.
-        self._cache = {}
 
     def failed_reloads(self) -> frozenset[str]:
         """Return the kinds of files whose last reload has failed."""
         return frozenset(self._files_with_failed_reload)
 
-    def page(self, format: Format) -> bytes:
-        """Render all families, without the trailer of the format."""
-        parts: list[bytes] = []
-        for metric in self._registry.collect():
-            parts += _render_metric(metric, format)
-        return b"".join(parts)
-
-    def recent_page(self, format: Format, now: Instant) -> bytes:
-        """Return the cached ``page``. Render it again after ``PAGE_SECONDS``, and after a reload."""
-        # A reload during the rendering replaces self._cache. The outdated page then goes into the discarded cache.
-        cache = self._cache
-        cached = cache.get(format)
-        if cached is None or now.since(cached.rendered_at) >= PAGE_SECONDS:
-            cached = _CachedPage(now, self.page(format))
-            cache[format] = cached
-        return cached.body
+    def collect(self, names: Collection[str] = ()) -> Iterable[Metric]:
+        """Return the families with these ``names``, or all families if no name is given."""
+        if names:
+            return self._registry.restricted_registry(names).collect()
+        return self._registry.collect()
 
 
 class Requests(Collector):
@@ -165,18 +140,3 @@ class _DroppedLines(Collector):
             "Log lines dropped because standard error could not be written.",
             value=self._dropped_lines(),
         )
-
-
-def _render_metric(metric: Metric, format: Format) -> Iterator[bytes]:
-    """Yield the header and the sample lines of one family of prometheus_client."""
-    if metric.type == "counter":
-        header = Header(f"{metric.name}_total", "counter", metric.documentation)
-    else:
-        header = Header(metric.name, "gauge", metric.documentation)
-    yield format_header(header, format)
-    for sample in metric.samples:
-        if sample.name.endswith("_created"):
-            continue  # The creation times of counters are not exported.
-        label_names = tuple(sample.labels)
-        label_values = tuple(sample.labels.values())
-        yield format_samples(sample.name, label_names, [(label_values, sample.value)])

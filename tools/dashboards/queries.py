@@ -10,7 +10,7 @@ import re
 from collections.abc import Mapping, Sequence
 
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
-from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.output.metrics.formats import Format, encode
 from nomad_exporter.web.self_metrics import SelfMetrics
 from tools.catalogue import FAMILIES
 from tools.dashboards.layout import has_operator, lay_out
@@ -75,7 +75,7 @@ _ONLY_JOINED = re.compile(rf"{ALIASES}|nomad_client_allocs_memory_(max_)?allocat
 
 _OF_TARGETS = frozenset(
     {
-        *re.findall(r"^# TYPE (\w+)", SelfMetrics().page(Format.TEXT).decode(), re.MULTILINE),
+        *re.findall(r"^# TYPE (\w+)", encode(SelfMetrics().collect(), Format.TEXT).decode(), re.MULTILINE),
         *("up", "scrape_duration_seconds", "scrape_samples_scraped"),
     }
 )

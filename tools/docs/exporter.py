@@ -17,7 +17,7 @@ from nomad_exporter.config.intervals import LONG_INTERVALS
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
 from nomad_exporter.nomad.failures import FAILURE_REASONS
 from nomad_exporter.output.metrics.family import Family
-from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.output.metrics.formats import Format, encode
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.traits import NEVER
 from nomad_exporter.web.routes import ROUTES
@@ -142,7 +142,7 @@ def own_metrics() -> Iterator[tuple[str, str, list[str], str]]:
     """Yield name, type, labels and HELP of the exporter's own families, except those of its process and of Python."""
     metrics = SelfMetrics()
     metrics.requests.count("/", 200, 0)  # Labels appear with the first sample.
-    page = metrics.page(Format.TEXT).decode()
+    page = encode(metrics.collect(), Format.TEXT).decode()
     pattern = r"^# HELP (nomad_exporter_\S+) (.*)\n# TYPE \S+ (\S+)\n\1(?:\{(.*)\})?"
     for name, meaning, kind, labels in re.findall(pattern, page, re.MULTILINE):
         yield name, kind, re.findall(r"(\w+)=", labels), meaning

@@ -11,7 +11,6 @@ from nomad_exporter.agents.metrics.polls import AGENT_INFO, OMITTED, OMITTED_FAM
 from nomad_exporter.agents.metrics.transitions import TRANSITIONS
 from nomad_exporter.agents.metrics.verdicts import VERDICTS
 from nomad_exporter.output.metrics.family import Family
-from nomad_exporter.output.metrics.formats import Format, name_in
 
 CATALOGUE: tuple[tuple[Family[Any], ...], ...] = (
     (AGENT_INFO,),
@@ -26,5 +25,7 @@ CATALOGUE: tuple[tuple[Family[Any], ...], ...] = (
 )
 """The tables of families, in the order of the exposition."""
 
-NAMES = frozenset(name_in(form, family.header) for form in Format for table in CATALOGUE for family in table)
-"""The names of these families in both formats. An unknown stat must not take one of these names."""
+_FULL_NAMES = frozenset(family.name for table in CATALOGUE for family in table)
+
+NAMES = _FULL_NAMES | {name.removesuffix("_total") for name in _FULL_NAMES}
+"""The names that an unknown stat must not take. OpenMetrics names a counter without the suffix of its samples."""

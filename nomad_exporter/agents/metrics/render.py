@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import dataclasses
 import math
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 from msgspec import Struct
@@ -17,20 +18,22 @@ from nomad_exporter.agents.metrics.catalogue import NAMES
 from nomad_exporter.agents.metrics.expiry import EXPIRY
 from nomad_exporter.agents.metrics.polls import AGENT_INFO, OMITTED, POLLS, Omitted
 from nomad_exporter.agents.metrics.transitions import TRANSITIONS
-from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.agents.metrics.verdicts import VERDICTS
+from nomad_exporter.agents.snapshot import Snapshot, SourceState
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF, Source
 from nomad_exporter.nomad.stats import Number
-from nomad_exporter.output.metrics.family import Family, Header
+from nomad_exporter.output.metrics.family import Family, Header, Samples
 from nomad_exporter.output.metrics.formats import (
     Chunks,
-    format_label,
+    Earlier,
+    Labels,
     format_samples,
     name_labels,
     render_family,
+    render_samples,
     render_table,
-    unique_samples,
 )
 
 SERIES_PER_HOUR = 5000
@@ -52,16 +55,37 @@ class RenderedAnswer(Struct, frozen=True):
 
     chunks: Chunks
     omitted: bytes
+    answer: object = None
+    """The answer, if ``chunks`` have all its samples."""
     unknown: Mapping[str, tuple[Header, bytes]] = {}
     """The header and the chunk of each unknown stat, by the name of its family."""
+
+
+class VerdictLines:
+    """The lines of an agent's verdicts at the last scrape. They depend on the time, but they rarely change."""
+
+    __slots__ = ("_newest",)
+
+    def __init__(self) -> None:
+        self._newest: Earlier[Sequence[Samples]] = Earlier((), ())
+
+    def render(self, samples: Sequence[Samples], labels: Labels) -> Chunks:
+        """Return the lines for the ``samples`` of each family of ``VERDICTS``. Safe for threads."""
+        newest = self._newest
+        if newest.data != samples:
+            chunks = [render_samples(family, own, labels) for family, own in zip(VERDICTS, samples, strict=True)]
+            newest = Earlier(samples, tuple(chunks))
+            self._newest = newest
+        return newest.chunks
 
 
 class Rendered(Struct, frozen=True):
     """The rendered sample lines of the ``snapshot`` of one agent."""
 
     snapshot: Snapshot
-    labels: str
-    """The formatted labels that every line has."""
+    labels: Labels
+    """The labels that every line has."""
+    verdicts: VerdictLines
     agent_info: bytes
     expiry: Chunks
     polls: Mapping[Source[Any], Chunks]
@@ -99,11 +123,11 @@ def _render(snapshot: Snapshot, source: Source[Any] | None, previous: Rendered |
 def _render_everything(snapshot: Snapshot, *, is_minimal: bool) -> Rendered:
     agent = snapshot.agent
     labels = name_labels(agent.name, agent.cluster)
-    configured_labels = [format_label(name, value) for name, value in agent.labels]
     rendered = Rendered(
         snapshot,
         labels,
-        agent_info=render_family(AGENT_INFO, agent, ",".join((labels, *configured_labels))),
+        VerdictLines(),
+        agent_info=render_family(AGENT_INFO, agent, {**labels, **dict(agent.labels)}),
         expiry=render_table(EXPIRY, snapshot, labels),
         polls={
             state.source: render_table(POLLS, state, labels, is_minimal=is_minimal) for state in snapshot.source_states
@@ -121,13 +145,17 @@ def _what_expires(snapshot: Snapshot) -> object:
     return chain_of_agent(snapshot), snapshot.certificates.own, snapshot.token
 
 
+def _render_polls(state: SourceState[Any], previous: Rendered) -> Chunks:
+    earlier = None
+    if state.source in previous.polls:
+        earlier = Earlier(previous.snapshot[state.source], previous.polls[state.source])
+        if earlier.data is state:
+            return earlier.chunks
+    return render_table(POLLS, state, previous.labels, earlier, is_minimal=previous.is_minimal)
+
+
 def _render_changes(snapshot: Snapshot, source: Source[Any], previous: Rendered) -> Rendered:
-    polls = {}
-    for state in snapshot.source_states:
-        if state is previous.snapshot[state.source]:
-            polls[state.source] = previous.polls[state.source]
-        else:
-            polls[state.source] = render_table(POLLS, state, previous.labels, is_minimal=previous.is_minimal)
+    polls = {state.source: _render_polls(state, previous) for state in snapshot.source_states}
     transitions = previous.transitions
     if snapshot.history.counts is not previous.snapshot.history.counts:
         transitions = render_table(TRANSITIONS, snapshot.history, previous.labels, is_minimal=previous.is_minimal)
@@ -169,27 +197,31 @@ def _render_answer(rendered: Rendered, source: Source[Any]) -> Rendered:
     state = rendered.snapshot[source]
     answer: Any = state.answer
     families = ANSWERS.get(source, ())  # The families of an answer about the region are in the store of regions.
-    samples_by_family = [
-        (family, unique_samples(family.samples(answer)) if family.is_essential or not rendered.is_minimal else {})
-        for family in families
-    ]
     stats = {} if rendered.is_minimal else _unknown_stats(answer, rendered.snapshot)
-
     keys: list[SeriesKey] = [
-        (family.name, values) for family, samples in samples_by_family if family.labels for values in samples
+        (family.name, values)
+        for family in families
+        if family.labels and (family.is_essential or not rendered.is_minimal)
+        for values, _ in family.samples(answer)
     ]
     keys += [(name, ()) for name in stats]
     budget = rendered.series.admit(keys, state.answered or _NEVER)
     over_budget = frozenset(keys) - budget.admitted
 
     labels = rendered.labels
-    chunks = [_render_within_budget(family, samples, labels, over_budget) for family, samples in samples_by_family]
+    if over_budget:  # This is rare, because most agents stay far below the limit.
+        families = tuple(_within_budget(family, over_budget) for family in families)
+    previous = rendered.answers.get(source)
+    earlier = Earlier(previous.answer, previous.chunks) if previous and previous.answer and not over_budget else None
+    chunks = render_table(families, answer, labels, earlier, is_minimal=rendered.is_minimal)
     unknown_chunks = {}
     for name, (header, value) in stats.items():
         if (name, ()) not in over_budget:
             unknown_chunks[name] = (header, format_samples(name, (), [((), value)], labels))
     omitted = Omitted(source.name, {**answer.omitted, "series": len(over_budget)})
-    newest = RenderedAnswer(tuple(chunks), render_family(OMITTED, omitted, labels), unknown_chunks)
+    newest = RenderedAnswer(
+        chunks, render_family(OMITTED, omitted, labels), None if over_budget else answer, unknown_chunks
+    )
     return replace(rendered, series=budget, answers={**rendered.answers, source: newest})
 
 
@@ -201,11 +233,10 @@ def _unknown_stats(answer: object, snapshot: Snapshot) -> dict[str, tuple[Header
     return {header.name: (header, value) for header, value in stats if header.name not in NAMES}
 
 
-def _render_within_budget(
-    family: Family[Any], samples: Mapping[tuple[str, ...], Number], labels: str, over_budget: Collection[SeriesKey]
-) -> bytes:
-    if not samples:  # Half of the families are about the role that the agent does not have.
-        return b""
-    if over_budget:  # This is rare, because most agents stay far below the limit.
-        samples = {values: value for values, value in samples.items() if (family.name, values) not in over_budget}
-    return format_samples(family.name, family.labels, samples.items(), labels)
+def _within_budget(family: Family[Any], over_budget: Collection[SeriesKey]) -> Family[Any]:
+    """Return ``family`` without the series that are over the budget."""
+
+    def samples(answer: object) -> Samples:
+        return [(values, value) for values, value in family.samples(answer) if (family.name, values) not in over_budget]
+
+    return dataclasses.replace(family, samples=samples)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import zlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import truncate
@@ -13,7 +13,7 @@ from nomad_exporter.cluster.discovery.trust import Refusal
 from nomad_exporter.cluster.nodes.read.node import DOWN
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.output.metrics.family import Family, Samples, counts, one
-from nomad_exporter.output.metrics.formats import Format, Section, format_header, render_family, render_sections
+from nomad_exporter.output.metrics.formats import Section, render_family
 
 DISCOVERED_STATES = ("polled", "filtered", "refused", "retired")
 """The values of the label ``state``."""
@@ -141,12 +141,8 @@ OMITTED_TARGETS: Family[Sequence[Snapshot]] = Family(
 )
 
 
-def render_discovery(discoveries: Sequence[Discovery], fleet: Sequence[Snapshot], format: Format) -> bytes:
-    """Render the series about discovery. ``fleet`` must have all agents."""
-    sections: list[Section] = []
+def discovery_sections(discoveries: Sequence[Discovery], fleet: Sequence[Snapshot]) -> Iterator[Section]:
+    """Yield the series about discovery. ``fleet`` must have all agents."""
     for family in DISCOVERY:
-        chunks = [render_family(family, discovery, "") for discovery in discoveries]
-        sections.append((format_header(family.header, format), chunks))
-    omitted_targets = render_family(OMITTED_TARGETS, fleet, "")
-    sections.append((format_header(OMITTED_TARGETS.header, format), [omitted_targets]))
-    return b"".join(render_sections(sections))
+        yield family.header, [render_family(family, discovery, {}) for discovery in discoveries]
+    yield OMITTED_TARGETS.header, [render_family(OMITTED_TARGETS, fleet, {})]

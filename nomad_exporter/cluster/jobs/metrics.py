@@ -12,7 +12,7 @@ from nomad_exporter.cluster.regions.metrics import InRegion, SubjectMetrics, reg
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.job_meta import meta_label
 from nomad_exporter.output.metrics.family import Family, Samples, info, one
-from nomad_exporter.output.metrics.formats import format_label
+from nomad_exporter.output.metrics.formats import Labels
 
 JOBS_PER_HOUR = 40_000
 """How many different jobs a region may have in an hour. A job with new groups, meta or node pool counts again."""
@@ -271,8 +271,8 @@ def _meta_family(meta_keys: Sequence[str]) -> _JobFamily:
     return _of_job("meta", text, "Meta", samples, tuple(map(meta_label, meta_keys)))
 
 
-def _job_labels(region: RegionKey, judged: JudgedJob) -> str:
-    return ",".join(map(format_label, JOB_LABELS, (*region, *judged.job.key)))
+def _job_labels(region: RegionKey, judged: JudgedJob) -> Labels:
+    return dict(zip(JOB_LABELS, (*region, *judged.job.key), strict=True))
 
 
 def _identity(judged: JudgedJob) -> Hashable:

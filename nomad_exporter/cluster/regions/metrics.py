@@ -8,6 +8,7 @@ from typing import Any, Generic, TypeVar
 
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.metrics.family import Family, Samples, T, with_leading_labels
+from nomad_exporter.output.metrics.formats import Labels
 
 J = TypeVar("J")
 Item = TypeVar("Item", bound=Hashable)
@@ -42,8 +43,8 @@ class SubjectMetrics(Generic[J, Item]):
     """The families about each item, such as the status of a node."""
     items: Callable[[J], Iterable[Item]] = lambda _: ()
     """Returns the items of an answer. An item that equals an item of the previous answer is not rendered again."""
-    item_labels: Callable[[RegionKey, Item], str] = lambda _region, _item: ""
-    """Returns the formatted labels that come first in every series about an item."""
+    item_labels: Callable[[RegionKey, Item], Labels] = lambda _region, _item: {}
+    """Returns the labels that every series about an item has."""
     item_identity: Callable[[Item], Hashable] = lambda item: item
     """Returns the label values that Nomad's users can choose, such as a node's name. New values create new series."""
     items_per_hour: int = 0

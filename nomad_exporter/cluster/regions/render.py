@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from operator import itemgetter
 from typing import Any
 
 from nomad_exporter.agents.budget import ValueBudget
 from nomad_exporter.cluster.regions.listing import Listing
 from nomad_exporter.cluster.regions.metrics import InRegion, J, SubjectMetrics
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.output.metrics.compression import Part, SharedText
-from nomad_exporter.output.metrics.formats import Chunks, Format, format_header, render_table
+from nomad_exporter.output.metrics.formats import Chunks, Section, render_table, table_sections
 
 _HOUR = 3600.0
 
@@ -25,8 +23,6 @@ class RenderedListing:
     metrics: SubjectMetrics[Any, Any]
     region_chunks: Chunks
     item_chunks: Mapping[Hashable, Chunks]
-    item_texts: tuple[SharedText, ...]
-    """For each family about items, the lines of all items."""
     budget: ValueBudget[Hashable]
     """The identities of the items that were exported in this hour."""
     omitted: Mapping[str, int]
@@ -55,9 +51,8 @@ def render_listing(listing: Listing[Any, J], previous: RenderedListing | None) -
     return RenderedListing(
         judgement=listing.judgement,
         metrics=metrics,
-        region_chunks=render_table(metrics.region_families, InRegion(listing.region, listing.judgement), ""),
+        region_chunks=render_table(metrics.region_families, InRegion(listing.region, listing.judgement), {}),
         item_chunks=item_chunks,
-        item_texts=_texts_by_family(metrics, item_chunks.values(), previous),
         budget=budget,
         omitted={listing.subject.source.name: len(identities) - len(item_chunks)},
     )
@@ -68,33 +63,12 @@ def _render_item(metrics: SubjectMetrics[Any, Hashable], region: RegionKey, item
     return render_table(metrics.item_families, InRegion(region, item), labels)
 
 
-def _texts_by_family(
-    metrics: SubjectMetrics[Any, Any], items: Collection[Chunks], previous: RenderedListing | None
-) -> tuple[SharedText, ...]:
-    """Return the lines of each family. An unchanged text stays the same object, so it is not compressed again."""
-    texts = []
-    for index in range(len(metrics.item_families)):
-        text = SharedText(tuple(filter(None, map(itemgetter(index), items))))
-        if previous and previous.item_texts[index] == text:
-            text = previous.item_texts[index]
-        texts.append(text)
-    return tuple(texts)
-
-
-def render_regions(listings: Iterable[RenderedListing], format: Format) -> list[Part]:
-    """Render the series of what the servers know about their regions.
-
-    The parts of the result are not joined, so that the long texts of the listings need not be compressed again.
-    """
+def region_sections(listings: Iterable[RenderedListing]) -> Iterator[Section]:
+    """Yield the series of what the servers know about their regions."""
     by_subject: dict[SubjectMetrics[Any, Any], list[RenderedListing]] = {}
     for listing in listings:
         by_subject.setdefault(listing.metrics, []).append(listing)
-    parts: list[Part] = []
     for metrics, own_listings in by_subject.items():
-        rows: list[Sequence[Part]] = [(*listing.region_chunks, *listing.item_texts) for listing in own_listings]
-        for index, family in enumerate(metrics.families):
-            texts = [row[index] for row in rows if row[index]]
-            if texts:
-                parts.append(format_header(family.header, format))
-                parts.extend(texts)
-    return parts
+        yield from table_sections(metrics.region_families, [listing.region_chunks for listing in own_listings])
+        items = [chunks for listing in own_listings for chunks in listing.item_chunks.values()]
+        yield from table_sections(metrics.item_families, items)

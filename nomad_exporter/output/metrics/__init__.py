@@ -1,1 +1,1 @@
-"""The definition of a metric family, its text in Prometheus' formats, and the compression of that text."""
+"""The definition of a metric family, and its text in the formats of Prometheus."""

@@ -1,25 +1,41 @@
-"""Prometheus' text formats: how the headers and the samples of a family are written.
+"""Prometheus' text formats, as prometheus_client writes them.
 
-Text 0.0.4 and OpenMetrics 1.0 have the same sample lines. They differ in the headers and in the trailer.
+Samples are encoded when they change, and a scrape only puts them below their headers. Encoding all of them at each
+scrape would take ten times the CPU time. Text 0.0.4 and OpenMetrics 1.0 have the same sample lines.
 """
 
 from __future__ import annotations
 
-import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from functools import lru_cache
+from itertools import groupby
+from operator import itemgetter
+from typing import Generic, NamedTuple
+
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
+from prometheus_client.exposition import choose_encoder
+from prometheus_client.registry import Collector
 
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.output.metrics.family import Family, Header, Sample, Samples, T
 
 MAX_HEADERS = 1024
-"""The size of the cache of formatted headers, which every scrape needs.
+"""The size of the cache of encoded headers, which every scrape needs.
 
 The two formats together have about 300 headers. Unknown stats can add 400.
 """
 
-_HELP_ESCAPES = str.maketrans({"\\": r"\\", "\n": r"\n"})
+Labels = Mapping[str, str]
+
+Series = tuple[Labels, Number]
+"""All labels of a sample, and its value."""
+
+Chunks = tuple[bytes, ...]
+"""Encoded sample lines, with one chunk for each family of a table, in the order of the table."""
+
+Section = tuple[Header, Iterable[bytes]]
+"""The header of a family, and its sample lines in chunks."""
 
 
 class Format(StrEnum):
@@ -28,59 +44,73 @@ class Format(StrEnum):
     TEXT = "text/plain; version=0.0.4; charset=utf-8"
     OPENMETRICS = "application/openmetrics-text; version=1.0.0; charset=utf-8; escaping=underscores"
 
-    @property
-    def trailer(self) -> bytes:
-        """The last line of a response. Only OpenMetrics has such a line."""
-        return b"# EOF\n" if self is Format.OPENMETRICS else b""
+
+class Earlier(NamedTuple, Generic[T]):
+    """The ``data`` for which a table was last rendered, and the result."""
+
+    data: T
+    chunks: Chunks
 
 
-def _escape(text: str) -> str:
-    # With a long text, this takes a tenth of the time of ``str.translate``.
-    return text.replace("\\", r"\\").replace('"', r"\"").replace("\n", r"\n")
+_ENCODERS = {form: choose_encoder(form)[0] for form in Format}
+
+_FAMILY_TYPES = {"gauge": GaugeMetricFamily, "counter": CounterMetricFamily}
 
 
-def format_label(name: str, value: str) -> str:
-    """Return ``name="value"`` with the value escaped."""
-    return f'{name}="{_escape(value)}"'
+def choose_format(accept: str) -> Format:
+    """Return the format that prometheus_client chooses for an ``Accept`` header, but in the version that we know."""
+    # The library agrees to any later version, whose sample lines may differ from the lines that are already encoded.
+    _, content_type = choose_encoder(accept)
+    if content_type.startswith("application/openmetrics-text"):
+        return Format.OPENMETRICS
+    return Format.TEXT
 
 
-def name_labels(name: str, cluster: str) -> str:
-    """Return the labels of every series about an agent or a node: ``agent="s1",nomad_cluster="default"``."""
-    return ",".join((format_label("agent", name), format_label("nomad_cluster", cluster)))
+def encode(metrics: Iterable[Metric], format: Format) -> bytes:
+    """Return a whole exposition of ``metrics``. Other families can come before it, but none after it."""
+    return _ENCODERS[format](_Collected(metrics))
 
 
-def format_value(value: Number) -> str:
-    """Return a number as Go parses it: an integer in full, and a float with the fewest digits that preserve it."""
-    if isinstance(value, float) and not math.isfinite(value):
-        if math.isnan(value):
-            return "NaN"
-        return "+Inf" if value > 0 else "-Inf"
-    return repr(value)
+class _Collected(Collector):
+    def __init__(self, metrics: Iterable[Metric]) -> None:
+        self._metrics = metrics
+
+    def collect(self) -> Iterable[Metric]:
+        return self._metrics
 
 
-def render_family(family: Family[T], data: T, labels: str) -> bytes:
-    """Render the sample lines of ``family`` for ``data``.
-
-    ``labels`` are formatted labels, such as ``agent="a"``. They come before each sample's own labels.
-    """
-    samples = family.samples(data)
-    if len(samples) > 1:
-        samples = unique_samples(samples).items()
-    return format_samples(family.name, family.labels, samples, labels)
+def _encode_apart(metric: Metric, format: Format) -> tuple[bytes, bytes]:
+    """Return the header and the sample lines of a family. Only this function knows the layout of the library's text."""
+    help_line, type_line, rest = encode([metric], format).split(b"\n", 2)
+    return b"%b\n%b\n" % (help_line, type_line), rest.removesuffix(b"# EOF\n")
 
 
-Chunks = tuple[bytes, ...]
-"""Rendered sample lines, with one chunk for each family of a table, in the order of the table."""
+@lru_cache(MAX_HEADERS)
+def format_header(header: Header, format: Format) -> bytes:
+    """Return the HELP and TYPE lines of a family."""
+    lines, _ = _encode_apart(_FAMILY_TYPES[header.type](header.name, header.help), format)
+    return lines
 
 
-def render_table(table: Sequence[Family[T]], data: T, labels: str, *, is_minimal: bool = False) -> Chunks:
-    """Render the sample lines of each family of ``table``, as ``render_family`` does.
+def format_samples(name: str, label_names: Sequence[str], samples: Iterable[Sample], labels: Labels) -> bytes:
+    """Return one line for each sample. Each line has the ``labels``, and the sample's values for ``label_names``."""
+    metric = GaugeMetricFamily(name, "", labels=(*labels, *label_names))
+    for label_values, value in samples:
+        metric.add_metric((*labels.values(), *label_values), value)
+    _, lines = _encode_apart(metric, Format.TEXT)
+    return lines
 
-    With ``is_minimal``, only the essential families have lines.
-    """
-    if is_minimal:
-        return tuple([render_family(family, data, labels) if family.is_essential else b"" for family in table])
-    return tuple([render_family(family, data, labels) for family in table])
+
+def format_series(name: str, series: Iterable[Series]) -> Iterator[bytes]:
+    """Yield the lines of a family whose series differ in the names of their labels."""
+    for label_names, alike in groupby(series, key=lambda each: tuple(each[0])):
+        samples = [(tuple(labels.values()), value) for labels, value in alike]
+        yield format_samples(name, label_names, samples, {})
+
+
+def name_labels(name: str, cluster: str) -> Labels:
+    """Return the labels of every series about an agent or a node."""
+    return {"agent": name, "nomad_cluster": cluster}
 
 
 def unique_samples(samples: Samples) -> dict[tuple[str, ...], Number]:
@@ -92,53 +122,46 @@ def unique_samples(samples: Samples) -> dict[tuple[str, ...], Number]:
     return unique
 
 
-def format_samples(name: str, label_names: tuple[str, ...], samples: Iterable[Sample], labels: str = "") -> bytes:
-    """Return one line for each sample, with its line feed.
+def render_samples(family: Family[T], samples: Samples, labels: Labels) -> bytes:
+    """Render ``samples`` as lines of ``family``. Each line has the ``labels``, besides the sample's own labels."""
+    if not samples:
+        return b""
+    if len(samples) > 1:
+        samples = unique_samples(samples).items()
+    return format_samples(family.name, family.labels, samples, labels)
 
-    ``labels`` are formatted labels that come before each sample's own labels.
+
+def render_family(family: Family[T], data: T, labels: Labels) -> bytes:
+    """Render the sample lines of ``family`` for ``data``, as ``render_samples`` does."""
+    return render_samples(family, family.samples(data), labels)
+
+
+def render_table(
+    table: Sequence[Family[T]], data: T, labels: Labels, earlier: Earlier[T] | None = None, *, is_minimal: bool = False
+) -> Chunks:
+    """Render the sample lines of each family of ``table``. With ``is_minimal``, only the essential families have lines.
+
+    A family whose samples have not changed keeps its ``earlier`` lines, which must have the same ``labels``.
     """
-    # Most families have one sample for each agent. Building and joining a list would then take half of the time.
-    lines = ""
-    for label_values, value in samples:
-        lines += f"{name}{_format_labels(labels, label_names, label_values)} {format_value(value)}\n"
-    return lines.encode()
+    chunks = []
+    for index, family in enumerate(table):
+        samples = family.samples(data) if family.is_essential or not is_minimal else ()
+        if samples and earlier and samples == family.samples(earlier.data):
+            chunks.append(earlier.chunks[index])
+        else:
+            chunks.append(render_samples(family, samples, labels))
+    return tuple(chunks)
 
 
-# The families of an agent are rendered in a row, and most of them have the same labels. So a small cache is enough.
-@lru_cache(64)
-def _format_labels(common_labels: str, names: tuple[str, ...], values: tuple[str, ...]) -> str:
-    """Return the formatted ``common_labels`` and a sample's own labels in braces; empty if there are no labels."""
-    labels = [format_label(name, value) for name, value in zip(names, values, strict=True)]
-    if common_labels:
-        labels.insert(0, common_labels)
-    if not labels:
-        return ""
-    return "{" + ",".join(labels) + "}"
+def table_sections(table: Sequence[Family[T]], rows: Sequence[Chunks]) -> Iterator[Section]:
+    """Yield a section for each family of ``table``. Each of the ``rows`` has one chunk for each family."""
+    for index, family in enumerate(table):
+        yield family.header, map(itemgetter(index), rows)
 
 
-def name_in(format: Format, header: Header) -> str:
-    """Return the name that a family has in the HELP and TYPE lines of a format."""
-    # OpenMetrics names a counter without the suffix that its samples have.
-    if format is Format.OPENMETRICS and header.type == "counter":
-        return header.name.removesuffix("_total")
-    return header.name
-
-
-@lru_cache(MAX_HEADERS)
-def format_header(header: Header, format: Format) -> bytes:
-    """Return the HELP and TYPE lines of a family."""
-    name = name_in(format, header)
-    text = _escape(header.help) if format is Format.OPENMETRICS else header.help.translate(_HELP_ESCAPES)
-    return f"# HELP {name} {text}\n# TYPE {name} {header.type}\n".encode()
-
-
-Section = tuple[bytes, Iterable[bytes]]
-"""The header of a family, and its sample lines in chunks."""
-
-
-def render_sections(sections: Iterable[Section]) -> Iterator[bytes]:
+def render_sections(sections: Iterable[Section], format: Format) -> Iterator[bytes]:
     """Yield the text of each section that has samples."""
     for header, chunks in sections:
-        text = b"".join([header, *filter(None, chunks)])
-        if len(text) > len(header):
-            yield text
+        lines = list(filter(None, chunks))
+        if lines:
+            yield b"".join([format_header(header, format), *lines])
