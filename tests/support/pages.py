@@ -8,7 +8,7 @@ from typing import Any
 
 from nomad_exporter.agents.judge.all_agents import judge_agents
 from nomad_exporter.agents.judge.thresholds import Thresholds
-from nomad_exporter.agents.metrics.page import render_page
+from nomad_exporter.agents.metrics.page import agent_sections
 from nomad_exporter.agents.metrics.render import Rendered, render_agent
 from nomad_exporter.agents.poller import Poller, poll
 from nomad_exporter.agents.snapshot import Reading
@@ -34,6 +34,7 @@ from nomad_exporter.web.site import Site
 from tests.support.answers import agent
 from tests.support.recordings import Situation, situation
 from tests.support.regions import region_store
+from tests.support.rendering import exposition
 
 NOW = Instant(wall=1_795_500_000.0, monotonic=5_000.0)
 """The instant at which every reading of these helpers begins and ends."""
@@ -109,7 +110,7 @@ def page_of(entries: Sequence[Entry[Rendered]], at: Instant, max_age: float, for
     fleet = [entry.snapshot for entry in entries]
     judged_agents = judge_agents(fleet, fleet, at, Thresholds(max_age=max_age))
     groups = [(judged, [entry]) for judged, entry in zip(judged_agents, entries, strict=True)]
-    return b"".join(render_page(groups, [], at, max_age, format))
+    return exposition(agent_sections(groups, [], at, max_age), format)
 
 
 # Polls without a schedule, sockets or threads.

@@ -11,6 +11,39 @@ QUESTIONS = {"live": "nomad_agent_live", "ready": "nomad_agent_ready", "quorum":
 """The metric of each question; the question is the last part of its path."""
 
 _LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
+_SAMPLE = re.compile(rf"\w+(\{{({_LABEL.pattern},?)*\}})? \S+")
+
+
+class Line(str):
+    """A line of an exposition, which equals each line that Prometheus reads as the same sample.
+
+    The order of the labels and the notation of the value do not matter: ``Line('a{b="1",c="2"} 1.0')`` equals
+    ``'a{c="2",b="1"} 1'``. A comparison with a text that is no whole sample or comment raises AssertionError.
+    """
+
+    __slots__ = ()
+    __hash__ = None  # type: ignore[assignment]  # A set would compare the texts.
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, str) and _meaning(self) == _meaning(other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+
+def _meaning(line: str) -> object:
+    if line.startswith("#"):
+        return str(line)
+    assert _SAMPLE.fullmatch(line), f"{line!r} is no sample"
+    series, _, value = line.rpartition(" ")
+    return _parse_series(series), float(value)
+
+
+def lines_of(text: str | bytes) -> list[Line]:
+    """Return the lines of an exposition or of a part of it."""
+    if isinstance(text, bytes):
+        text = text.decode()
+    return [Line(line) for line in text.split("\n") if line]
 
 
 @dataclass(frozen=True)
