@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from nomad_exporter.base.text import truncate
 from nomad_exporter.nomad.job_meta import meta_label
 from nomad_exporter.output.metrics.family import Family, Samples
-from nomad_exporter.output.metrics.formats import Section, format_series, render_family
+from nomad_exporter.output.metrics.formats import Section, format_series, render_family, render_summary
 from nomad_exporter.problems.alerts.alert import Labels
 from nomad_exporter.problems.alerts.judgements import AlertJudgement
 from nomad_exporter.problems.alerts.lifecycle import Alerts
@@ -69,7 +69,7 @@ def problem_lines(exported: Sequence[ExportedProblem]) -> bytes:
     """Return the sample lines of ``PROBLEMS``. Unlike ``render_family``, this adds the labels of a job's meta."""
     # Prometheus rejects the whole scrape if a series is duplicated.
     values_by_labels = dict(line for exported_problem in exported for line in _lines(exported_problem))
-    return _format_lines(PROBLEMS.name, values_by_labels)
+    return format_series(PROBLEMS.name, values_by_labels)
 
 
 def _lines(exported_problem: ExportedProblem) -> Iterator[tuple[Labels, float]]:
@@ -77,10 +77,6 @@ def _lines(exported_problem: ExportedProblem) -> Iterator[tuple[Labels, float]]:
     meta = [(meta_label(key), value) for key, value in judged.job.meta] if judged else []
     for values, start in PROBLEMS.samples(exported_problem):
         yield (*zip(_LABELS, values, strict=True), *meta), start
-
-
-def _format_lines(name: str, values_by_labels: Mapping[Labels, float]) -> bytes:
-    return b"".join(format_series(name, [(dict(labels), value) for labels, value in values_by_labels.items()]))
 
 
 class ProblemsText:
@@ -157,42 +153,47 @@ DUE: Family[Alerts] = Family(
 )
 """An alert about a job also has the labels of ``nomad_job_meta``."""
 
-BESIDE_DUE: Sequence[Family[Alerts]] = (
-    Family(
-        "nomad_alert_text_timestamp_seconds",
-        "When the exporter last saw what the texts of an alert say.",
-        "problems",
-        _texts,
-        ("id", "summary", "description"),
-    ),
-    Family(
-        "nomad_alert_judged_timestamp_seconds",
-        "When the exporter last knew which alerts of a name are due, or that one alert is not.",
-        "problems",
-        _judged,
-        AlertJudgement._fields,
-    ),
-    Family(
-        "nomad_alert_premise_refuted",
-        "Whether the exporter sees what a partner that is cut off would miss, such as a leader.",
-        "problems",
-        _refuted,
-        ("nomad_cluster", "premise"),
-    ),
-    Family(
-        "nomad_alert_watch_seconds",
-        "For how long the exporter has watched a cluster; 0 while it can raise no alert.",
-        "problems",
-        _watched,
-        ("nomad_cluster",),
-    ),
+TEXTS: Family[Alerts] = Family(
+    "nomad_alert_text_timestamp_seconds",
+    "When the exporter last saw what the texts of an alert say.",
+    "problems",
+    _texts,
+    ("id", "summary", "description"),
 )
+
+JUDGED: Family[Alerts] = Family(
+    "nomad_alert_judged_timestamp_seconds",
+    "When the exporter last knew which alerts of a name are due, or that one alert is not.",
+    "problems",
+    _judged,
+    AlertJudgement._fields,
+)
+
+REFUTED: Family[Alerts] = Family(
+    "nomad_alert_premise_refuted",
+    "Whether the exporter sees what a partner that is cut off would miss, such as a leader.",
+    "problems",
+    _refuted,
+    ("nomad_cluster", "premise"),
+)
+
+WATCHED: Family[Alerts] = Family(
+    "nomad_alert_watch_seconds",
+    "For how long the exporter has watched a cluster; 0 while it can raise no alert.",
+    "problems",
+    _watched,
+    ("nomad_cluster",),
+)
+
+BESIDE_DUE: Sequence[Family[Alerts]] = (TEXTS, JUDGED, REFUTED, WATCHED)
 
 
 def alert_sections(alerts: Alerts | None) -> Iterator[Section]:
     """Yield the series from which the rules select the alerts."""
     if alerts is None:
         return
-    yield DUE.header, [_format_lines(DUE.name, _due_times(alerts))]
-    for family in BESIDE_DUE:
-        yield family.header, [render_family(family, alerts, {})]
+    yield DUE.header, [format_series(DUE.name, _due_times(alerts))]
+    yield TEXTS.header, [render_family(TEXTS, alerts, {})]
+    yield JUDGED.header, [render_family(JUDGED, alerts, {})]
+    yield REFUTED.header, [render_summary(REFUTED, alerts)]
+    yield WATCHED.header, [render_family(WATCHED, alerts, {})]

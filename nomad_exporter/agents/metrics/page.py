@@ -19,7 +19,7 @@ from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.sources import SELF, Source
 from nomad_exporter.output.metrics.family import Header, Lifetime
-from nomad_exporter.output.metrics.formats import Chunks, Section, render_family, table_sections
+from nomad_exporter.output.metrics.formats import Chunks, Section, render_summary, table_sections
 
 UNKNOWN_LIMIT = 200
 """Maximum number of families of unknown stats in one exposition, over all agents."""
@@ -48,7 +48,7 @@ def agent_sections(
     rendered = [lines for group in at_scrape for lines in group.members]
     yield AGENT_INFO.header, [lines.agent_info for lines in rendered]
     for family in CLUSTERS:
-        yield family.header, [render_family(family, cluster, {}) for cluster in clusters]
+        yield family.header, [render_summary(family, cluster) for cluster in clusters]
     yield from table_sections(VERDICTS, [chunks for group in at_scrape for chunks in _verdict_chunks(group)])
     yield from table_sections(EXPIRY, [lines.expiry for lines in rendered])
     yield from table_sections(POLLS, [chunks for lines in rendered for chunks in lines.polls.values()])
@@ -113,5 +113,5 @@ def _unknown_sections(agents: Sequence[Mapping[str, tuple[Header, bytes]]]) -> I
     for name in sorted(headers)[:UNKNOWN_LIMIT]:
         yield headers[name], chunks[name]
     if len(headers) > UNKNOWN_LIMIT:
-        omitted = render_family(OMITTED_FAMILIES, len(headers) - UNKNOWN_LIMIT, {})
+        omitted = render_summary(OMITTED_FAMILIES, len(headers) - UNKNOWN_LIMIT)
         yield OMITTED_FAMILIES.header, [omitted]

@@ -13,7 +13,7 @@ from nomad_exporter.cluster.discovery.trust import Refusal
 from nomad_exporter.cluster.nodes.read.node import DOWN
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.output.metrics.family import Family, Samples, counts, one
-from nomad_exporter.output.metrics.formats import Section, render_family
+from nomad_exporter.output.metrics.formats import Section, render_summary
 
 DISCOVERED_STATES = ("polled", "filtered", "refused", "retired")
 """The values of the label ``state``."""
@@ -144,5 +144,5 @@ OMITTED_TARGETS: Family[Sequence[Snapshot]] = Family(
 def discovery_sections(discoveries: Sequence[Discovery], fleet: Sequence[Snapshot]) -> Iterator[Section]:
     """Yield the series about discovery. ``fleet`` must have all agents."""
     for family in DISCOVERY:
-        yield family.header, [render_family(family, discovery, {}) for discovery in discoveries]
-    yield OMITTED_TARGETS.header, [render_family(OMITTED_TARGETS, fleet, {})]
+        yield family.header, [render_summary(family, discovery) for discovery in discoveries]
+    yield OMITTED_TARGETS.header, [render_summary(OMITTED_TARGETS, fleet)]

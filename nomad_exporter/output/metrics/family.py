@@ -44,7 +44,7 @@ class Header:
     help: str
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class Family(Generic[T]):
     """A metric family of the catalogue."""
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from functools import lru_cache
-from itertools import groupby
 from operator import itemgetter
 from typing import Generic, NamedTuple
 
@@ -26,10 +25,13 @@ MAX_HEADERS = 1024
 The two formats together have about 300 headers. Unknown stats can add 400.
 """
 
+MAX_SUMMARIES = 256
+"""The size of the cache of ``render_summary``. A region needs about 25 entries."""
+
 Labels = Mapping[str, str]
 
-Series = tuple[Labels, Number]
-"""All labels of a sample, and its value."""
+LabelPairs = tuple[tuple[str, str], ...]
+"""The names and the values of all labels of a series."""
 
 Chunks = tuple[bytes, ...]
 """Encoded sample lines, with one chunk for each family of a table, in the order of the table."""
@@ -101,11 +103,13 @@ def format_samples(name: str, label_names: Sequence[str], samples: Iterable[Samp
     return lines
 
 
-def format_series(name: str, series: Iterable[Series]) -> Iterator[bytes]:
-    """Yield the lines of a family whose series differ in the names of their labels."""
-    for label_names, alike in groupby(series, key=lambda each: tuple(each[0])):
-        samples = [(tuple(labels.values()), value) for labels, value in alike]
-        yield format_samples(name, label_names, samples, {})
+def format_series(name: str, values: Mapping[LabelPairs, Number]) -> bytes:
+    """Return the lines of a family whose series differ in the names of their labels."""
+    by_label_names: dict[tuple[str, ...], list[Sample]] = {}
+    for pairs, value in values.items():
+        labels = dict(pairs)
+        by_label_names.setdefault(tuple(labels), []).append((tuple(labels.values()), value))
+    return b"".join(format_samples(name, label_names, samples, {}) for label_names, samples in by_label_names.items())
 
 
 def name_labels(name: str, cluster: str) -> Labels:
@@ -134,6 +138,16 @@ def render_samples(family: Family[T], samples: Samples, labels: Labels) -> bytes
 def render_family(family: Family[T], data: T, labels: Labels) -> bytes:
     """Render the sample lines of ``family`` for ``data``, as ``render_samples`` does."""
     return render_samples(family, family.samples(data), labels)
+
+
+def render_summary(family: Family[T], data: T) -> bytes:
+    """Render a family that every scrape computes anew, but whose few samples rarely change."""
+    return _render_recurring(family, tuple(family.samples(data)))
+
+
+@lru_cache(MAX_SUMMARIES)
+def _render_recurring(family: Family[T], samples: tuple[Sample, ...]) -> bytes:
+    return render_samples(family, samples, {})
 
 
 def render_table(
