@@ -24,6 +24,7 @@ from statistics import median
 
 from tests.support.demo import running_demo
 from tests.support.exporter import Exporter, running
+from tests.support.scraping import Page, parse_page
 from tests.support.waiting import eventually
 from tools.churn import Churn, Condition
 from tools.progress import announce
@@ -106,10 +107,11 @@ def observe(exporter: Exporter, churn: Churn) -> Observation:
     page = exporter.get("/metrics").text
     seconds, now = time.monotonic() - began, time.time()
     series = [line.rpartition(" ")[0] for line in page.splitlines() if not line.startswith("#")]
-    shown = set(_by_agent(page, "nomad_exporter_agent_info", ""))
-    up = {agent for agent, value in _by_agent(page, "nomad_agent_up", "").items() if value == 1}
-    polled = _by_agent(page, "nomad_exporter_poll_last_success_timestamp_seconds", ',source="health"')
-    lateness = _by_agent(page, "nomad_exporter_poll_lateness_seconds", ',source="health"')
+    samples = parse_page(page)
+    shown = set(_by_agent(samples, "nomad_exporter_agent_info"))
+    up = {agent for agent, value in _by_agent(samples, "nomad_agent_up").items() if value == 1}
+    polled = _by_agent(samples, "nomad_exporter_poll_last_success_timestamp_seconds", source="health")
+    lateness = _by_agent(samples, "nomad_exporter_poll_lateness_seconds", source="health")
     late = sorted(lateness[agent] for agent in healthy & lateness.keys())
     return Observation(
         at=began,
@@ -129,10 +131,9 @@ def observe(exporter: Exporter, churn: Churn) -> Observation:
     )
 
 
-def _by_agent(page: str, family: str, more: str) -> dict[str, float]:
-    """Return the values of a family by agent; ``more`` are the last labels."""
-    pattern = rf'^{family}\{{agent="([^"]+)"[^}}]*{more}\}} (\S+)$'
-    return {agent: float(value) for agent, value in re.findall(pattern, page, re.MULTILINE)}
+def _by_agent(page: Page, family: str, **labels: str) -> dict[str, float]:
+    """Return the values of the samples of a family that have these ``labels``, by agent."""
+    return {own["agent"]: value for own, value in page.samples.get(family, ()) if labels.items() <= own.items()}
 
 
 def _number(pattern: str, text: str) -> float:

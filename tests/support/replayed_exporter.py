@@ -6,14 +6,14 @@ from dataclasses import replace
 from typing import Any
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.lifecycle import Alerts, next_alerts
 from nomad_exporter.problems.finders.all_problems import find_problems
-from nomad_exporter.problems.metrics import problem_lines, render_alerts
+from nomad_exporter.problems.metrics import alert_sections, problem_lines
 from nomad_exporter.problems.record.record import first_record, next_step
 from tests.simulation.scrapes import Scrape, Scrapes
 from tests.support.fleets import cluster
+from tests.support.rendering import exposition
 from tests.support.situations import situation_of
 
 
@@ -37,5 +37,5 @@ class ReplayedExporter:
             context = Context(situation, [*record.problems, *record.implied], record.all_clears, record.exported)
             self._record = record
             self._alerts = next_alerts(self._alerts, context)
-            body = problem_lines(record.exported) + render_alerts(self._alerts, Format.TEXT)
+            body = problem_lines(record.exported) + exposition(alert_sections(self._alerts))
             self.scrapes += [Scrape(self._minute, {"job": "nomad", "instance": "e1:9441"}, body.decode())]

@@ -30,6 +30,15 @@ class Line(str):
     def __ne__(self, other: object) -> bool:
         return not self == other
 
+    @property
+    def labels(self) -> Mapping[str, str]:
+        """The labels, with their values still escaped."""
+        return _parse_series(self.rpartition(" ")[0])[1]
+
+    @property
+    def value(self) -> float:
+        return float(self.rpartition(" ")[2])
+
 
 def _meaning(line: str) -> object:
     if line.startswith("#"):
@@ -39,11 +48,14 @@ def _meaning(line: str) -> object:
     return _parse_series(series), float(value)
 
 
-def lines_of(text: str | bytes) -> list[Line]:
-    """Return the lines of an exposition or of a part of it."""
+def lines_of(text: str | bytes, prefix: str = "", **common_labels: str) -> list[Line]:
+    """Return the lines of an exposition, without the ``prefix`` of their names and without the ``common_labels``."""
     if isinstance(text, bytes):
         text = text.decode()
-    return [Line(line) for line in text.split("\n") if line]
+    for name, value in common_labels.items():
+        label = re.escape(f'{name}="{value}"')
+        text = re.sub(rf"\{{{label}\}}|(?<=\{{){label},|,{label}", "", text)
+    return [Line(line.removeprefix(prefix)) for line in text.split("\n") if line]
 
 
 @dataclass(frozen=True)

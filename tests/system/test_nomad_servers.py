@@ -19,6 +19,7 @@ from tests.support.exporter import Exporter, running
 from tests.support.helm import ROOT, Manifest, budget, manifests, validate
 from tests.support.probe_commands import FakeExporter, link_programs, start_command
 from tests.support.real_tools import require_tool
+from tests.support.scraping import parse_page
 from tests.support.waiting import PATIENCE, eventually
 
 EXAMPLE = (ROOT / "examples/kubernetes/nomad-servers.yml").read_text()
@@ -338,7 +339,7 @@ def test_exporter_stays_until_nomad_has_ended() -> None:
 def refusals(exporter: Exporter) -> int:
     """Return how many times the exporter has answered that a server must not be stopped."""
     page = exporter.get("/metrics").text
-    return sum(map(int, re.findall(r'http_requests_total{path="/health/quorum",code="503"} (\d+)', page)))
+    return sum(parse_page(page).values("nomad_exporter_http_requests_total", path="/health/quorum", code="503"))
 
 
 @pytest.mark.full

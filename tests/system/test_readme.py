@@ -120,7 +120,7 @@ def test_prometheus_scrapes_the_agent(machine):
 
 def test_one_more_flag_monitors_the_cluster(machine):
     [flag] = re.findall(r"^Add `(--.+?)`", THE_CLUSTER, re.MULTILINE)
-    count = "curl localhost:9441/metrics | grep --count '^nomad_agent_up{.*} 1$'"
+    count = "curl localhost:9441/metrics | grep --count '^nomad_agent_up{.*} 1.0$'"
 
     with machine.running(f"{START} {flag}"):
         machine.wait_for("curl --fail localhost:9441/-/ready")

@@ -8,6 +8,7 @@ import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -15,6 +16,7 @@ import pytest
 
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
+from tests.support.scraping import parse_page
 from tests.support.waiting import PATIENCE, eventually
 
 pytestmark = pytest.mark.full
@@ -42,18 +44,14 @@ class MonitoredCluster:
 
     def value(self, family: str, name: str) -> float:
         """Return the value of an agent in a family without other labels."""
-        lines = self.exporter.get(f"/metrics?agent={name}").text.splitlines()
-        (line,) = (
-            line
-            for line in lines
-            if line.startswith(f'nomad_agent_{family}{{agent="{name}",nomad_cluster="default"}} ')
-        )
-        return float(line.rpartition(" ")[2])
+        page = parse_page(self.exporter.get(f"/metrics?agent={name}").text)
+        (value,) = page.values(f"nomad_agent_{family}", agent=name)
+        return value
 
     def is_leader(self, name: str) -> bool:
         """Return whether an agent claims to be the leader; the claim ends when a poll fails."""
-        page = self.exporter.get(f"/metrics?agent={name}").text
-        return f'nomad_agent_leader{{agent="{name}",nomad_cluster="default"}} 1' in page
+        page = parse_page(self.exporter.get(f"/metrics?agent={name}").text)
+        return page.value("nomad_agent_leader", agent=name) == 1
 
     def leader_and_followers(self) -> tuple[str, str, str]:
         """Return the three servers, the leader first."""
@@ -127,8 +125,9 @@ def test_paused_agent_times_out_until_it_resumes(cluster: MonitoredCluster) -> N
 
     eventually(lambda: cluster.health(follower) == TIMED_OUT)
     eventually(lambda: cluster.value("up", follower) == 0)
-    timed_out = 'source="self",reason="timeout"'
-    eventually(lambda: timed_out in cluster.exporter.get(f"/metrics?agent={follower}").text)
+    timed_out = {"agent": follower, "nomad_cluster": "default", "source": "self", "reason": "timeout"}
+    failing = partial(cluster.exporter.samples, "nomad_exporter_poll_failing", agent=follower)
+    eventually(lambda: timed_out in [sample.labels for sample in failing()])
     cluster.demo.do(follower, "resume")
     eventually(lambda: cluster.health(follower) == HEALTHY)
     eventually(lambda: cluster.value("up", follower) == 1)

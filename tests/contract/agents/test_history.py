@@ -5,7 +5,6 @@ The cluster is simulated and the tests advance its clock, so the results do not 
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from itertools import cycle
 
@@ -28,6 +27,7 @@ from nomad_sim.versions import VERSIONS
 from tests.support.answers import REFUSED
 from tests.support.clusters import calm_cluster, followers, leader, pass_time
 from tests.support.pages import poll_wanted
+from tests.support.scraping import lines_of
 from tests.support.sim_requests import api_request
 
 pytestmark = [pytest.mark.ci, pytest.mark.slow]
@@ -122,12 +122,8 @@ class Monitor:
         entry = self.store.get(name)
         assert entry
         page = b"".join(entry.rendered.transitions).decode()
-        lines = (
-            re.sub(rf'^nomad_agent_|agent="{name}",nomad_cluster="default",?', "", page, flags=re.MULTILINE)
-            .replace("{}", "")
-            .splitlines()
-        )
-        return [line for line in lines if "_timestamp_" not in line and not line.endswith(" 0")]
+        lines = lines_of(page, "nomad_agent_", agent=name, nomad_cluster="default")
+        return [line for line in lines if "_timestamp_" not in line and line.value]
 
     def events(self, name: str) -> list[str]:
         """Return the log events of an agent in their order; those of a member have the member's name."""

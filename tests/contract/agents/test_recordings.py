@@ -24,6 +24,7 @@ from tests.regenerate import AGENTS, GOLDEN, golden, golden_situations, path
 from tests.support.pages import AT, MAX_AGE, TIMEOUT, page_of, replay
 from tests.support.real_tools import require_tool
 from tests.support.recordings import Situation, situations
+from tests.support.rendering import own_page
 from tests.support.waiting import PROCESS_PATIENCE
 
 Series = tuple[str, frozenset[tuple[str, str]]]
@@ -252,8 +253,8 @@ def read(reader: Callable[[str], Iterable[Metric]], text: str) -> Counter[tuple[
 @every_recorded_agent
 def test_both_formats_have_the_same_unique_samples(situation: Situation) -> None:
     agents = replay({"monitored": situation})
-    text = page_of(agents, AT, MAX_AGE, Format.TEXT) + Format.TEXT.trailer
-    openmetrics = page_of(agents, AT, MAX_AGE, Format.OPENMETRICS) + Format.OPENMETRICS.trailer
+    text = page_of(agents, AT, MAX_AGE, Format.TEXT)
+    openmetrics = page_of(agents, AT, MAX_AGE, Format.OPENMETRICS)
     found = read(read_text, text.decode())
 
     assert found == read(read_openmetrics, openmetrics.decode())
@@ -269,7 +270,7 @@ def test_both_formats_have_the_same_unique_samples(situation: Situation) -> None
 )
 def test_promtool_accepts_the_page(agents: Iterable[Situation]) -> None:
     text = page_of(replay({situation.name: situation for situation in agents}), AT, MAX_AGE, Format.TEXT)
-    whole = text + SelfMetrics().page(Format.TEXT)
+    whole = text + own_page(SelfMetrics()).encode()
     checked = subprocess.run(
         [require_tool("promtool"), "check", "metrics"],
         input=whole,

@@ -275,7 +275,7 @@ def test_prometheus_that_drops_the_metrics_of_alerts_pages_while_the_cluster_is_
 
 def test_exporter_that_is_older_than_the_rules_pages_as_stalled_and_raises_nothing_else():
     outage = observe(LISTED, END - START, killed(S1, S2))
-    without_ids = Scrapes(each._replace(body=re.sub(r',id="\w+"', "", each.body)) for each in outage)
+    without_ids = Scrapes(each._replace(body=re.sub(r',id="\w+"|(?<={)id="\w+",?', "", each.body)) for each in outage)
 
     scrapes = without_ids.without("nomad_alert_(text|premise|watch)")
 

@@ -1,6 +1,5 @@
 """The alerts about clients, from real exporters: fleets that change, hide behind NAT, or share names."""
 
-import re
 from dataclasses import replace
 
 import pytest
@@ -20,6 +19,7 @@ from tests.simulation.stories import (
     restart,
 )
 from tests.simulation.watched import discovering, machines
+from tests.support.scraping import parse_page
 from tests.support.sim_requests import MONITOR
 
 pytestmark = [
@@ -239,7 +239,8 @@ def test_lost_client_gets_no_other_alert_between_the_return_of_the_leader_and_th
         fleet.watch(3)
 
     # The page also has the alerts that were due only between two scrapes.
-    due = re.findall(r'due_timestamp_seconds\{alert="(\w+)".*agent="lost"', fleet.scrapes().late[-1].body)
+    samples = parse_page(fleet.scrapes().late[-1].body).samples["nomad_alert_due_timestamp_seconds"]
+    due = [labels["alert"] for labels, _ in samples if labels.get("agent") == "lost"]
 
     assert due == ["NomadNodeDown"]
 

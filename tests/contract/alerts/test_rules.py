@@ -12,10 +12,10 @@ import pytest
 
 from nomad_exporter.base import durations
 from nomad_exporter.cli.init.rules import RuleChanges, change_rules
-from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_sim.alerts import RULE_FILES, production_rules
 from tests.support.real_tools import require_tool
+from tests.support.rendering import own_page
 from tools.catalogue import FAMILY_NAMES
 from tools.generate_rules import PARTS, generate
 from tools.rules import (
@@ -172,7 +172,7 @@ def test_runbooks_can_be_served_anywhere(file) -> None:
 
 
 def test_rules_use_only_metrics_of_the_exporter() -> None:
-    own = set(re.findall(r"^# TYPE (\w+)", SelfMetrics().page(Format.TEXT).decode(), re.MULTILINE))
+    own = set(re.findall(r"^# TYPE (\w+)", own_page(SelfMetrics()), re.MULTILINE))
     used = {name for rule in load_rules([RULES]) for name in re.findall(r"\bnomad_\w+\b(?!:)", rule["expr"])}
 
     assert used - {"nomad_cluster", "nomad_fault", "nomad_region", "nomad_namespace", "nomad_job"} <= FAMILY_NAMES | own

@@ -39,6 +39,7 @@ from tests.simulation.scrapes import Scrapes, describe, told
 from tests.simulation.watched import WatchedCluster, WatchedExporter, listing, machines
 from tests.support.clusters import leader
 from tests.support.rule_tests import for_tests
+from tests.support.scraping import lines_of
 from tests.support.sim_requests import MONITOR
 from tests.support.staleness import Markers
 from tools.rules import RULES
@@ -513,7 +514,9 @@ def test_election_that_an_exporter_has_seen_just_before_its_restart_pages_nobody
     restart_after_election(watched, exporter)
     watched.watch(5)
 
-    assert 'nomad_cluster_has_leader{nomad_cluster="default",nomad_region="global"} 0' in exporter.scrapes[START].body
+    assert 'nomad_cluster_has_leader{nomad_cluster="default",nomad_region="global"} 0' in lines_of(
+        exporter.scrapes[START].body
+    )
     assert pages(exporter.scrapes) == set()
 
 

@@ -29,6 +29,7 @@ from tests.simulation.lasting import (
 from tests.simulation.scrapes import Scrapes, Span, told
 from tests.simulation.watched import WatchedCluster, listing
 from tests.support.rule_tests import RuleTest, run_rule_tests
+from tests.support.scraping import parse_page
 from tools.rules import FILES
 
 pytestmark = [
@@ -425,7 +426,7 @@ def test_summary_counts_enough_elections_for_the_alert_and_no_more_than_there_we
     # How many short elections an exporter observes depends on the moments of its polls. Each election begins a term.
     minute = INCIDENTS["unstable network"].all_fire
     scrapes = play("unstable network").steady.until(minute)
-    terms = re.findall(r"^nomad_agent_raft_term\{.*\} (\d+)$", scrapes[-1].body, re.MULTILINE)
+    terms = parse_page(scrapes[-1].body).values("nomad_agent_raft_term")
 
     [(_, texts)] = scrapes.texts({"NomadLeaderFlapping"}, minute)
 

@@ -14,17 +14,17 @@ from nomad_exporter.cluster.jobs.differences import compare_jobs
 from nomad_exporter.cluster.jobs.judge.region import RegionJobs
 from nomad_exporter.cluster.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.cluster.jobs.subject import JOBS
-from nomad_exporter.cluster.regions.render import render_regions
+from nomad_exporter.cluster.regions.render import region_sections
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session
-from nomad_exporter.output.metrics.compression import join
 from nomad_exporter.output.metrics.formats import Format
 from tests.support.fuzzing import STATUSES, mutated
 from tests.support.job_server import RECORDING, recorded_allocations
 from tests.support.pages import NOW, get, handle
 from tests.support.region_jobs import REGION, site_with
 from tests.support.regions import ANY_SERVER, region_store
+from tests.support.rendering import exposition
 
 SEEDS = 7
 
@@ -104,7 +104,7 @@ class BrokenServer:
 
 
 def check_metrics(rendered):
-    text = join([*render_regions([rendered], Format.OPENMETRICS), Format.OPENMETRICS.trailer]).decode()
+    text = exposition(region_sections([rendered]), Format.OPENMETRICS).decode()
     samples = [sample for family in parse_openmetrics(text) for sample in family.samples]
     assert len({(sample.name, *sample.labels.items()) for sample in samples}) == len(samples)
     assert [sample for sample in samples if "_allocations_" in sample.name and sample.value < 0] == []

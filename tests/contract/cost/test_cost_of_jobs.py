@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gc
-import gzip
 import json
 from collections import Counter
 from dataclasses import replace
@@ -26,15 +25,14 @@ from nomad_exporter.cluster.jobs.read.session import MAX_SINGLE_REQUESTS
 from nomad_exporter.cluster.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
-from nomad_exporter.cluster.regions.render import render_listing, render_regions
+from nomad_exporter.cluster.regions.render import region_sections, render_listing
 from nomad_exporter.cluster.regions.store import RegionStore
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session
-from nomad_exporter.output.metrics.compression import compress, join
-from nomad_exporter.output.metrics.formats import Format
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, CONFIG
+from tests.support.rendering import exposition
 from tests.support.work import work
 from tools.bench.job_model import Kind, Task, make_queued_service
 from tools.bench.jobs import JobsAPI
@@ -139,7 +137,7 @@ class Region:
         return listing.judgement.region if listing else RegionChecks()
 
     def scrape(self):
-        return compress(render_regions([self.entry.rendered], Format.TEXT))
+        return exposition(region_sections([self.entry.rendered]))
 
     def _send(self, path, *_, **__):
         self.now += self.seconds_per_request
@@ -325,18 +323,19 @@ def test_nothing_is_judged_or_rendered_at_rest():
     assert region.entry.rendered is before.rendered
 
 
-def test_change_renders_only_its_job_and_replaces_only_the_texts_that_differ():
+def test_change_renders_only_its_job():
     region = Region(SMALL)
     before = region.entry.rendered
+    first_scrape = region.scrape()
 
     region.read(changes=1)
 
     after = region.entry.rendered
-    texts = zip(after.metrics.item_families, before.item_texts, after.item_texts, strict=True)
     assert sum(chunks is not before.item_chunks.get(job) for job, chunks in after.item_chunks.items()) == 1
-    assert [family.name for family, old, new in texts if new is not old] == [
-        "nomad_job_allocations_wanted",
-        "nomad_job_allocations_running",
+    changed = set(region.scrape().splitlines()) - set(first_scrape.splitlines())
+    assert sorted(line.partition(b"{")[0] for line in changed) == [
+        b"nomad_job_allocations_running",
+        b"nomad_job_allocations_wanted",
     ]
 
 
@@ -349,18 +348,6 @@ def test_new_list_shares_its_unchanged_jobs_and_runs_with_the_old_list():
     after = region.entry.listing.answer.memory.answers.job_list
     assert sum(job is not before.jobs[key] for key, job in after.jobs.items()) == 3
     assert [runs[0] is before.runs[key][0] for key, runs in after.runs.items()] == [True] * 10
-
-
-@pytest.mark.ci
-def test_scrape_has_the_lines_of_the_newest_read():
-    region = Region(LARGE)
-    before = gzip.decompress(region.scrape())
-
-    region.read(changes=1)
-
-    after = gzip.decompress(region.scrape())
-    assert after != before
-    assert after == join(render_regions([region.entry.rendered], Format.TEXT))
 
 
 @pytest.mark.ci

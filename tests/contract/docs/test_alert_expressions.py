@@ -81,6 +81,6 @@ def test_comparison_of_the_gauges_has_the_served_values(samples, gauge):
 
     def served(name):
         prefix = f'{gauge}{{agent="{name}"'
-        return next((value for series, value in samples.items() if series.startswith(prefix)), "absent")
+        return next((f"{float(value):g}" for series, value in samples.items() if series.startswith(prefix)), "absent")
 
     assert cells.split(" | ") == [served("dead"), served("leaderless"), served("cut-off")]

@@ -37,6 +37,8 @@ from tests.support.markdown import links, prose
 from tests.support.pages import page_of
 from tests.support.queries import JOINS, QUERIES
 from tests.support.real_tools import require_tool
+from tests.support.rendering import own_page
+from tests.support.scraping import lines_of
 from tools.catalogue import FAMILIES
 from tools.docs.generate import CHART, DOCS, PARTS, regenerate, served_runbooks
 
@@ -182,7 +184,7 @@ def options() -> set[str]:
 
 @each_document
 def test_metrics_exist(document: str) -> None:
-    own = re.findall(r"^# TYPE (\S+)", SelfMetrics().page(Format.TEXT).decode(), re.MULTILINE)
+    own = re.findall(r"^# TYPE (\S+)", own_page(SelfMetrics()), re.MULTILINE)
     of_nomad = {"nomad_agent_tls_ca_expiration_seconds", "nomad_agent_tls_cert_expiration_seconds"}
     known = {family.name for family in FAMILIES} | set(own) | of_nomad
     named = set(re.findall(r"\bnomad_(?:agent|cluster|exporter)_[a-z0-9_]+", TEXTS[document]))
@@ -214,7 +216,7 @@ def test_value_arrives_on_the_page() -> None:
     [raft] = blocks("docs/development/architecture.md", "json")
     wire = FakeWire({SELF.path: Reply(200, f'{{"stats": {{"nomad": {{}}, {raft}}}}}'.encode())})
     store.record(agent, poll(SELF, wire, lambda: at, 1.0))
-    lines = page_of(store.entries(), at, 45.0, Format.TEXT).decode().splitlines()
+    lines = lines_of(page_of(store.entries(), at, 45.0, Format.TEXT))
 
     assert re.findall(r"```\n(nomad_agent.*?)\n```", ARCHITECTURE)[0] in lines
 

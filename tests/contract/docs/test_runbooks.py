@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.problems.alerts.table import ALL_ROWS, OTHER_PROBLEM
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.traits import NEVER
 from nomad_exporter.web.routes import ROUTES
 from nomad_exporter.web.self_metrics import SelfMetrics
+from tests.support.rendering import own_page
 from tools.catalogue import FAMILY_NAMES
 from tools.docs.runbooks import to_text
 from tools.rules import WORKLOAD_RULES, load_alerts, load_job_alerts
@@ -90,7 +90,7 @@ def test_commands_use_existing_paths() -> None:
 
 
 def test_patterns_match_existing_metrics() -> None:
-    own = set(re.findall(r"^# TYPE (\w+)", SelfMetrics().page(Format.TEXT).decode(), re.MULTILINE))
+    own = set(re.findall(r"^# TYPE (\w+)", own_page(SelfMetrics()), re.MULTILINE))
     patterns = [
         pattern
         for single, extended in re.findall(r"grep (?:'([^']*)'|-E '([^']*)')", TEXT)

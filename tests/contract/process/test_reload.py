@@ -17,6 +17,7 @@ import requests
 
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import Exporter, run, running, running_as_configured
+from tests.support.scraping import parse_page
 from tests.support.sentences import (
     NO_LONGER_SETS,
     RELOAD_FAILED_IN_LOG,
@@ -116,7 +117,7 @@ def agent_series(exporter: Exporter, agent: str) -> list[str]:
 
 def monitored(exporter: Exporter) -> list[str]:
     """Return the names of the monitored agents in the order of the page."""
-    return re.findall(r'nomad_exporter_agent_info\{agent="([^"]+)"', exporter.get("/metrics").text)
+    return parse_page(exporter.get("/metrics").text).agents
 
 
 Reload = Callable[[Exporter], None]

@@ -19,6 +19,7 @@ import pytest
 from tests.support.agents import RecordedAgent, free_port
 from tests.support.exporter import command, environment, running, send
 from tests.support.real_tools import require_tool
+from tests.support.scraping import parse_page
 from tests.support.waiting import PATIENCE, PROCESS_PATIENCE, eventually
 
 pytestmark = [pytest.mark.ci, pytest.mark.slow]
@@ -94,7 +95,7 @@ def assert_all_goes_on(systemd, url):
     """Wait for further polls on the page of metrics, and then for further signs of life."""
 
     def polls():
-        return int(re.search(r'polls_total{.*"health"} (\d+)', send("GET", f"{url}/metrics").text)[1])
+        return parse_page(send("GET", f"{url}/metrics").text).values("nomad_exporter_polls_total", source="health")[0]
 
     before = polls()
     eventually(lambda: polls() > before + 3)

@@ -17,6 +17,7 @@ import nomad_exporter
 from nomad_exporter.config.task import NO_NODE_NAME
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import run, running
+from tests.support.scraping import lines_of, parse_page
 from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.ci, pytest.mark.slow]
@@ -79,7 +80,8 @@ def test_agent_of_the_node_is_monitored_by_its_name(agent: UnixAgent, task: dict
         health = exporter.get("/health")
 
     assert (
-        f'nomad_exporter_agent_info{{agent="c1",nomad_cluster="default",address="{task["NOMAD_UNIX_ADDR"]}"}} 1' in page
+        f'nomad_exporter_agent_info{{agent="c1",nomad_cluster="default",address="{task["NOMAD_UNIX_ADDR"]}"}} 1'
+        in lines_of(page)
     )
     assert health.status_code == 200
 
@@ -133,7 +135,7 @@ def test_agent_name_is_kept_at_a_reload(agent: UnixAgent, task: dict[str, str]) 
         exporter.wait_for_line("reloaded")
         page = exporter.get("/metrics").text
 
-    assert 'nomad_exporter_agent_info{agent="c1"' in page
+    assert "c1" in parse_page(page).agents
     assert 'agent="c9"' not in page
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -20,6 +19,7 @@ from nomad_sim.api.application import application
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.asgi import Application, Message, Receive, Send
 from tests.support.exporter import Exporter, running
+from tests.support.scraping import parse_page
 from tests.support.sim_cluster import running_loop
 from tests.support.sim_requests import MONITOR, api_with_acl
 from tests.support.waiting import eventually
@@ -64,12 +64,9 @@ def serving(served: Application, path: Path) -> Iterator[None]:
 def wait_for_polls(exporter: Exporter) -> None:
     """Wait until two more polls of `self` have ended, of which the second began after the call."""
 
-    def count() -> int:
-        (number,) = re.findall(r'^nomad_exporter_polls_total{.*source="self".*} (\d+)$', metrics(), re.MULTILINE)
-        return int(number)
-
-    def metrics() -> str:
-        return exporter.get("/metrics").text
+    def count() -> float:
+        (number,) = parse_page(exporter.get("/metrics").text).values("nomad_exporter_polls_total", source="self")
+        return number
 
     before = count()
     eventually(lambda: count() >= before + 2)

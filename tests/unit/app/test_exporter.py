@@ -19,10 +19,10 @@ from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.http_server.systemd import READY
 from nomad_exporter.nomad.client import token_form
 from nomad_exporter.nomad.client.transport import Transport
-from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.site import ReloadError
 from tests.support.answers import AGENT, REFUSED
 from tests.support.recordings import situation
+from tests.support.rendering import own_page
 from tests.support.schedules import recorded_log
 from tests.support.sentences import RELOAD_FAILED_IN_LOG
 from tests.support.settings import settings
@@ -53,7 +53,7 @@ def failing_exporter(error: Exception) -> Exporter:
 
 
 def metrics(exporter: Exporter) -> str:
-    return exporter.site.self_metrics.page(Format.TEXT).decode()
+    return own_page(exporter.site.self_metrics)
 
 
 @pytest.mark.parametrize("error", ERRORS, ids=lambda error: type(error).__name__)

@@ -9,6 +9,7 @@ import pytest
 
 from nomad_exporter.schedule.schedule import MIN_TICK_SECONDS
 from tests.support.recordings import situation
+from tests.support.scraping import lines_of
 from tests.support.simulated_exporter import SimulatedExporter
 
 pytestmark = pytest.mark.no_cover  # Coverage does not follow greenlets.
@@ -39,7 +40,7 @@ def reload(exporter: SimulatedExporter, names: list[str]) -> None:
 
 def series_of(exporter: SimulatedExporter, name: str) -> list[str]:
     """Return all sample lines about an agent."""
-    lines = exporter.get("/metrics").body.decode().splitlines()
+    lines = lines_of(exporter.get("/metrics").body)
     return [line for line in lines if f'agent="{name}"' in line]
 
 

@@ -19,6 +19,7 @@ from tests.support.answers import AGENT
 from tests.support.pages import RecordedWire
 from tests.support.recordings import situation
 from tests.support.schedules import PATIENCE, Calls
+from tests.support.scraping import lines_of
 from tests.support.settings import settings
 
 pytestmark = pytest.mark.no_cover  # The simulation runs on greenlets.
@@ -53,7 +54,7 @@ def pass_seconds(scene, seconds):
 
 def node_lines(scene, family):
     page = scene.exporter.get("/metrics").body.decode()
-    return [line for line in page.splitlines() if line.startswith(family)]
+    return [line for line in lines_of(page) if line.startswith(family)]
 
 
 def test_nodes_are_exported_soon_after_the_start(scene):
@@ -83,7 +84,9 @@ def test_node_that_goes_down_is_seen_within_one_interval(scene):
         pass_seconds(scene, 1.0)
     pass_seconds(scene, INTERVAL)
 
-    (down,) = [line for line in node_lines(scene, "nomad_node_status") if line.endswith('status="down"} 1')]
+    (down,) = [
+        line for line in node_lines(scene, "nomad_node_status") if line.labels["status"] == "down" and line.value == 1
+    ]
     assert 'agent="c2"' in down
 
 

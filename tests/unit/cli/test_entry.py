@@ -26,6 +26,7 @@ from nomad_exporter.http_server.listen import Listen, listen
 from nomad_exporter.nomad.agent import Address
 from tests.support.agents import refusing
 from tests.support.exporter import environment, run, running
+from tests.support.scraping import parse_page
 from tests.support.sentences import (
     HAS_PLACEHOLDER,
     INTERNAL_ERROR,
@@ -824,7 +825,7 @@ def test_variables_of_libraries_have_no_effect(value: str) -> None:
         page = exporter.get("/metrics").text
 
     assert "process_start_time_seconds" in page
-    assert 'nomad_exporter_build_info{version="' in page
+    assert parse_page(page).values("nomad_exporter_build_info", version=__version__) == [1]
 
 
 @pytest.mark.ci

@@ -35,6 +35,7 @@ from tests.simulation.machines import OWN_NETWORK, address_of, client_setup, int
 from tests.simulation.schedule import SimulatedWorkers
 from tests.simulation.transport import SimulatedTransport
 from tests.support.pages import get
+from tests.support.scraping import lines_of, parse_page
 
 pytestmark = pytest.mark.no_cover  # Coverage does not follow greenlets.
 
@@ -103,8 +104,9 @@ class Fleet:
 
     def problems(self, name: str) -> list[tuple[str, str]]:
         """Return the kind of each present problem of an agent, and whether it is confirmed."""
-        pattern = rf'^nomad_problem_start(?!.*cause="ended").*kind="(\w+)".*confirmed="(\w+)".*agent="{name}"'
-        return re.findall(pattern, self.text("/metrics"), re.MULTILINE)
+        samples = parse_page(self.text("/metrics")).samples.get("nomad_problem_start_timestamp_seconds", ())
+        present = [labels for labels, _ in samples if labels.get("agent") == name and labels.get("cause") != "ended"]
+        return [(labels["kind"], labels["confirmed"]) for labels in present]
 
     def probe(self, target: str) -> Response:
         """Return the response to a probe. Simulated time passes while the probe waits."""
@@ -174,7 +176,7 @@ def test_no_series_comes_or_goes_between_two_polls(start: Start) -> None:
     fleet = start()
     pages = set()
     for _ in range(25):
-        lines = fleet.text("/metrics?agent=c0").splitlines()
+        lines = lines_of(fleet.text("/metrics?agent=c0"))
         pages.add(frozenset(line.rpartition(" ")[0] for line in lines))
         assert 'nomad_agent_up{agent="c0",nomad_cluster="default"} 1' in lines
         assert 'nomad_agent_ready{agent="c0",nomad_cluster="default"} 1' in lines

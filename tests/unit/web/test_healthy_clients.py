@@ -15,6 +15,7 @@ from nomad_exporter.web.status import overview, page
 from tests.support.clusters import calm_cluster
 from tests.support.discovery import Watcher
 from tests.support.pages import failed, get, record_of
+from tests.support.scraping import Line
 from tests.support.situations import situation_of
 from tests.support.work import work
 
@@ -50,7 +51,7 @@ class Ticked:
         [route] = (route for route in ROUTES if route.path == path)
         site = replace(self.site, fleet_state=lambda: state)
         lines = route.handler(site, get(path, accept="text/html"), self.now).body.decode().splitlines()
-        return sorted(lines) if path == "/metrics" else lines
+        return sorted(map(Line, lines)) if path == "/metrics" else lines
 
     def assert_same_as_if_all_were_judged(self, path):
         agents = {key: known._replace(profile=None) for key, known in self.state.agents.items()}

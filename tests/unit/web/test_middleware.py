@@ -9,12 +9,13 @@ from collections.abc import Sequence
 import pytest
 
 from nomad_exporter.http_server.http import JSON, Request, Respond, Response, text
-from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.middleware import with_limit, with_metrics, with_prefix, without_details
 from nomad_exporter.web.responder import responder
 from nomad_exporter.web.selection import SELECTION_REQUIRED
 from nomad_exporter.web.self_metrics import SelfMetrics
 from tests.support.pages import NOW, fleet, site_of
+from tests.support.rendering import own_page
+from tests.support.scraping import lines_of
 
 
 async def respond(request: Request) -> Response:
@@ -67,12 +68,12 @@ def test_requests_beyond_the_limit_are_refused() -> None:
 def test_requests_are_counted_by_known_path() -> None:
     metrics, ticks = SelfMetrics(), itertools.count()
     ask(with_metrics(respond, {"/a"}, metrics, lambda: float(next(ticks))), "/a", "/a", "/b", "/c")
-    page = metrics.page(Format.TEXT).decode()
+    page = own_page(metrics)
 
-    assert 'nomad_exporter_http_requests_total{path="/a",code="200"} 2.0\n' in page
-    assert 'nomad_exporter_http_requests_total{path="other",code="200"} 2.0\n' in page
-    assert 'nomad_exporter_http_request_seconds_total{path="/a"} 2.0\n' in page
-    assert "nomad_exporter_http_requests_in_flight 0.0\n" in page
+    assert 'nomad_exporter_http_requests_total{path="/a",code="200"} 2.0' in lines_of(page)
+    assert 'nomad_exporter_http_requests_total{path="other",code="200"} 2.0' in lines_of(page)
+    assert 'nomad_exporter_http_request_seconds_total{path="/a"} 2.0' in lines_of(page)
+    assert "nomad_exporter_http_requests_in_flight 0.0" in lines_of(page)
 
 
 def test_exception_counts_as_status_500() -> None:
@@ -83,7 +84,7 @@ def test_exception_counts_as_status_500() -> None:
     with pytest.raises(RuntimeError):
         ask(with_metrics(fail, {"/a"}, metrics, lambda: 0.0), "/a")
 
-    assert 'nomad_exporter_http_requests_total{path="/a",code="500"} 1.0\n' in metrics.page(Format.TEXT).decode()
+    assert 'nomad_exporter_http_requests_total{path="/a",code="500"} 1.0' in lines_of(own_page(metrics))
 
 
 @pytest.mark.parametrize(

@@ -14,6 +14,7 @@ from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
 from nomad_exporter.web.scrape import scrape_key
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, get, handle, recorded, site_of
+from tests.support.scraping import lines_of
 
 SITUATIONS = {
     ("lab", "s1"): "no-leader/s3-follower",
@@ -43,11 +44,11 @@ def test_shared_name_needs_its_cluster(ask, path):
 
 
 def test_server_is_not_safe_to_stop_because_its_namesake_is(ask):
-    page = ask("/metrics").body
+    page = lines_of(ask("/metrics").body)
 
     assert ask("/health/quorum?agent=s1&cluster=lab").status_code == 503
-    assert b'nomad_agent_safe_to_stop{agent="s1",nomad_cluster="lab"} 0' in page
-    assert b'nomad_agent_safe_to_stop{agent="s1",nomad_cluster="prod"} 1' in page
+    assert 'nomad_agent_safe_to_stop{agent="s1",nomad_cluster="lab"} 0' in page
+    assert 'nomad_agent_safe_to_stop{agent="s1",nomad_cluster="prod"} 1' in page
 
 
 def test_reports_and_links_name_the_cluster(ask):

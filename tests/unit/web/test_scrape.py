@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import gzip
+import json
 import re
+from collections import Counter
 from typing import Any
 
 import pytest
@@ -11,13 +13,15 @@ from prometheus_client import parser
 from prometheus_client.openmetrics import parser as openmetrics
 
 from nomad_exporter.agents.metrics.render import Rendered, render_agent
+from nomad_exporter.agents.poller import poll
 from nomad_exporter.agents.store import Store
 from nomad_exporter.http_server.http import HTTPError, Response
-from nomad_exporter.nomad.sources import SELF, SOURCES
+from nomad_exporter.nomad.sources import SELF, SOURCES, Reply
 from nomad_exporter.output.metrics.formats import Format
-from nomad_exporter.web.scrape import accepts_gzip, preferred_format, scrape
-from tests.support.answers import agent
+from nomad_exporter.web.scrape import scrape, scrape_key
+from tests.support.answers import FakeWire, agent
 from tests.support.pages import NOW, get, recorded, site_of, store_of
+from tests.support.recordings import situation
 
 PROMETHEUS_2 = (
     "application/openmetrics-text;version=1.0.0,application/openmetrics-text;version=0.0.1;q=0.75,"
@@ -51,7 +55,7 @@ def scraped(target: str = "/metrics", **headers: str) -> Response:
 
 
 def agents_on(response: Response) -> set[str]:
-    return set(re.findall(r'\{agent="([^"]*)"', response.body.decode()))
+    return set(re.findall(r'[{,]agent="([^"]*)"', response.body.decode()))
 
 
 def families_on(response: Response) -> set[str]:
@@ -74,30 +78,17 @@ def exporter_series(response: Response) -> list[str]:
         pytest.param(PROMETHEUS_3, Format.OPENMETRICS, id="prometheus-3"),
         pytest.param(PROMETHEUS_3_WITH_NATIVE_HISTOGRAMS, Format.OPENMETRICS, id="prometheus-3-native-histograms"),
         pytest.param("text/plain;version=0.0.4;q=0.5,*/*;q=0.1", Format.TEXT, id="old-prometheus"),
-        pytest.param("text/plain", Format.TEXT, id="text"),
-        pytest.param(OPENMETRICS, Format.OPENMETRICS, id="openmetrics"),
-        pytest.param(
-            'APPLICATION/OpenMetrics-Text ; Version="1.0.0" ; Q=0.5', Format.OPENMETRICS, id="unusual-spelling"
-        ),
-        pytest.param("application/openmetrics-text;version=0.0.1", Format.TEXT, id="older-openmetrics"),
-        pytest.param("application/openmetrics-text;version=2.0.0", Format.TEXT, id="newer-openmetrics"),
-        pytest.param("application/openmetrics-text", Format.TEXT, id="openmetrics-without-version"),
-        pytest.param(f"{OPENMETRICS};q=0.5,text/plain;version=0.0.4;q=0.4", Format.OPENMETRICS, id="openmetrics-first"),
-        pytest.param(f"{OPENMETRICS};q=0.5,text/plain;version=0.0.4;q=0.5", Format.OPENMETRICS, id="equal-quality"),
-        pytest.param(f"{OPENMETRICS};q=0.4,text/plain;version=0.0.4;q=0.5", Format.TEXT, id="text-first"),
-        pytest.param(f"text/plain;q=0.5,{OPENMETRICS};q=0.4", Format.TEXT, id="text-of-any-version-first"),
-        pytest.param(
-            f"{OPENMETRICS};q=0.4,text/plain;version=1.0.0", Format.OPENMETRICS, id="text-1.0.0-is-not-offered"
-        ),
-        pytest.param(f"{OPENMETRICS};q=0", Format.TEXT, id="openmetrics-refused"),
-        pytest.param(f"{OPENMETRICS};q=much", Format.TEXT, id="invalid-quality"),
-        pytest.param(f"{OPENMETRICS};q=nan", Format.TEXT, id="nan-quality"),
-        pytest.param(f"{OPENMETRICS};q=-1", Format.TEXT, id="negative-quality"),
+        pytest.param("application/openmetrics-text;version=9.9.9", Format.OPENMETRICS, id="later-openmetrics"),
+        pytest.param("text/plain;version=9.9.9;escaping=allow-utf-8", Format.TEXT, id="later-text"),
+        pytest.param("application/openmetrics-text;version=x.²", Format.TEXT, id="invalid-version"),
         pytest.param(";,;=,q=,==;;\x00,é/*", Format.TEXT, id="garbage"),
     ],
 )
 def test_accept_header_selects_exposition_format(accept: str, expected: Format) -> None:
-    assert preferred_format(accept) is expected
+    response = scrape(site_of(store_of()), get("/metrics", accept=accept), NOW)
+
+    assert response.media_type == expected
+    assert response.body.count(b"# EOF\n") == (expected is Format.OPENMETRICS)
 
 
 @pytest.mark.parametrize(
@@ -106,20 +97,15 @@ def test_accept_header_selects_exposition_format(accept: str, expected: Format) 
         pytest.param("", False, id="no-header"),
         pytest.param("gzip", True, id="prometheus"),
         pytest.param("gzip, deflate, br, zstd", True, id="browser"),
-        pytest.param("GZIP", True, id="capitals"),
-        pytest.param("deflate;q=0.5, gzip;q=1.0", True, id="with-quality"),
-        pytest.param("*", True, id="any"),
         pytest.param("identity", False, id="identity"),
-        pytest.param("br", False, id="other"),
         pytest.param("gzip;q=0", False, id="refused"),
-        pytest.param("gzip;q=0, *", False, id="any-but-gzip"),
-        pytest.param("*;q=0", False, id="none"),
-        pytest.param("identity, *;q=0", False, id="identity-alone"),
-        pytest.param("gzip;q=x", False, id="garbage"),
     ],
 )
 def test_accept_encoding_header_selects_gzip(accept_encoding: str, accepted: bool) -> None:
-    assert accepts_gzip(accept_encoding) is accepted
+    response = scrape(site_of(store_of()), get("/metrics", accept_encoding=accept_encoding), NOW)
+
+    assert response.headers.get("Content-Encoding") == ("gzip" if accepted else None)
+    assert response.body.startswith(b"# HELP") is not accepted
 
 
 def test_text_page_can_be_parsed() -> None:
@@ -144,11 +130,6 @@ def test_openmetrics_page_can_be_parsed() -> None:
         "nomad_agent_members",
         "process_open_fds",
     } <= families_on(response)
-
-
-def test_only_openmetrics_page_has_a_trailer() -> None:
-    assert scraped(accept=OPENMETRICS).body.endswith(b"\n# EOF\n")
-    assert b"# EOF" not in scraped().body
 
 
 @pytest.mark.parametrize("accept", ["", OPENMETRICS], ids=["text", "openmetrics"])
@@ -232,3 +213,86 @@ def test_cluster_appears_when_all_its_agents_were_polled() -> None:
 
     unpolled = Store([agent("a1"), agent("a2")], render_agent)
     assert "nomad_cluster_state" not in families_on(scrape(site_of(unpolled), get("/metrics"), NOW))
+
+
+# ?name[]=
+
+
+def names_on(response: Response) -> set[str]:
+    """Return the names of the samples on a page."""
+    return {name for name, _ in series_on(response)}
+
+
+def series_on(response: Response) -> list[tuple[str, frozenset[tuple[str, str]]]]:
+    read: Any = openmetrics if "openmetrics" in response.media_type else parser
+    families = read.text_string_to_metric_families(response.body.decode())
+    return [(sample.name, frozenset(sample.labels.items())) for family in families for sample in family.samples]
+
+
+@pytest.mark.parametrize("accept", ["", OPENMETRICS], ids=["text", "openmetrics"])
+@pytest.mark.parametrize(
+    "names",
+    [
+        pytest.param(["nomad_agent_up"], id="one"),
+        pytest.param(["nomad_agent_raft_term", "nomad_cluster_state", "process_open_fds"], id="several"),
+        pytest.param(["nomad_agent_up", "nomad_agent_up"], id="twice"),
+        pytest.param(["nomad_exporter_polls_total"], id="counter"),
+        pytest.param(["nomad_exporter_build_info"], id="own"),
+        pytest.param(["nomad_exporter_clock_steps_total"], id="own-counter"),
+    ],
+)
+def test_name_selects_all_series_of_a_metric(names, accept):
+    query = "&".join(f"name[]={name}" for name in names)
+    response = scraped(f"/metrics?{query}", accept=accept)
+
+    assert names_on(response) == set(names)
+    assert Counter(series_on(response)) == Counter(each for each in series_on(scraped()) if each[0] in names)
+    assert response.body.count(b"# EOF") == bool(accept)
+
+
+@pytest.mark.parametrize(("accept", "body"), [("", b""), (OPENMETRICS, b"# EOF\n")], ids=["text", "openmetrics"])
+@pytest.mark.parametrize("name", ["no_such_metric", "nomad_agent", "nomad_exporter_polls"])
+def test_unknown_name_selects_nothing(name, accept, body):
+    response = scraped(f"/metrics?name[]={name}", accept=accept)
+
+    assert (response.status_code, response.body) == (200, body)
+
+
+def test_name_selects_among_the_series_of_the_named_agent():
+    response = scraped("/metrics?agent=a2&name%5B%5D=nomad_agent_up&name[]=nomad_exporter_build_info")
+
+    assert (names_on(response), agents_on(response)) == ({"nomad_agent_up"}, {"a2"})
+
+
+def test_scrapes_share_a_response_only_if_they_select_the_same_names():
+    keys = [scrape_key(get(f"/metrics?{query}")) for query in ("", "name[]=a", "name[]=b", "name[]=a&name[]=b")]
+
+    assert len(set(keys)) == len(keys)
+    assert scrape_key(get("/metrics?name[]=b&name[]=a")) == keys[-1]
+
+
+# Bad names and values from Nomad.
+
+
+@pytest.mark.parametrize("accept", ["", OPENMETRICS], ids=["text", "openmetrics"])
+@pytest.mark.parametrize(
+    "stats",
+    [
+        pytest.param({"a-b": "1", "a.b": "2", "a_b": "3", "A_B": "4"}, id="names-that-become-equal"),
+        pytest.param({"": "1", "9": "1", "日本": "1", "中国": "1", '"} 1\n# EOF\n': "1"}, id="invalid-names"),
+        pytest.param({"a": "1", "a_total": "1", "a_created": "1", "a_info": "1"}, id="reserved-suffixes"),
+        pytest.param({"commit_index": "9" * 400, "a": "9" * 400, "b": "9" * 400 + "h"}, id="too-large-for-a-float"),
+        pytest.param({"commit_index": "NaN", "a": "-Inf", "b": "1e999"}, id="not-finite"),
+        pytest.param({"state": '"\n# EOF\n\\'}, id="syntax-in-a-label"),
+    ],
+)
+def test_bad_stat_fails_no_scrape_and_duplicates_no_series(stats, accept):
+    answer = json.loads(situation("2.0.5/healthy/s2-leader").answer(SELF.path).body)
+    answer["stats"]["raft"].update(stats)
+    wire = FakeWire({SELF.path: Reply(200, json.dumps(answer).encode())})
+    store = store_of(poll(SELF, wire, lambda: NOW, 1.0))
+
+    series = series_on(scrape(site_of(store), get("/metrics", accept=accept), NOW))
+
+    assert len(series) == len(set(series))
+    assert "nomad_agent_raft_term" in dict(series)

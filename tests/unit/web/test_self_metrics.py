@@ -13,24 +13,25 @@ from prometheus_client.parser import text_string_to_metric_families as read_text
 from nomad_exporter import __version__
 from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.self_metrics import SelfMetrics
-from tests.support.answers import START
+from tests.support.rendering import own_page
+from tests.support.scraping import lines_of
 
 
 def read(self_metrics: SelfMetrics, format: Format) -> dict[str, Metric]:
-    text = (self_metrics.page(format) + format.trailer).decode()
-    return {family.name: family for family in (read_openmetrics if format.trailer else read_text)(text)}
+    text = own_page(self_metrics, format)
+    return {family.name: family for family in (read_openmetrics if format is Format.OPENMETRICS else read_text)(text)}
 
 
 def value(self_metrics: SelfMetrics, name: str) -> float:
     """Return the value of a series without labels."""
-    [text] = re.findall(rf"^{name} (\S+)$", self_metrics.page(Format.TEXT).decode(), re.MULTILINE)
+    [text] = re.findall(rf"^{name} (\S+)$", own_page(self_metrics), re.MULTILINE)
     return float(text)
 
 
 def test_build_info_has_the_versions() -> None:
     line = f'nomad_exporter_build_info{{version="{__version__}",pythonversion="{platform.python_version()}"}} 1.0'
 
-    assert line in SelfMetrics().page(Format.TEXT).decode().splitlines()
+    assert line in lines_of(own_page(SelfMetrics()))
 
 
 def test_skipped_polls_are_counted_from_zero() -> None:
@@ -66,7 +67,7 @@ def test_process_metrics_are_exported(format: Format) -> None:
 
 @pytest.mark.parametrize("format", Format)
 def test_no_creation_times_are_exported(format: Format) -> None:
-    assert b"_created" not in SelfMetrics().page(format)
+    assert "_created" not in own_page(SelfMetrics(), format)
 
 
 def test_both_formats_have_the_same_families() -> None:
@@ -90,20 +91,3 @@ def test_metrics_of_the_process_can_be_left_out() -> None:
 
     assert "nomad_exporter_build_info" in names
     assert not [name for name in names if name.startswith(("process_", "python_", "nomad_exporter_http_"))]
-
-
-def test_scrapes_share_the_page_for_a_second():
-    metrics = SelfMetrics()
-    first = metrics.recent_page(Format.TEXT, START)
-    metrics.count_clock_step()
-
-    assert metrics.recent_page(Format.TEXT, START + 0.9) == first
-    assert b"clock_steps_total 1" in metrics.recent_page(Format.TEXT, START + 1.0)
-
-
-def test_result_of_a_reload_is_on_the_next_page():
-    metrics = SelfMetrics()
-    metrics.recent_page(Format.TEXT, START)
-    metrics.record_reload("configuration", START)
-
-    assert b"last_reload_successful 1" in metrics.recent_page(Format.TEXT, START)

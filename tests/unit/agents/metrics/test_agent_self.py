@@ -235,7 +235,7 @@ def test_server_has_one_raft_state(state: str) -> None:
     lines = render_lines(FAMILIES, decoded("raft", state=state), "nomad_agent_raft_state")
 
     assert len(lines) == len(RAFT_STATES)
-    assert [line for line in lines if not line.endswith(" 0")] == [f'nomad_agent_raft_state{{state="{state}"}} 1']
+    assert [line for line in lines if line.value] == [f'nomad_agent_raft_state{{state="{state}"}} 1']
 
 
 def test_raft_configuration_is_listed_and_counted() -> None:

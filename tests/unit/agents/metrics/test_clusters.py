@@ -7,25 +7,24 @@ from nomad_exporter.agents.judge.cluster import ClusterState, cluster_states
 from nomad_exporter.agents.metrics.clusters import CLUSTERS
 from nomad_exporter.output.metrics.formats import render_family
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead
-
-LABELS = 'nomad_cluster="default",nomad_region="unknown"'
+from tests.support.scraping import lines_of
 
 
 def lines(cluster: ClusterState) -> list[str]:
     """Return the lines about a cluster, without the labels of the cluster and without zeros of the state."""
-    text = b"".join(render_family(family, cluster, "") for family in CLUSTERS).decode()
-    short = text.replace(f"{{{LABELS}}}", "").replace(f"{LABELS},", "").removeprefix("nomad_cluster_")
-    return [line.removeprefix("nomad_cluster_") for line in short.splitlines() if not line.endswith('"} 0')]
+    text = b"".join(render_family(family, cluster, {}) for family in CLUSTERS)
+    short = lines_of(text, "nomad_cluster_", nomad_cluster="default", nomad_region="unknown")
+    return [line for line in short if line.value or not line.labels]
 
 
-def lines_of(fleet: Fleet) -> list[str]:
+def fleet_lines(fleet: Fleet) -> list[str]:
     snapshots = [*fleet.values()]
     [state] = cluster_states(judge_agents(snapshots, snapshots, AT, THRESHOLDS), {"default"}, AT, THRESHOLDS)
     return lines(state)
 
 
 def test_healthy_cluster() -> None:
-    assert lines_of({**cluster(3), "c1": client()}) == [
+    assert fleet_lines({**cluster(3), "c1": client()}) == [
         'state{state="ok"} 1',
         "has_leader 1",
         'leader_info{agent="s1",address="10.0.0.1:4647"} 1',
@@ -38,7 +37,7 @@ def test_healthy_cluster() -> None:
 
 
 def test_cluster_of_dead_servers() -> None:
-    assert lines_of({name: dead(each) for name, each in cluster(3).items()}) == [
+    assert fleet_lines({name: dead(each) for name, each in cluster(3).items()}) == [
         'state{state="quorum_lost"} 1',
         "has_leader 0",
         'voters{health="unhealthy"} 3',
@@ -49,7 +48,7 @@ def test_cluster_of_dead_servers() -> None:
 
 
 def test_cluster_of_clients() -> None:
-    assert lines_of({"c1": client()}) == ['clients{state="ready"} 1']
+    assert fleet_lines({"c1": client()}) == ['clients{state="ready"} 1']
 
 
 def test_cluster_of_unknown_roles() -> None:

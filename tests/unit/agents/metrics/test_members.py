@@ -32,7 +32,7 @@ def test_members_are_counted_by_region_and_status_with_zeros() -> None:
 def test_member_without_status_is_not_counted() -> None:
     lines = render_lines(FAMILIES, Members((Member("s1", region="eu"),)), "nomad_agent_members")
 
-    assert [line for line in lines if not line.endswith(" 0")] == []
+    assert [line for line in lines if line.value] == []
 
 
 def test_member_without_status_has_no_status_series() -> None:

@@ -30,6 +30,8 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Sourc
 from nomad_exporter.output.metrics.formats import Format
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, page_of
+from tests.support.scraping import lines_of
+from tests.support.work import work
 
 MAX_AGE = 45.0
 HEALTHY = HealthAnswer(200, {Role.SERVER: Check(ok=True, message="ok")})
@@ -58,7 +60,7 @@ def store_with(**readings: list[Reading[Any]]) -> Store[Rendered]:
 
 
 def page_lines(store: Store[Rendered], at: Instant = NOW, format: Format = Format.TEXT) -> list[str]:
-    return page_of(store.entries(), at, MAX_AGE, format).decode().splitlines()
+    return lines_of(page_of(store.entries(), at, MAX_AGE, format))
 
 
 def matching(lines: list[str], pattern: str) -> list[str]:
@@ -189,6 +191,28 @@ def test_both_formats_have_the_same_sample_lines() -> None:
     text, openmetrics = (matching(page_lines(store, format=each), "[^#]") for each in Format)
 
     assert text == openmetrics
+
+
+def library_work(store: Store[Rendered], at: Instant) -> int:
+    return work(lambda: page_of(store.entries(), at, MAX_AGE, Format.TEXT), "prometheus_client")
+
+
+def test_scrape_encodes_nothing_again_that_has_not_changed() -> None:
+    store = store_with(a=[own(new="1"), members(), health()], b=[own(), failed(SELF)])
+    page_lines(store)
+    store.record(agent("a"), health(NOW + 1))
+
+    assert library_work(store, NOW + 2) == library_work(fleet(), NOW)
+
+
+def test_verdicts_change_between_two_scrapes_with_and_without_a_poll() -> None:
+    store = store_with(a=[health()], b=[health(NOW + 3600)])
+    ready = 'nomad_agent_ready{{agent="{}",nomad_cluster="default"}} {}'.format
+
+    assert matching(page_lines(store), 'nomad_agent_ready{agent="a"') == [ready("a", 1)]
+    assert matching(page_lines(store, NOW + 3600), "nomad_agent_ready") == [ready("a", 0), ready("b", 1)]
+    store.record(agent("a"), health(NOW + 3600))
+    assert matching(page_lines(store, NOW + 3600), "nomad_agent_ready") == [ready("a", 1), ready("b", 1)]
 
 
 # Claims of the moment.

@@ -14,8 +14,10 @@ from nomad_exporter.agents.transitions import apply
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.models import AgentSelf, Member, Members, Role
 from nomad_exporter.nomad.sources import MEMBERS, SELF
+from nomad_exporter.output.metrics.formats import Chunks
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, store_of
+from tests.support.scraping import Line, lines_of, parse_page
 
 
 def own(**stats: str) -> Reading[Any]:
@@ -42,50 +44,61 @@ def rendered(*readings: Reading[Any]) -> Rendered:
     return entry.rendered
 
 
+def lines_in(chunks: Chunks) -> list[Line]:
+    return lines_of(b"".join(chunks))
+
+
 def unknown_lines(agent: Rendered) -> list[str]:
     """Return the lines of unknown stats."""
-    return [line for _, chunk in agent.answers[SELF].unknown.values() for line in chunk.decode().splitlines()]
+    return [line for _, chunk in agent.answers[SELF].unknown.values() for line in lines_of(chunk)]
 
 
 def test_labels_of_an_agent_are_its_name_and_cluster() -> None:
     address = Address("http", "s1.example.org", 4646)
 
-    assert render_agent(Snapshot(Agent("s1", address)), None, None).labels == 'agent="s1",nomad_cluster="default"'
-    assert (
-        render_agent(Snapshot(Agent("s1", address, cluster="east")), None, None).labels
-        == 'agent="s1",nomad_cluster="east"'
-    )
+    assert render_agent(Snapshot(Agent("s1", address)), None, None).labels == {
+        "agent": "s1",
+        "nomad_cluster": "default",
+    }
+    assert render_agent(Snapshot(Agent("s1", address, cluster="east")), None, None).labels == {
+        "agent": "s1",
+        "nomad_cluster": "east",
+    }
 
 
 def test_configured_labels_are_on_agent_info_only() -> None:
     named = Agent("s1", Address("http", "s1.example.org", 4646), labels=(("rack", "r7"),))
     result = render_agent(Snapshot(named), None, None)
 
-    assert result.agent_info.startswith(
-        b'nomad_exporter_agent_info{agent="s1",nomad_cluster="default",rack="r7",address='
-    )
+    assert lines_of(result.agent_info) == [
+        'nomad_exporter_agent_info{agent="s1",nomad_cluster="default",rack="r7",address="http://s1.example.org:4646"} 1'
+    ]
     assert not [line for chunks in result.polls.values() for line in chunks if b"rack" in line]
 
 
 def test_only_configuration_and_counts_before_any_reading() -> None:
     result = render_agent(Snapshot(agent("s1")), None, None)
 
-    assert b'nomad_exporter_agent_info{agent="s1"' in result.agent_info
-    assert b'nomad_exporter_polls_total{agent="s1",nomad_cluster="default",source="self"} 0\n' in result.polls[SELF]
+    assert parse_page(result.agent_info.decode()).agents == ["s1"]
+    assert 'nomad_exporter_polls_total{agent="s1",nomad_cluster="default",source="self"} 0' in lines_in(
+        result.polls[SELF]
+    )
     assert result.answers == {}
 
 
 def test_answer_is_rendered_and_poll_is_counted() -> None:
     result = rendered(own())
 
-    assert b'nomad_agent_raft_term{agent="s1",nomad_cluster="default"} 7\n' in result.answers[SELF].chunks
-    assert b'nomad_exporter_polls_total{agent="s1",nomad_cluster="default",source="self"} 1\n' in result.polls[SELF]
+    assert 'nomad_agent_raft_term{agent="s1",nomad_cluster="default"} 7' in lines_in(result.answers[SELF].chunks)
+    assert 'nomad_exporter_polls_total{agent="s1",nomad_cluster="default",source="self"} 1' in lines_in(
+        result.polls[SELF]
+    )
 
 
 def test_transitions_are_rendered_while_the_agent_is_down() -> None:
     result = rendered(members("a"), members("a", "b"), failed(MEMBERS))
 
-    assert b'nomad_agent_members_appeared_total{agent="s1",nomad_cluster="default"} 1\n' in result.transitions
+    assert 'nomad_agent_members_appeared_total{agent="s1",nomad_cluster="default"} 1' in lines_in(result.transitions)
 
 
 def test_unchanged_transitions_are_not_rendered_again() -> None:
@@ -122,9 +135,8 @@ def test_failed_first_poll_has_no_answer() -> None:
     result = rendered(failed(SELF))
 
     assert result.answers == {}
-    assert (
-        b'nomad_exporter_poll_failures_total{agent="s1",nomad_cluster="default",source="self"} 1\n'
-        in result.polls[SELF]
+    assert 'nomad_exporter_poll_failures_total{agent="s1",nomad_cluster="default",source="self"} 1' in lines_in(
+        result.polls[SELF]
     )
 
 
@@ -140,6 +152,25 @@ def test_only_the_polled_source_is_rendered_again() -> None:
     assert after.answers[MEMBERS] != before.answers[MEMBERS]
 
 
+def test_only_the_changed_families_of_an_answer_are_encoded_again() -> None:
+    def reading(commit_index: int) -> Reading[Any]:
+        numbers = {"raft.term": 7, "raft.commit_index": commit_index}
+        return Reading(SELF, AgentSelf(frozenset({Role.SERVER}), numbers=numbers), NOW, 0.0)
+
+    before = rendered(reading(1))
+    after = render_agent(before.snapshot.after(reading(2)), SELF, before)
+
+    def encoded_again(old: Chunks, new: Chunks) -> list[Line]:
+        return lines_in(tuple(chunk for earlier, chunk in zip(old, new, strict=True) if chunk is not earlier))
+
+    assert encoded_again(before.answers[SELF].chunks, after.answers[SELF].chunks) == [
+        'nomad_agent_raft_commit_index{agent="s1",nomad_cluster="default"} 2'
+    ]
+    assert encoded_again(before.polls[SELF], after.polls[SELF]) == [
+        'nomad_exporter_polls_total{agent="s1",nomad_cluster="default",source="self"} 2'
+    ]
+
+
 def test_failure_renders_only_the_polls_again() -> None:
     before = rendered(own(new="5"))
     after = render_agent(Snapshot(agent("s1")).after(own(new="5")).after(failed(SELF)), SELF, before)
@@ -153,8 +184,8 @@ def test_former_server_loses_members_and_their_failure() -> None:
 
     assert MEMBERS not in result.answers
     assert not [line for line in result.polls[MEMBERS] if b"failing" in line]
-    assert (
-        b'nomad_exporter_polls_total{agent="s1",nomad_cluster="default",source="members"} 2\n' in result.polls[MEMBERS]
+    assert 'nomad_exporter_polls_total{agent="s1",nomad_cluster="default",source="members"} 2' in lines_in(
+        result.polls[MEMBERS]
     )
 
 
@@ -210,9 +241,9 @@ def test_nothing_is_omitted_from_an_ordinary_answer() -> None:
 def test_values_that_a_decoder_left_out_are_counted() -> None:
     reading = Reading(MEMBERS, Members((Member("a"),), omitted={"members": 7}), NOW, 0.0)
 
-    assert omitted_lines(rendered(reading)) == (
-        'nomad_exporter_poll_omitted_values{agent="s1",nomad_cluster="default",source="members",kind="members"} 7\n'
-    )
+    assert lines_of(omitted_lines(rendered(reading))) == [
+        'nomad_exporter_poll_omitted_values{agent="s1",nomad_cluster="default",source="members",kind="members"} 7'
+    ]
 
 
 def churning(rounds: int, seconds: float) -> Rendered:
@@ -226,7 +257,7 @@ def churning(rounds: int, seconds: float) -> Rendered:
 
 def test_new_series_of_an_hour_are_limited() -> None:
     assert omitted_lines(churning(9, 15)) == ""
-    assert 'kind="series"} 500' in omitted_lines(churning(12, 15))
+    assert parse_page(omitted_lines(churning(12, 15))).value("nomad_exporter_poll_omitted_values", kind="series") == 500
     assert omitted_lines(churning(12, 3600)) == ""
 
 
@@ -235,6 +266,27 @@ def test_series_beyond_the_limit_are_left_out() -> None:
 
     assert b"".join(result.answers[MEMBERS].chunks).count(b"nomad_agent_member_info") == 0
     assert len(result.series.admitted) == SERIES_PER_HOUR
+
+
+def test_series_go_over_the_limit_and_come_back() -> None:
+    def members_at(seconds: float, *names: str) -> Reading[Any]:
+        return structs.replace(members(*names), began=NOW + seconds)
+
+    def exported_after(reading: Reading[Any]) -> set[str]:
+        store.record(agent("a1"), reading)
+        [entry] = store.entries()
+        lines = lines_in(entry.rendered.answers[MEMBERS].chunks)
+        return {line.labels["member"] for line in lines if "member" in line.labels}
+
+    crowd = [f"crowd-{index}" for index in range(SERIES_PER_HOUR)]
+    store = store_of(members("old"), members("old", *crowd))
+
+    assert exported_after(members_at(15, "old")) == {"old"}
+    assert exported_after(members_at(30, "old", "new")) == {"old"}
+    assert exported_after(members_at(45, "new")) == set()
+    assert exported_after(members_at(60, "old")) == {"old"}
+    assert exported_after(members_at(75, "old", "new")) == {"old"}
+    assert exported_after(members_at(3601, "old", "new")) == {"old", "new"}
 
 
 def test_unknown_stats_count_as_series() -> None:

@@ -70,7 +70,7 @@ def test_transitions_are_counted_by_labels() -> None:
     failed: TransitionKey = (Transition.MEMBER_TRANSITIONS, ("alive", "failed"))
     lines = render_lines(TRANSITIONS, after(failed, failed, answer=Members(())), "nomad_agent_member_transitions_total")
 
-    assert [line for line in lines if not line.endswith(" 0")] == [
+    assert [line for line in lines if line.value] == [
         'nomad_agent_member_transitions_total{from="alive",to="failed"} 2'
     ]
 

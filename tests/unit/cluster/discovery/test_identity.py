@@ -18,6 +18,7 @@ from nomad_sim.model.timing import Timing
 from tests.support.clusters import calm_cluster, elected_cluster, leader, pass_time, server_setups
 from tests.support.discovery import Watcher, seed
 from tests.support.schedules import recorded_log
+from tests.support.scraping import lines_of
 
 EVERYONE = "s1 s2 s3 c1 c2"
 BALANCER = "127.0.1.50"
@@ -32,7 +33,7 @@ def verdict(watcher, path):
 
 
 def lines(watcher, name):
-    return [line for line in watcher.get("/metrics").body.decode().splitlines() if line.startswith(name + "{")]
+    return [line for line in lines_of(watcher.get("/metrics").body) if line.startswith(name + "{")]
 
 
 def redirect(watcher, host, target, port=4646):
@@ -144,7 +145,7 @@ def test_node_of_a_server_has_the_name_of_the_server():
     both = replace(server_setups(1)[0], client=True, servers=("127.0.1.1:4647",))
     watcher = Watcher(cluster=elected_cluster(both)).run(2)
 
-    assert [line.split(",")[0] for line in lines(watcher, "nomad_node_info")] == ['nomad_node_info{agent="s1"']
+    assert [line.labels["agent"] for line in lines(watcher, "nomad_node_info")] == ["s1"]
 
 
 @pytest.mark.ci
@@ -253,11 +254,11 @@ def test_rebuilt_cluster_is_followed_with_a_warning():
 @pytest.mark.ci
 def test_loss_of_all_seeds_is_shown_although_discovery_goes_on():
     watcher = Watcher().run()
-    assert lines(watcher, "nomad_exporter_discovery_answering_seeds")[0].endswith(" 1")
+    assert lines(watcher, "nomad_exporter_discovery_answering_seeds")[0].value == 1
 
     watcher.cluster.kill("s1.global")
     assert logged(watcher) == ["no seed answers"]
-    assert lines(watcher, "nomad_exporter_discovery_answering_seeds")[0].endswith(" 0")
+    assert lines(watcher, "nomad_exporter_discovery_answering_seeds")[0].value == 0
     assert b"No seed of default/global answers" in watcher.get("/").body
 
     watcher.cluster.start("s1.global")
@@ -418,7 +419,8 @@ def test_client_that_was_never_reached_has_its_region_and_role():
     redirect(watcher, "127.0.1.101", "127.0.9.9")
     (line,) = (line for line in lines(watcher.run(), "nomad_agent_info") if 'agent="c1"' in line)
 
-    assert 'member="c1",nomad_region="global",datacenter="dc1",version="2.0.5",role="client"' in line
+    expected = {"member": "c1", "nomad_region": "global", "datacenter": "dc1", "version": "2.0.5", "role": "client"}
+    assert expected.items() <= line.labels.items()
 
 
 # A client that claims to be a server.

@@ -14,6 +14,7 @@ from nomad_exporter.nomad.agent import Address, Agent, Proxy
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
 from tests.support.discovery import Watcher, seed
 from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of
+from tests.support.scraping import lines_of
 
 PATHS = [
     "/-/ready",
@@ -139,7 +140,7 @@ def test_address_that_only_the_exporter_can_use_gives_way_to_the_advertised_one(
 
     assert json.loads(ask("/sd", agent, failed(HEALTH), answer).body)[0]["targets"] == [answer.outcome.http_address]
     assert ask("/sd", agent, failed(HEALTH), failed(SELF)).status_code == 503
-    assert b"\nnomad_exporter_sd_omitted_agents 1\n" in ask("/metrics", agent, failed(HEALTH), failed(SELF)).body
+    assert "nomad_exporter_sd_omitted_agents 1" in lines_of(ask("/metrics", agent, failed(HEALTH), failed(SELF)).body)
 
 
 @pytest.mark.ci

@@ -19,7 +19,7 @@ from nomad_exporter.nomad.sources import Reply
 from nomad_sim.versions import VERSIONS
 from tests.support.clusters import bring_to_rest, calm_cluster, elected_cluster, pass_time, server_setups
 from tests.support.discovery import Watcher, seed
-from tests.support.scraping import parse_page
+from tests.support.scraping import lines_of, parse_page
 
 EVERYONE = "s1 s2 s3 c1 c2"
 OLD = next(version for version in VERSIONS.values() if not version.pages)
@@ -51,7 +51,9 @@ def test_hundred_clients_join_and_leave_and_the_others_stay_untouched(monkeypatc
         watcher.cluster.kill(name)
     assert watcher.run(2).names == EVERYONE
     assert all(old is new for old, new in zip(before, watcher.discovery.agents, strict=True))
-    assert b'state="retired"} 100' in watcher.get("/metrics").body
+    assert parse_page(watcher.get("/metrics").body.decode()).values(
+        "nomad_exporter_discovery_clients", state="retired"
+    ) == [100]
 
 
 def test_node_is_replaced_under_its_name():
@@ -105,8 +107,8 @@ def test_everyone_stays_while_nobody_answers():
 
     assert watcher.run(3).get("/sd").body == targets
     assert (
-        b'discovery_failing{nomad_cluster="default",nomad_region="global",reason="unauthorized"} 1'
-        in watcher.get("/metrics").body
+        'nomad_exporter_discovery_failing{nomad_cluster="default",nomad_region="global",reason="unauthorized"} 1'
+        in lines_of(watcher.get("/metrics").body)
     )
     assert b"Discovery of default fails" in watcher.get("/").body
 

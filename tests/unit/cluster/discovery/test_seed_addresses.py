@@ -21,6 +21,7 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.situation import whole_situation
 from tests.support.clusters import calm_cluster, elected_cluster, server_setups
 from tests.support.discovery import Watcher, seed
+from tests.support.scraping import parse_page
 
 S1, S2, S3, C1 = "127.0.1.1", "127.0.1.2", "127.0.1.3", "127.0.1.101"
 FRONT = "nomad.example.org"
@@ -86,7 +87,7 @@ def test_machine_that_is_server_and_client_is_one_agent_at_the_seed(front):
 
     assert watcher.agents == {"s1": f"{front}:4646"}
     assert watcher.faults() == []
-    assert 'nomad_node_info{agent="s1",' in watcher.get("/metrics").body.decode()
+    assert parse_page(watcher.get("/metrics").body.decode()).values("nomad_node_info", agent="s1")
 
 
 @pytest.mark.parametrize(("name", "host"), [("s1", S1), ("c1", C1)])

@@ -14,6 +14,7 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import Reply
 from tests.support.clusters import server_setups
 from tests.support.discovery import Watcher, seed
+from tests.support.scraping import lines_of
 
 TOKEN = Credentials(Secret("secret"))
 PASSWORD = Credentials(basic_auth=Secret("a:b"))
@@ -137,7 +138,7 @@ def test_stranger_is_counted_and_shown_but_never_contacted(way):
 
     assert THEIRS not in dict(watcher.requests)
     assert watcher.agents["s2"] == "127.0.1.2:4646"
-    assert b'reason="not_allowed"} 1' in watcher.get("/metrics").body
+    assert [line.value for line in lines_of(watcher.get("/metrics").body) if 'reason="not_allowed"' in line] == [1]
     assert THEIRS.encode() in watcher.get("/").body
     assert THEIRS.encode() not in watcher.get("/sd").body
 

@@ -15,10 +15,11 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.output.metrics.formats import render_table
 from tests.support.job_facts import HOUR, NOON, deployment, group, loop, parameterized, periodic, runs, service, system
 from tests.support.job_server import JobServer
+from tests.support.scraping import lines_of
 
 REGION = RegionKey("prod", "eu")
-REGION_LABELS = 'nomad_cluster="prod",nomad_region="eu"'
-JOB_LABELS = f'{REGION_LABELS},nomad_namespace="shop",nomad_job="pay"'
+REGION_LABELS = {"nomad_cluster": "prod", "nomad_region": "eu"}
+JOB_LABELS = {**REGION_LABELS, "nomad_namespace": "shop", "nomad_job": "pay"}
 
 
 def judged(job, critical=(), muted=()):
@@ -31,19 +32,15 @@ def render(job, meta_keys=(), **patterns):
     return b"".join(render_table(metrics.item_families, InRegion(REGION, item), metrics.item_labels(REGION, item)))
 
 
-def without_labels(text, labels):
-    return text.decode().replace(f"{labels},", "").replace(f"{{{labels}}}", "").splitlines()
-
-
 def lines(job, prefix="", **settings):
     """Return the lines that begin with ``nomad_job_PREFIX``, without ``nomad_job_`` and the labels of the job."""
-    all_lines = (line.removeprefix("nomad_job_") for line in without_labels(render(job, **settings), JOB_LABELS))
+    all_lines = lines_of(render(job, **settings), "nomad_job_", **JOB_LABELS)
     return [line for line in all_lines if line.startswith(prefix)]
 
 
 def region_lines(jobs):
-    chunks = render_table(job_metrics(()).region_families, InRegion(REGION, judge_jobs((), jobs, None, NOON)), "")
-    return without_labels(b"".join(chunks), REGION_LABELS)
+    chunks = render_table(job_metrics(()).region_families, InRegion(REGION, judge_jobs((), jobs, None, NOON)), {})
+    return lines_of(b"".join(chunks), **REGION_LABELS)
 
 
 @pytest.mark.parametrize(("name", "shown"), [("pay", []), ("Shop", ["Shop"]), ("x" * 2000, ["x" * 1000])], ids=len)

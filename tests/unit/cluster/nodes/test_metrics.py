@@ -14,35 +14,35 @@ from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
 from tests.support.pages import NOW, get, handle, recorded, site_of, store_of
 from tests.support.recordings import read_nodes
 from tests.support.regions import ANY_SERVER, region_store
+from tests.support.scraping import Line, lines_of
 
 LEADER = "2.0.5/healthy/s2-leader"
 
 
 def page_with(nodes: Any) -> str:
-    """Return the metrics of a server whose region has these nodes, without the labels of the cluster."""
+    """Return the metrics of a server whose region has these nodes."""
     store = store_of(recorded(HEALTH, LEADER), recorded(SELF, LEADER))
     regions = region_store()
     regions.record(RegionKey("default", "global"), Reading(NODES, nodes, NOW, 0.0), ANY_SERVER)
-    page = handle(site_of(store, regions=regions), get("/metrics"), NOW + 5).body.decode()
-    return page.replace(',nomad_cluster="default",nomad_region="global"', "")
+    return handle(site_of(store, regions=regions), get("/metrics"), NOW + 5).body.decode()
 
 
-def lines(page: str, prefix: str) -> list[str]:
-    """Return the samples whose lines begin with ``prefix``."""
-    return [line for line in page.splitlines() if line.startswith(prefix)]
+def lines(page: str, prefix: str) -> list[Line]:
+    """Return the samples whose lines begin with ``prefix``, without the labels of the cluster."""
+    return [line for line in lines_of(page, nomad_cluster="default", nomad_region="global") if line.startswith(prefix)]
 
 
 def test_recorded_nodes_are_exported() -> None:
     answer = read_nodes("workloads/leader/nodes.json")
     page = page_with(NODE_LIST.read(Reply(200, answer.body, answer.headers)))
 
-    assert [line for line in lines(page, "nomad_node_status") if line.endswith(" 1")] == [
+    assert [line for line in lines(page, "nomad_node_status") if line.value == 1] == [
         'nomad_node_status{agent="c1",status="ready"} 1',
         'nomad_node_status{agent="c2",status="ready"} 1',
         'nomad_node_status{agent="c3",status="ready"} 1',
         'nomad_node_status{agent="c4",status="down"} 1',
     ]
-    assert [line[-1] for line in lines(page, "nomad_node_eligible")] == ["1", "0", "0", "1"]
+    assert [line.value for line in lines(page, "nomad_node_eligible")] == [1, 0, 0, 1]
     assert lines(page, "nomad_node_info")[0] == (
         'nomad_node_info{agent="c1",node_id="6272c41b-cbf7-8785-8005-8783654d3433",address="127.0.41.101",'
         'datacenter="dc1",node_pool="default",node_class="",version="2.0.5"} 1'

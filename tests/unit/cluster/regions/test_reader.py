@@ -33,6 +33,7 @@ from tests.support.clusters import bring_to_rest, calm_cluster, followers, pass_
 from tests.support.model_poller import ModelTransport
 from tests.support.pages import get, handle, poll_wanted, site_of
 from tests.support.regions import read_regions, region_reader
+from tests.support.scraping import lines_of
 
 INTERVAL = 5.0
 MAX_AGE = 45.0
@@ -114,8 +115,8 @@ class Monitor:
         """Return the samples that match, without the labels of the cluster."""
         site = site_of(self._store, Thresholds(max_age=MAX_AGE), self.reader.regions)
         page = handle(site, get("/metrics"), self.now()).body.decode()
-        page = re.sub(r',?nomad_cluster="default"(,nomad_region="global")?', "", page).replace("{,", "{")
-        return [line for line in page.splitlines() if re.search(pattern, line) and not line.startswith("#")]
+        lines = lines_of(page, nomad_cluster="default", nomad_region="global")
+        return [line for line in lines if re.search(pattern, line) and not line.startswith("#")]
 
 
 @pytest.fixture

@@ -14,6 +14,7 @@ from nomad_exporter.cluster.regions.render import render_listing
 from nomad_exporter.nomad.agent import RegionKey
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, region_store
+from tests.support.scraping import parse_page
 
 HOUR = 3600.0
 
@@ -44,7 +45,10 @@ def test_only_changed_nodes_are_rendered_again():
     after = render_listing(listing(node(1), node(2, "down")), before)
 
     assert chunks_by_node(after)[node(1)] is chunks_by_node(before)[node(1)]
-    assert b'status="down"} 1' in b"".join(chunks_by_node(after)[node(2, "down")])
+    assert (
+        parse_page(b"".join(chunks_by_node(after)[node(2, "down")]).decode()).value("nomad_node_status", status="down")
+        == 1
+    )
     assert node(2) not in chunks_by_node(after)
 
 

@@ -8,13 +8,13 @@ from collections import Counter
 import pytest
 
 from nomad_exporter.output.metrics.family import counts, info, one, states
-from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.self_metrics import SelfMetrics
+from tests.support.rendering import own_page
 from tools.catalogue import ALL_SOURCES, FAMILIES, all_labels
 
 SOURCE_NAMES = "|".join(source.name for source in ALL_SOURCES)
 
-OWN_PAGE = SelfMetrics().page(Format.TEXT).decode()
+OWN_PAGE = own_page(SelfMetrics())
 
 OWN = dict(re.findall(r"^# TYPE (\S+) (\S+)$", OWN_PAGE, re.MULTILINE))
 """The types of the exporter's own families by name."""

@@ -6,16 +6,17 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.lifecycle import SETTLE_SECONDS, Alerts, next_alerts
 from nomad_exporter.problems.finders.all_problems import find_problems
-from nomad_exporter.problems.metrics import render_alerts
+from nomad_exporter.problems.metrics import alert_sections
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.record import first_record, next_step
 from tests.support.answers import REFUSED, agent
 from tests.support.fleets import AT, after_poll
 from tests.support.node_lists import REGION
+from tests.support.rendering import exposition
+from tests.support.scraping import lines_of
 from tests.support.situations import situation_of, with_dead
 
 STEP = 15
@@ -75,7 +76,7 @@ class Run:
 
     @property
     def due_lines(self):
-        lines = render_alerts(self.alerts, Format.TEXT).decode().splitlines()
+        lines = lines_of(exposition(alert_sections(self.alerts)))
         return [line for line in lines if line.startswith("nomad_alert_due")]
 
     def values_of(self, label, alert):

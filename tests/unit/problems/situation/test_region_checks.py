@@ -10,12 +10,10 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.app.job_subjects import job_subjects
 from nomad_exporter.cluster.jobs.read.model import Jobs
 from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
-from nomad_exporter.cluster.regions.render import render_listing, render_regions
+from nomad_exporter.cluster.regions.render import region_sections, render_listing
 from nomad_exporter.cluster.regions.store import RegionStore
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.output.metrics.compression import join
-from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.problems.situation.region_checks import region_checks
 from nomad_exporter.problems.situation.region_jobs import region_jobs
 from tests.support.answers import REFUSED
@@ -23,6 +21,8 @@ from tests.support.check_server import CheckServer
 from tests.support.pages import recorded
 from tests.support.region_jobs import REGION, service
 from tests.support.regions import ANY_SERVER, CONFIG
+from tests.support.rendering import exposition
+from tests.support.scraping import lines_of
 
 SERVER = Agent("s1", Address("http", "10.0.0.1", 4646))
 WEB = service("default/web")
@@ -71,15 +71,16 @@ def test_jobs_are_judged_again_after_a_read_of_checks_and_keep_their_age(stores)
 def test_metrics(stores):
     stores.read_checks()
     listings = [entry.rendered for entry in stores.regions.fresh_entries(stores.nomad.now)]
-    page = join(render_regions(listings, Format.TEXT)).decode()
+    page = exposition(region_sections(listings)).decode()
     region = 'nomad_cluster="default",nomad_region="global"'
     group = f'{region},nomad_namespace="default",nomad_job="web",task_group="app"'
-    assert {
+    for line in (
         f"nomad_job_allocations_running{{{group}}} 2",
         f"nomad_job_allocations_failing_checks{{{group}}} 1",
         f"nomad_job_allocations_unknown_checks{{{group}}} 0",
         f'nomad_cluster_checks_monitored{{{region},provider="nomad"}} 1',
-    } <= set(page.splitlines())
+    ):
+        assert line in lines_of(page)
     assert 'provider="consul"' not in page
     assert "shop" not in page
 
