@@ -9,7 +9,6 @@ import argparse
 import json
 import shutil
 import tempfile
-import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
@@ -17,20 +16,8 @@ from functools import partial
 from pathlib import Path
 from statistics import median
 
-from tests.support import dashboards
 from tools import rules
-from tools.bench import (
-    broken_jobs,
-    check_cost,
-    discovered,
-    fleet,
-    health_check,
-    job_cost,
-    panel_cost,
-    rule_cost,
-    rule_series,
-    status_page,
-)
+from tools.bench import broken_jobs, check_cost, discovered, fleet, job_cost, rule_cost, rule_series
 from tools.bench.builds import Build, Figures, Rows, in_turn
 from tools.bench.job_cost import Load
 from tools.bench.polling import measure_fleet
@@ -42,15 +29,13 @@ CLIENT, SERVER = "2.0.5/healthy/c1-client", "2.0.5/healthy/s2-leader"
 
 FOLLOWER = "2.0.5/healthy/s1-follower"
 
-JOBS_OF_LARGEST_FLEET = 10_000
+JOBS_BY_FLEET = {300: 1000, 20_000: 10_000}
+"""The jobs of the discovered fleets that have any, by the number of clients."""
 
 BROKEN_JOBS = 1000
 """The size of the region in which no job finds a client."""
 
 RULE_FILES = "*.rules.yml"
-
-SLOWEST_PANELS = 5
-"""The rows of the table about panels."""
 
 Table = Mapping[str, Sequence[Figures]]
 """The figures of each repeat, by what was measured."""
@@ -81,34 +66,26 @@ def measure_listed(sizes: Sequence[int], repeats: int, seconds: float, others: S
 
 
 def measure_discovered(sizes: Sequence[int], repeats: int, others: Sequence[Path]) -> Table:
-    """Measure discovered fleets of these sizes, also with the ``others``. The largest has jobs, and fails by half."""
-    *smaller, largest = sorted(sizes)
-    measurements = {size: partial(_measure_smaller_fleet, size) for size in smaller}
-    measurements[largest] = partial(_measure_largest_fleet, largest)
+    """Measure discovered fleets of these sizes, also with the ``others``."""
     table: dict[str, Sequence[Figures]] = {}
-    for size, measure in measurements.items():
-        with_others = partial(in_turn, measure, others, ["cores", "peak MB", "scrape max s"])
+    for size in sizes:
+        measure = partial(_measure_discovered_fleet, size)
+        with_others = partial(in_turn, measure, others, ["cores", "peak MB", "scrape CPU ms"])
         table |= repeat_together(f"{size:,} discovered clients", with_others, repeats)
     return table
 
 
-def _measure_smaller_fleet(size: int, build: Build) -> Rows:
-    with discovered.running_setup(SERVER, CLIENT, size, jobs=0, build=build) as setup:
-        return {f"{size:,}": {**discovered.measure_cost(setup), **discovered.measure_delays(setup)}}
-
-
-def _measure_largest_fleet(size: int, build: Build) -> Rows:
-    with discovered.running_setup(SERVER, CLIENT, size, JOBS_OF_LARGEST_FLEET, build) as setup:
-        announce("  measuring the fleet at rest")
+def _measure_discovered_fleet(size: int, build: Build) -> Rows:
+    """Measure a fleet at rest. Then a few clients fail, or half of the clients of a huge fleet."""
+    jobs = JOBS_BY_FLEET.get(size, 0)
+    name = f"{size:,} with {jobs:,} jobs" if jobs else f"{size:,}"
+    with discovered.running_setup(SERVER, CLIENT, size, jobs, build) as setup:
         at_rest = discovered.measure_cost(setup)
+        if size < discovered.HUGE_FLEET:
+            return {name: {**at_rest, **discovered.measure_delays(setup)}}
         announce("  measuring the failure of half the fleet")
-        return {f"{size:,} with {JOBS_OF_LARGEST_FLEET:,} jobs": at_rest, **discovered.measure_outage(setup)}
-
-
-def measure_status_page(repeats: int, others: Sequence[Path]) -> Table:
-    """Measure the pages about a large fleet."""
-    measure = partial(status_page.measure, SERVER, CLIENT)
-    return repeat_together("the status page", partial(in_turn, measure, others, ["ms"]), repeats)
+        outage = {f"{size:,}, {stage}": figures for stage, figures in discovered.measure_outage(setup).items()}
+        return {name: at_rest, **outage}
 
 
 def measure_jobs(sizes: Sequence[int], repeats: int, others: Sequence[Path]) -> Table:
@@ -179,41 +156,6 @@ def _print_dearest(layout: str, costs: Sequence[rule_cost.Cost], count: int) -> 
         name = cost.rule.get("record") or cost.rule["alert"]
         table[f"{rank}. {name} in {cost.group['name']}"] = [cost.per_minute()]
     print(to_markdown(f"Dearest rules, {layout}", table), end="\n\n", flush=True)
-
-
-def measure_panels(repeats: int, other: Path | None) -> Table:
-    """Measure all panels, also those of the dashboards in the folder ``other``, and return the slowest of each set."""
-    file_sets = {"": dashboards.FILES}
-    if other:
-        file_sets[", other dashboards"] = sorted(other.glob("*.json"))
-    announce("recording the demo for the panels")
-    demo = panel_cost.record_demo()
-    end = int(time.time())
-    slowest: dict[str, Sequence[Figures]] = {}
-    with rule_cost.running() as prometheus:
-        announce("filling Prometheus for the panels")
-        panel_cost.fill(prometheus, demo, [file for files in file_sets.values() for file in files], end)
-        for suffix, files in file_sets.items():
-            measurements = {
-                title + suffix: partial(panel_cost.measure, prometheus, panel, end)
-                for title, panel in panel_cost.panels_by_title(files).items()
-            }
-            rows = repeat(f"{len(measurements)} panels{suffix}", measurements, repeats).items()
-            by_time = sorted(rows, key=lambda row: median(figures["s"] for figures in row[1]), reverse=True)
-            slowest.update(by_time[:SLOWEST_PANELS])
-    return slowest
-
-
-def repeat(subject: str, measurements: Mapping[str, Callable[[], Figures]], repeats: int) -> Table:
-    """Return the figures of each measurement. The repeats are interleaved: a busy moment spoils one of each."""
-    table = defaultdict(list)
-    for run in range(1, repeats + 1):
-        announce(f"measuring {subject}, run {run} of {repeats}")
-        for name, measure in measurements.items():
-            before = _ticks()
-            figures = measure()
-            table[name].append({**figures, **_stolen_since(before)})
-    return table
 
 
 def repeat_together(subject: str, measure: Callable[[], Rows], repeats: int) -> Table:
@@ -295,23 +237,14 @@ def _folder_with(pattern: str, text: str) -> Path:
 
 def _measure_agent_tables(arguments: argparse.Namespace) -> TitledTables:
     yield "One agent", measure_agents(arguments.repeats, arguments.other)
-    yield "Clients", measure_listed(arguments.clients, arguments.repeats, arguments.seconds, arguments.other)
 
 
-def _measure_image_tables(arguments: argparse.Namespace) -> TitledTables:
-    if not health_check.has_namespaces():
-        print("unshare cannot create a PID namespace: the health check is left out\n")
-        return
-    measure = partial(health_check.measure, arguments.other)
-    yield "Health check", repeat_together("the health check of the image", measure, arguments.repeats)
+def _measure_listed_tables(arguments: argparse.Namespace) -> TitledTables:
+    yield "Listed clients", measure_listed(arguments.clients, arguments.repeats, arguments.seconds, arguments.other)
 
 
 def _measure_discovered_tables(arguments: argparse.Namespace) -> TitledTables:
     yield "Discovered clients", measure_discovered(arguments.discovered, arguments.repeats, arguments.other)
-
-
-def _measure_status_tables(arguments: argparse.Namespace) -> TitledTables:
-    yield "Status page", measure_status_page(arguments.repeats, arguments.other)
 
 
 def _measure_job_tables(arguments: argparse.Namespace) -> TitledTables:
@@ -335,21 +268,14 @@ def _measure_rule_tables(arguments: argparse.Namespace) -> TitledTables:
         yield title, table
 
 
-def _measure_panel_tables(arguments: argparse.Namespace) -> TitledTables:
-    if _has("prometheus"):
-        yield "Slowest panels", measure_panels(arguments.repeats, arguments.other_dashboards)
-
-
 _PARTS: Mapping[str, Callable[[argparse.Namespace], TitledTables]] = {
     "agents": _measure_agent_tables,
-    "image": _measure_image_tables,
+    "listed": _measure_listed_tables,
     "discovered": _measure_discovered_tables,
-    "status": _measure_status_tables,
     "jobs": _measure_job_tables,
     "crashes": _measure_crash_tables,
     "checks": _measure_check_tables,
     "rules": _measure_rule_tables,
-    "panels": _measure_panel_tables,
 }
 """What measures each part of the benchmark, by its name for ``--only``."""
 
@@ -359,9 +285,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m tools.bench", description=__doc__)
     parser.add_argument("--repeats", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=15.0, help="how long each listed fleet is polled")
-    parser.add_argument("--clients", type=int, nargs="+", default=[200, 5000], help="sizes of listed fleets")
+    parser.add_argument("--clients", type=int, nargs="+", default=[2500, 4000], help="sizes of listed fleets")
     parser.add_argument(
-        "--discovered", type=int, nargs="+", default=[1000, 5000, 20000], help="sizes of discovered fleets"
+        "--discovered", type=int, nargs="+", default=[100, 300, 1000, 10_000, 20_000], help="sizes of discovered fleets"
     )
     parser.add_argument("--jobs", type=int, nargs="+", default=[1000, 10000], help="numbers of jobs")
     parser.add_argument(
@@ -384,7 +310,6 @@ def main() -> None:
         type=partial(_folder_with, RULE_FILES),
         help=f"folder with other rule files, named {RULE_FILES}",
     )
-    parser.add_argument("--other-dashboards", type=partial(_folder_with, "*.json"), help="folder with other dashboards")
     parser.add_argument("--json", type=Path, help="file for the figures of each repeat")
     parser.add_argument("--write", type=Path, help="page whose tables are replaced")
     arguments = parser.parse_args()

@@ -65,9 +65,9 @@ _SERVE_METRICS = next(route.handler for route in ROUTES if route.path == "/metri
 
 _REGION = RegionKey("default", "global")
 
-_KNOWN_GROUP = re.compile(rb"\nnomad_job_allocations_unknown_checks{.*} 0$", re.MULTILINE)
+_KNOWN_GROUP = re.compile(rb"\nnomad_job_allocations_unknown_checks{.*} 0(?:\.0)?$", re.MULTILINE)
 _RUNNING_JOB = re.compile(rb'\nnomad_job_state{.*state="running"')
-_FAILING_POLL = re.compile(rb"\nnomad_exporter_poll_failing{.*} 1\n")
+_FAILING_POLL = re.compile(rb"\nnomad_exporter_poll_failing{.*} 1(?:\.0)?\n")
 
 
 class _DelayedTransport(Transport):

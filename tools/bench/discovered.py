@@ -1,8 +1,11 @@
 """What a discovered fleet with mutual TLS costs while Prometheus scrapes it, also when its clients fail.
 
-The exporter has the default settings. The region is busy, so the exporter fetches the whole list of nodes every time.
+The exporter has the default settings, and is scraped as often as the manual says. The region is busy, so the
+exporter fetches the whole list of nodes every time.
 
 - ``cores``: the share of a core that the exporter takes, including the scrapes
+- ``scrape CPU ms``: the median CPU time of the exporter during a scrape, less what it takes in that time anyway
+- ``probe max ms``: the slowest of four probes a second about the server, in a huge fleet
 - ``peak MB``: the highest resident memory since the exporter's start, in MiB
 - ``health late p99 s``: how late the newest poll of an agent's health has started, which may still be its first poll
 - ``server late max ms``: by how much the longest gap between two polls of the server's health exceeds their interval
@@ -24,12 +27,13 @@ import math
 import re
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from itertools import pairwise
 from pathlib import Path
+from statistics import median
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
@@ -50,12 +54,13 @@ from tools.bench.polling import (
     in_background,
     peak_bytes,
     percentile,
+    probing,
     timed_scrape,
 )
 from tools.bench.region import Region
 
 MEASURED_SECONDS = 60.0
-"""How long the cost is measured: two rounds of discovery, and four scrapes."""
+"""How long the cost is measured: two rounds of discovery, and at least two scrapes."""
 
 FAILURE_SECONDS = 210.0
 """How long the cost of a mass failure is measured: one interval of health, and the time to report the last client."""
@@ -63,9 +68,14 @@ FAILURE_SECONDS = 210.0
 FAILING_CLIENTS = 20
 """How many clients die, and how many freeze. Each is at another point of its interval."""
 
+HUGE_FLEET = 10_000
+"""The manual doubles the interval of scrapes for more clients than this."""
+
+PROBE_SECONDS = 0.25
 MAX_WAIT_SECONDS = 600.0
 CHECK_SECONDS = 2.0
 HEALTH_INTERVAL = 5.0
+SERVER_NAME = "s2"
 
 
 @dataclass(frozen=True)
@@ -80,11 +90,12 @@ class Setup:
 
 
 class _Scrape(NamedTuple):
-    """A compressed response, how long it took, and the monotonic time of its end."""
+    """A compressed response, how long it took, the monotonic time of its end, and the exporter's CPU time in it."""
 
     body: bytes
     seconds: float
     ended: float
+    cpu_seconds: float
 
 
 @contextmanager
@@ -138,27 +149,41 @@ def measure_outage(setup: Setup) -> Rows:
 def _measure(setup: Setup, seconds: float, awaited: tuple[bytes, int] | None = None) -> Figures:
     """Return the cost in the next ``seconds``, and when a scrape first has the ``awaited`` text often enough."""
     pid = setup.exporter.process.pid
-    with _scraping(setup.exporter) as scrapes:
+    with _scraping(setup) as scrapes, ExitStack() as stack:
+        probe_seconds = []
+        if setup.size >= HUGE_FLEET:  # In a smaller fleet, probes would be a large part of the cost.
+            probe_url = f"{setup.exporter.url}/health/live?agent={SERVER_NAME}"
+            probe_seconds = stack.enter_context(probing(probe_url, PROBE_SECONDS))
         began = time.monotonic()
         cpu_before = cpu_seconds(pid)
         list_bytes_before = setup.region.list_bytes
         time.sleep(seconds)
-        took = time.monotonic() - began
-        cores = (cpu_seconds(pid) - cpu_before) / took
         list_bytes = setup.region.list_bytes - list_bytes_before
+    took = time.monotonic() - began
+    used = cpu_seconds(pid) - cpu_before
+    slowest_probe = {"probe max ms": 1000 * max(probe_seconds)} if probe_seconds else {}
     delay = {"all reported s": _first_with(scrapes, *awaited) - began} if awaited else {}
     page = gzip.decompress(scrapes[-1].body)
     return {
-        "cores": cores,
+        "cores": used / took,
+        "scrape CPU ms": 1000 * _cpu_of_scrape(scrapes, used, took),
         "peak MB": peak_bytes(pid) / MIB,
         "health late p99 s": percentile(find_values(page, "poll_lateness_seconds", 'source="health"'), 0.99),
         "server late max ms": 1000 * _server_lateness(setup.region, began),
         "scrape max s": max(scrape.seconds for scrape in scrapes),
         "series": page.count(b"\n") - page.count(b"\n#") - 1,
-        "clients not ready": len(re.findall(rb"\nnomad_agent_ready{.*} 0$", page, re.MULTILINE)),
+        **slowest_probe,
+        "clients not ready": len(re.findall(rb"\nnomad_agent_ready{.*} 0(?:\.0)?$", page, re.MULTILINE)),
         "nodes kB in 15 s": list_bytes / 1000 * INTERVAL / took,
         **delay,
     }
+
+
+def _cpu_of_scrape(scrapes: Sequence[_Scrape], used: float, took: float) -> float:
+    """Return the CPU seconds of one scrape, if the exporter has ``used`` so many in a period that ``took`` so long."""
+    used_between = used - sum(scrape.cpu_seconds for scrape in scrapes)
+    cores_between = used_between / (took - sum(scrape.seconds for scrape in scrapes))
+    return median(scrape.cpu_seconds - cores_between * scrape.seconds for scrape in scrapes)
 
 
 def _first_with(scrapes: Iterable[_Scrape], text: bytes, number: int) -> float:
@@ -185,16 +210,19 @@ def measure_delays(setup: Setup) -> Figures:
 
 
 @contextmanager
-def _scraping(exporter: Exporter) -> Iterator[list[_Scrape]]:
-    """Scrape the exporter in a thread within the block: at once, and then every ``INTERVAL`` seconds."""
+def _scraping(setup: Setup) -> Iterator[list[_Scrape]]:
+    """Scrape the exporter in a thread within the block: at once, and then at the interval of the manual."""
+    interval = 2 * INTERVAL if setup.size > HUGE_FLEET else INTERVAL
+    pid = setup.exporter.process.pid
     scrapes: list[_Scrape] = []
 
     def scrape(is_over: threading.Event) -> None:
         pause = 0.1  # The measurement of the block begins first.
         while not is_over.wait(pause):
-            body, seconds = timed_scrape(exporter.url)
-            scrapes.append(_Scrape(body, seconds, time.monotonic()))
-            pause = max(0.0, INTERVAL - seconds)
+            cpu_before = cpu_seconds(pid)
+            body, seconds = timed_scrape(setup.exporter.url)
+            scrapes.append(_Scrape(body, seconds, time.monotonic(), cpu_seconds(pid) - cpu_before))
+            pause = max(0.0, interval - seconds)
 
     with in_background(scrape):
         yield scrapes
@@ -217,7 +245,7 @@ def _count_ready(exporter: Exporter, numbers: range) -> int:
     # A probe would make the exporter poll the clients at once.
     query = "&".join(f"agent={node_name(number)}" for number in numbers)
     page = exporter.get(f"/metrics?{query}").text
-    return len(re.findall(r"^nomad_agent_ready{.*} 1$", page, re.MULTILINE))
+    return len(re.findall(r"^nomad_agent_ready{.*} 1(?:\.0)?$", page, re.MULTILINE))
 
 
 def _server_lateness(region: Region, since: float) -> float:

@@ -19,6 +19,7 @@ import sys
 import time
 from collections.abc import Awaitable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from email.utils import formatdate
 from enum import StrEnum
 from pathlib import Path
 from typing import IO, NamedTuple, cast
@@ -96,6 +97,9 @@ def write_config(folder: Path, port: int, agents: int) -> Path:
 _ANY_NODE_ID = b"xxxxxxxx-0000-4000-8000-000000000000"
 """The placeholder in the responses, which is as long as a node ID."""
 
+_MAX_UNCHUNKED_BYTES = 2048
+"""Go sends a longer body in chunks."""
+
 
 def _variants(status: int | None, body: bytes) -> Iterator[bytes]:
     """Yield a response to ``self`` with another number of goroutines each time, as real agents do; others repeat.
@@ -109,7 +113,16 @@ def _variants(status: int | None, body: bytes) -> Iterator[bytes]:
         new = body.replace(b'"goroutines": "', b'"goroutines": "%d' % n)
         if has_raft_indexes:
             new = with_barriers(new, int(time.monotonic() - began) // 60)
-        yield b"HTTP/1.1 %d OK\r\nContent-Length: %d\r\n\r\n%b" % (status or 0, len(new), new)
+        yield _like_nomad(status or 0, new)
+
+
+def _like_nomad(status: int, body: bytes) -> bytes:
+    """Return a response with the headers and the framing of Nomad, because reading them is part of the cost."""
+    head = b"HTTP/1.1 %d OK\r\nContent-Type: application/json\r\nVary: Accept-Encoding\r\n" % status
+    head += b"Date: %b\r\n" % formatdate(usegmt=True).encode()
+    if len(body) > _MAX_UNCHUNKED_BYTES:
+        return b"%bTransfer-Encoding: chunked\r\n\r\n%x\r\n%b\r\n0\r\n\r\n" % (head, len(body), body)
+    return b"%bContent-Length: %d\r\n\r\n%b" % (head, len(body), body)
 
 
 class _Connection(asyncio.Protocol):

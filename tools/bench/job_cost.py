@@ -92,7 +92,7 @@ class Setup:
     def has_read_all_jobs(self) -> bool:
         """Return whether every job has a verdict, and no poll fails."""
         page = gzip.decompress(self.scrape())
-        if re.search(rb"\nnomad_exporter_poll_failing{.*} 1\n", page) or b'state="unread"' in page:
+        if re.search(rb"\nnomad_exporter_poll_failing{.*} 1(?:\.0)?\n", page) or b'state="unread"' in page:
             return False
         return page.count(b"\nnomad_job_state{") == self.load.jobs
 

@@ -36,6 +36,8 @@ SCRAPES = 3
 INTERVAL = 15.0
 """The default interval: each source is polled at least once in it."""
 
+_HEADERS_OF_PROMETHEUS = {"Accept": "application/openmetrics-text;version=1.0.0", "Accept-Encoding": "gzip"}
+
 
 def measure_fleet(config: Path, seconds: float, build: Build) -> Figures:
     """Return what the polls of the agents in a file cost alone, and how long scrapes and probes take afterwards."""
@@ -87,14 +89,16 @@ def in_background(work: Callable[[threading.Event], None]) -> Iterator[None]:
 
 
 @contextmanager
-def probing(url: str) -> Iterator[list[float]]:
+def probing(url: str, pause: float = PROBE_SECONDS) -> Iterator[list[float]]:
     """Probe ``url`` in a thread within the block; return the list of the seconds that each probe takes."""
     probes: list[float] = []
 
     def probe(is_over: threading.Event) -> None:
         session = requests.Session()
-        while not is_over.wait(PROBE_SECONDS):
-            probes.append(session.get(url, timeout=60).elapsed.total_seconds())
+        while not is_over.wait(pause):
+            response = session.get(url, timeout=60)
+            assert response.status_code in (200, 503), response.text
+            probes.append(response.elapsed.total_seconds())
 
     with in_background(probe):
         yield probes
@@ -103,7 +107,7 @@ def probing(url: str) -> Iterator[list[float]]:
 def timed_scrape(url: str) -> tuple[bytes, float]:
     """Return the compressed page, whose decompression would delay the probes, and the seconds of the scrape."""
     began = time.monotonic()
-    response = requests.get(f"{url}/metrics", headers={"Accept-Encoding": "gzip"}, stream=True, timeout=300)
+    response = requests.get(f"{url}/metrics", headers=_HEADERS_OF_PROMETHEUS, stream=True, timeout=300)
     return response.raw.read(), time.monotonic() - began
 
 

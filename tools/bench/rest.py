@@ -2,6 +2,7 @@
 
 Each exporter is scraped every 15 seconds, and gets no probes. Each figure is the mean of ``COPIES`` processes.
 
+- ``scrape CPU ms``: the median CPU time of the process during a scrape
 - ``start, CPU s``: the CPU time from the start of the process to the end of its first scrape, with compiled bytecode
 - ``… of minimal``: the figure in the previous column, divided by that of the minimal exporter
 """
@@ -15,9 +16,10 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from pathlib import Path
-from statistics import mean
+from statistics import mean, median
 from typing import NamedTuple
 
+from nomad_exporter.nomad.sizes import MIB
 from tests.support.exporter import running
 from tools.bench import certificates, fleet
 from tools.bench.builds import Build, Figures, Rows, side_by_side, variables_of_build
@@ -32,10 +34,11 @@ FIRST_POLLS_SECONDS = 2.0
 """How long the first polls of one agent take at most. Asking whether they have ended would cost CPU time."""
 
 _CPU = "CPU ms in 15 s"
+_SCRAPE = "scrape CPU ms"
 _PEAK = "peak MB"
 _START = "start, CPU s"
 
-_RATIOS = {_CPU: "CPU of minimal", _PEAK: "peak of minimal", _START: "start of minimal"}
+_RATIOS = {_CPU: "CPU of minimal", _SCRAPE: "scrape of minimal", _PEAK: "peak of minimal", _START: "start of minimal"}
 """The column with the ratio to the minimal exporter, for each measured column."""
 
 
@@ -51,6 +54,13 @@ class _Process(NamedTuple):
 
     pid: int
     url: str
+
+
+class _Scrape(NamedTuple):
+    """The CPU seconds that an exporter had used before and after a scrape."""
+
+    before: float
+    after: float
 
 
 def measure_rest(name: str, recording: str, others: Sequence[Path], *, has_tls: bool = False) -> Rows:
@@ -77,11 +87,15 @@ def _measure_together(exporters: Sequence[AbstractContextManager[_Process]]) -> 
         for exporter in exporters:
             processes.append(stack.enter_context(exporter))
             starts.append(_cpu_until_first_scrape(processes[-1]))
-        before = _scrape_in_turn(processes)
-        *_, after = (_scrape_in_turn(processes) for _ in range(INTERVALS))
+        rounds = [_scrape_in_turn(processes) for _ in range(1 + INTERVALS)]
         return [
-            {_CPU: 1000 * (new - old) / INTERVALS, _PEAK: peak_bytes(process.pid) / 1e6, _START: start}
-            for process, start, old, new in zip(processes, starts, before, after, strict=True)
+            {
+                _CPU: 1000 * (scrapes[-1].after - scrapes[0].after) / INTERVALS,
+                _SCRAPE: 1000 * median(scrape.after - scrape.before for scrape in scrapes),
+                _PEAK: peak_bytes(process.pid) / MIB,
+                _START: start,
+            }
+            for process, start, *scrapes in zip(processes, starts, *rounds, strict=True)
         ]
 
 
@@ -92,12 +106,15 @@ def _cpu_until_first_scrape(process: _Process) -> float:
     return cpu_seconds(process.pid)
 
 
-def _scrape_in_turn(processes: Sequence[_Process]) -> list[float]:
-    """Scrape each exporter once within an interval, and return the CPU seconds that each has used so far."""
+def _scrape_in_turn(processes: Sequence[_Process]) -> list[_Scrape]:
+    """Scrape each exporter once within an interval."""
+    scrapes = []
     for process in processes:
         time.sleep(INTERVAL / len(processes))
+        before = cpu_seconds(process.pid)
         timed_scrape(process.url)
-    return [cpu_seconds(process.pid) for process in processes]
+        scrapes.append(_Scrape(before, cpu_seconds(process.pid)))
+    return scrapes
 
 
 def _mean(copies: Sequence[Figures]) -> Figures:

@@ -34,7 +34,7 @@ def test_interrupted_run_has_printed_its_steps_and_its_complete_tables(monkeypat
     monkeypatch.setattr(bench, "measure_agents", measure_agents)
     monkeypatch.setattr(bench, "measure_listed", interrupt)
     monkeypatch.setattr(bench, "_stolen_since", lambda _: {})
-    monkeypatch.setattr("sys.argv", ["bench", "--only", "agents", "--repeats", "2"])
+    monkeypatch.setattr("sys.argv", ["bench", "--only", "agents", "listed", "--repeats", "2"])
 
     with pytest.raises(KeyboardInterrupt):
         bench.main()
