@@ -6,6 +6,7 @@ redirect whatever its size.
 
 from __future__ import annotations
 
+import http.client
 from contextlib import closing
 from dataclasses import dataclass
 from http import HTTPStatus
@@ -38,8 +39,27 @@ class Limits:
     """Whether the body may be compressed with gzip. Any other content encoding is always invalid."""
 
 
+class _Response(http.client.HTTPResponse):
+    """A response of http.client that rejects invalid headers, where http.client would guess what they mean."""
+
+    def begin(self) -> None:
+        super().begin()
+        # After a malformed line, http.client ignores all further headers.
+        if self.headers.defects or not self._has_valid_framing():
+            raise http.client.HTTPException("invalid headers")
+
+    def _has_valid_framing(self) -> bool:
+        """Return whether the headers leave no doubt where the body ends."""
+        length = self.headers.get("Content-Length")
+        if "Transfer-Encoding" in self.headers:
+            return self.chunked and length is None
+        return length is None or length.strip().isdecimal()
+
+
 class _Connection(HTTPConnection):
     """A connection of urllib3 whose socket is ``stream``. With TLS, the stream already encrypts."""
+
+    response_class = _Response
 
     def __init__(self, *arguments: Any, stream: Stream, **keywords: Any) -> None:
         super().__init__(*arguments, **keywords)
@@ -90,13 +110,18 @@ class Adapter(HTTPAdapter):
         if response.status < HTTPStatus.OK:
             raise InvalidResponse("response has no final status")
         headers = {
-            name.lower().encode("latin-1"): value.strip().encode("latin-1") for name, value in response.headers.items()
+            name.lower().encode("latin-1"): value.encode("latin-1").strip() for name, value in response.headers.items()
         }
-        encoding = headers.get(b"content-encoding", b"identity").lower()
-        is_compressed = limits.accepts_gzip and encoding == b"gzip"
-        if encoding != b"identity" and not is_compressed:
+        encoding = response.headers.get("Content-Encoding", "identity").strip().lower()
+        is_compressed = limits.accepts_gzip and encoding == "gzip"
+        if encoding != "identity" and not is_compressed:
             raise InvalidResponse("response has an unsupported Content-Encoding")
+        if is_compressed:
+            response.headers["Content-Encoding"] = encoding  # urllib3 2.6 does not ignore spaces after the value.
         body = self._read_body(response, limits.body_limit)
+        if response.chunked and self.stream.has_ended:
+            # http.client takes the end of the connection for the end of the trailers.
+            raise ConnectionResetError
         compressed_size = response.tell() if is_compressed and body else None
         return Reply(response.status, body, headers, compressed_size=compressed_size)
 
@@ -132,9 +157,10 @@ class Adapter(HTTPAdapter):
         _scheme, _, _host, path = url.split("/", 3)
         return "/" + path
 
-    def build_response(self, _request: requests.PreparedRequest, raw: urllib3.BaseHTTPResponse) -> requests.Response:
-        """Return a response that has only ``raw``, which saves looking for cookies."""
+    def build_response(self, request: requests.PreparedRequest, raw: urllib3.BaseHTTPResponse) -> requests.Response:
+        """Return a response that has only ``request`` and ``raw``, which saves looking for cookies."""
         response = requests.Response()
+        response.request = request
         response.raw = raw
         return response
 

@@ -80,6 +80,9 @@ class Stream:
             if self._received:
                 raise
             size = 0
+        if not self._received and not _can_begin_response(buffer[:size]):
+            # http.client would wait for the end of a line, so another protocol would look like a dead agent.
+            raise InvalidResponse("response is not valid HTTP")
         self._received += size
         if not self._received:
             raise Dropped
@@ -121,6 +124,11 @@ class Stream:
         if self.is_open:
             self.is_open = False
             self._socket.close()
+
+
+def _can_begin_response(data: memoryview) -> bool:
+    start = b"HTTP/"
+    return start.startswith(data[: len(start)])
 
 
 class _ResponseFile(io.RawIOBase):
