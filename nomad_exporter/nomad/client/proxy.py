@@ -53,13 +53,16 @@ def open_tunnel(sock: socket.socket, proxy: Proxy, agent_address: Address, deadl
     """Ask the proxy at the other end of ``sock`` for a tunnel to the agent.
 
     Raises ProxyError, or TimeoutError if the proxy does not respond before ``deadline`` (monotonic seconds).
+    Raises the system's OSError if the exporter itself lacks resources.
     """
     headers = {"Host": agent_address.host_port, **proxy_headers(proxy)}
     try:
         status = _send_connect(sock, agent_address.host_port, headers, deadline)
     except TimeoutError:
         raise  # The proxy may be waiting for an agent that hangs.
-    except (OSError, HTTPException, Dropped, InvalidResponse):
+    except (OSError, HTTPException, Dropped, InvalidResponse) as error:
+        if isinstance(error, OSError) and error.errno in EXHAUSTED:
+            raise
         raise ProxyError("no valid response of the proxy") from None
     if status in GATEWAY_STATUSES:
         raise GatewayError(status)
