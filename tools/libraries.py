@@ -30,7 +30,7 @@ LASTING_BOUNDS = {"apscheduler": "<4"}
 """Upper bounds that even ``newest`` keeps. apscheduler 4 has another API, so testing it would tell nothing."""
 
 TESTS = (
-    # uvicorn, uvloop and bcrypt
+    # uvicorn, httptools, uvloop and bcrypt
     "tests/unit/http_server",
     "tests/unit/nomad_sim/test_listener.py",
     "tests/contract/process/test_stop.py",
@@ -43,14 +43,16 @@ TESTS = (
     "tests/unit/cli",
     "tests/unit/config",
     "tests/contract/credentials/test_secrets_in_settings.py",
-    # requests, httptools, cryptography, trustme and msgspec
+    # requests, urllib3, cryptography, trustme and msgspec
     "tests/unit/nomad",
+    "tests/unit/agents/test_core.py",
     "tests/contract/agents/test_recordings.py",
+    "tests/contract/cost/test_garbage.py",
     # croniter
     "tests/unit/cluster/jobs/judge/test_cron.py",
     # jinja2 and prometheus_client
+    "tests/unit/output/metrics",
     "tests/unit/web",
-    "tests/unit/web/test_self_metrics.py",
 )
 
 

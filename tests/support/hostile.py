@@ -312,7 +312,7 @@ HOSTILE: Mapping[str, Hostile] = {
     "declares more bytes than it sends": Hostile(sending(OK + b"Content-Length: 100\r\n\r\n{}"), "reset"),
     "declares fewer bytes than it sends": Hostile(sending(OK + b'Content-Length: 5\r\n\r\n{"stats":{}}'), "decode"),
     "declares a negative length": Hostile(sending(OK + b"Content-Length: -5\r\n\r\n{}"), "protocol"),
-    "declares a huge length": Hostile(sending(OK + b"Content-Length: %d\r\n\r\n{}" % 10**30), "protocol"),
+    "declares a huge length": Hostile(sending(OK + b"Content-Length: %d\r\n\r\n{}" % 10**30), "reset"),
     "declares an invalid length": Hostile(sending(OK + b"Content-Length: abc\r\n\r\n{}"), "protocol"),
     "declares two lengths": Hostile(sending(OK + b"Content-Length: 2\r\nContent-Length: 3\r\n\r\n{}"), "protocol"),
     "sends an invalid chunk size": Hostile(sending(CHUNKED + b"zz\r\n{}\r\n0\r\n\r\n"), "protocol"),
@@ -320,7 +320,7 @@ HOSTILE: Mapping[str, Hostile] = {
     "sends the chunk size -1 and 100 MB": Hostile(
         flooding(CHUNKED + b"-1\r\n", lambda: itertools.repeat(MEGABYTE, 100)), "protocol"
     ),
-    "sends the chunk size -1 and closes": Hostile(sending(CHUNKED + b"-1\r\n{}\r\n0\r\n\r\n"), "protocol"),
+    "sends the chunk size -1 and closes": Hostile(sending(CHUNKED + b"-1\r\n{}\r\n0\r\n\r\n"), "reset"),
     "sends endless chunks of one byte": Hostile(
         flooding(CHUNKED, lambda: itertools.repeat(b"1\r\nx\r\n" * 10_000)), "protocol"
     ),

@@ -18,11 +18,11 @@ from nomad_exporter.http_server.protocol import Connection, ConnectionGroup, Con
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Scheme, Tls
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
-from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.nomad.sources import MIB, SELF
 from nomad_exporter.web.routes import ROUTES
 from tests.support.agents import RecordedAgent, Script, free_port, scripted, sending
 from tests.support.pages import NOW, fleet, get, handle, site_of
-from tests.support.transports import CREDENTIALS, LOOPBACK, SERVER, fresh_credentials, transport
+from tests.support.transports import CREDENTIALS, LOOPBACK, OK, SERVER, fresh_credentials, transport
 
 REPETITIONS = 20
 """How often a poll is repeated: each must leave less than one object."""
@@ -69,6 +69,11 @@ def test_answer_leaves_nothing() -> None:
         assert poll(agent.address) < REPETITIONS
 
 
+def test_agent_that_closes_idle_connections_leaves_nothing() -> None:
+    with scripted(sending(OK + b"Content-Length: 0\r\n\r\n")) as address:
+        assert poll(address) < REPETITIONS
+
+
 def test_removed_agent_leaves_nothing() -> None:
     agent = Agent("c1", Address("http", LOOPBACK, free_port()))
     files = fresh_credentials()
@@ -89,6 +94,10 @@ def test_removed_agent_leaves_nothing() -> None:
         pytest.param(lambda _, over: over.wait(), id="silence"),
         pytest.param(sending(b""), id="end"),
         pytest.param(sending(b"not HTTP\r\n\r\n"), id="not HTTP"),
+        pytest.param(sending(OK + b"no colon\r\n\r\n"), id="malformed header"),
+        pytest.param(sending(OK + b"Content-Length: 9\r\n\r\nbody"), id="end in the body"),
+        pytest.param(sending(OK + b"Transfer-Encoding: chunked\r\n\r\nzz\r\n"), id="invalid chunk"),
+        pytest.param(sending(OK + b"\r\n" + bytes(MIB + 1)), id="too large"),
     ],
 )
 @pytest.mark.parametrize("scheme", ["http", "https"])

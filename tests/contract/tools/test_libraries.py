@@ -19,7 +19,11 @@ DOCUMENTED_METHODS = {
         *("convert", "format_help_text", "shell_complete"),
     },
     "prometheus_client": {"collect"},
-    "requests": {"close", "init_poolmanager", "send"},
+    "requests": {
+        *("build_response", "cert_verify", "close", "get_connection_with_tls_context"),
+        *("init_poolmanager", "request_url"),
+    },
+    "urllib3": {"ConnectionCls", "connect"},
 }
 """The methods that we override, by library. Before you add a method, find it in the manual of its library."""
 

@@ -1,6 +1,7 @@
 """The core: three endpoints of an agent are polled, and become gauges and the health bridge."""
 
 import json
+import re
 
 import pytest
 import responses
@@ -30,17 +31,10 @@ STATS = {
 HEALTHY = {"client": {"ok": True, "message": "ok"}, "server": {"ok": True, "message": "ok"}}
 
 
-def as_uncompressed(response):
-    """Add the field that a response of our adapter has beside those of the library requests."""
-    response.compressed_size = None
-    return response
-
-
 @pytest.fixture
 def nomad():
     """Mock the sending of requests, with the answers of a healthy agent that is both server and client."""
-    send = "nomad_exporter.nomad.client.connections.Connections.send"
-    with responses.RequestsMock(target=send, response_callback=as_uncompressed) as mock:
+    with responses.RequestsMock() as mock:
         mock.get(f"{API}/self", json={"config": {}, "member": MEMBER, "stats": STATS})
         mock.get(f"{API}/members", json={"Members": [MEMBER]})
         mock.get(f"{API}/health", json=HEALTHY)
@@ -62,8 +56,8 @@ def poll_all(store):
 def scrape(store):
     """Return the lines of /metrics, without the two labels that every series of the agent has."""
     page = page_of(store.entries(), NOW, MAX_AGE, Format.TEXT).decode()
-    labels = 'agent="s1",nomad_cluster="default"'
-    return page.replace(f"{{{labels}}}", "").replace(f"{labels},", "").splitlines()
+    page = re.sub(r'(agent="s1"|nomad_cluster="default"),?', "", page)
+    return page.replace(",}", "}").replace("{}", "").splitlines()
 
 
 def ask_bridge(store):
@@ -77,13 +71,13 @@ def test_three_endpoints_become_gauges(nomad, store):
     poll_all(store)
 
     lines = scrape(store)
-    assert "nomad_agent_raft_commit_index 144" in lines
+    assert "nomad_agent_raft_commit_index 144.0" in lines
     assert "nomad_agent_raft_last_contact_seconds 0.025" in lines
-    assert "nomad_agent_serf_members 3" in lines
-    assert "nomad_agent_client_known_servers 2" in lines
-    assert "nomad_agent_runtime_goroutines 80" in lines
-    assert 'nomad_agent_member_status{member="s1.global",status="alive"} 1' in lines
-    assert 'nomad_agent_healthy{role="server"} 1' in lines
+    assert "nomad_agent_serf_members 3.0" in lines
+    assert "nomad_agent_client_known_servers 2.0" in lines
+    assert "nomad_agent_runtime_goroutines 80.0" in lines
+    assert 'nomad_agent_member_status{member="s1.global",status="alive"} 1.0' in lines
+    assert 'nomad_agent_healthy{role="server"} 1.0' in lines
 
 
 def test_bridge_repeats_the_health_without_asking_the_agent(nomad, store):
@@ -100,8 +94,8 @@ def test_unhealthy_agent_is_up_and_the_bridge_repeats_its_500(nomad, store):
     poll_all(store)
 
     assert ask_bridge(store) == (500, unhealthy)
-    assert 'nomad_agent_healthy{role="server"} 0' in scrape(store)
-    assert "nomad_agent_up 1" in scrape(store)
+    assert 'nomad_agent_healthy{role="server"} 0.0' in scrape(store)
+    assert "nomad_agent_up 1.0" in scrape(store)
 
 
 def test_refused_token_is_reported_and_the_bridge_still_works(nomad, store):
@@ -110,7 +104,7 @@ def test_refused_token_is_reported_and_the_bridge_still_works(nomad, store):
     poll_all(store)
 
     lines = scrape(store)
-    assert 'nomad_exporter_poll_failing{source="self",reason="unauthorized"} 1' in lines
+    assert 'nomad_exporter_poll_failing{reason="unauthorized",source="self"} 1.0' in lines
     assert not any(line.startswith("nomad_agent_raft_commit_index") for line in lines)
     assert ask_bridge(store) == (200, HEALTHY)
 
@@ -124,5 +118,5 @@ def test_timeout_makes_the_health_unknown_but_keeps_the_last_raft_index(nomad, s
     status, body = ask_bridge(store)
     assert status == 503
     assert body["server"]["message"].startswith("exporter: timeout")
-    assert "nomad_agent_up 0" in scrape(store)
-    assert "nomad_agent_raft_commit_index 144" in scrape(store)
+    assert "nomad_agent_up 0.0" in scrape(store)
+    assert "nomad_agent_raft_commit_index 144.0" in scrape(store)

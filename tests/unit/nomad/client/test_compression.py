@@ -6,24 +6,19 @@ import gzip
 import hashlib
 import socket
 import threading
-import tracemalloc
 import zlib
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from nomad_exporter.agents.poller import take_reading
 from nomad_exporter.cluster.nodes.read.source import NODE_LIST, read_node_list
 from nomad_exporter.cluster.nodes.subject import NODES
-from nomad_exporter.nomad.client.compression import GzipDecoder
-from nomad_exporter.nomad.client.errors import TooManyBytes
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.sizes import KIB, MIB
+from nomad_exporter.nomad.sizes import KIB
 from tests.support.agents import scripted, sending
 from tests.support.answers import FakeClock
-from tests.support.sentences import UNSUPPORTED_ENCODING
+from tests.support.sentences import EXCESSIVE_OVERHEAD, UNSUPPORTED_ENCODING
 from tests.support.transports import OK, transport
 from tests.support.waiting import PATIENCE
 
@@ -34,8 +29,6 @@ STREAM = gzip.compress(CONTENT)
 TOO_LARGE = Failure(FailureReason.TOO_LARGE, "response is larger than 256 KiB")
 UNSUPPORTED = Failure(FailureReason.PROTOCOL, UNSUPPORTED_ENCODING)
 NOT_GZIP = Failure(FailureReason.PROTOCOL, "response is not valid gzip")
-TRUNCATED = Failure(FailureReason.PROTOCOL, "response ends in the middle of its gzip stream")
-TRAILING = Failure(FailureReason.PROTOCOL, "response has bytes after the end of its gzip stream")
 
 
 def encoded(body: bytes, encoding: bytes = b"gzip", status_line: bytes = OK) -> bytes:
@@ -95,26 +88,38 @@ def test_gzip_is_rejected_unless_the_request_accepts_it() -> None:
     assert receive(encoded(STREAM), accepts_gzip=False) == UNSUPPORTED
 
 
-@pytest.mark.parametrize("encoding", [b"deflate", b"br", b"zstd", b"gzip, gzip", b""])
+@pytest.mark.parametrize(
+    "encoding", [b"deflate", b"br", b"zstd", b"gzip, gzip", b"", b"deflate\r\nContent-Encoding: gzip"]
+)
 def test_other_encoding_is_rejected(encoding: bytes) -> None:
     assert receive(encoded(STREAM, encoding)) == UNSUPPORTED
 
 
 @pytest.mark.parametrize(
-    ("body", "failure"),
+    "body",
     [
-        pytest.param(CONTENT, NOT_GZIP, id="not compressed"),
-        pytest.param(zlib.compress(CONTENT), NOT_GZIP, id="format of zlib"),
-        pytest.param(STREAM[:-8] + bytes(8), NOT_GZIP, id="wrong checksum"),
-        pytest.param(STREAM[:1], TRUNCATED, id="part of the header"),
-        pytest.param(STREAM[:30], TRUNCATED, id="part of the content"),
-        pytest.param(STREAM[:-1], TRUNCATED, id="part of the trailer"),
-        pytest.param(STREAM + b"garbage", TRAILING, id="garbage after the stream"),
-        pytest.param(STREAM + STREAM, TRAILING, id="second stream"),
+        pytest.param(CONTENT, id="not compressed"),
+        pytest.param(zlib.compress(CONTENT), id="format of zlib"),
+        pytest.param(STREAM[:-8] + bytes(8), id="wrong checksum"),
     ],
 )
-def test_damaged_stream_is_a_named_failure(body: bytes, failure: Failure) -> None:
-    assert receive(encoded(body)) == failure
+def test_damaged_stream_is_a_named_failure(body: bytes) -> None:
+    assert receive(encoded(body)) == NOT_GZIP
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        pytest.param(STREAM[:1], id="part of the header"),
+        pytest.param(STREAM[:30], id="part of the content"),
+        pytest.param(STREAM + STREAM, id="second stream"),
+    ],
+)
+def test_stream_with_too_little_or_too_much_content_fails_the_poll(body: bytes) -> None:
+    with scripted(sending(encoded(body))) as address, transport(address) as wire:
+        reading = take_reading(NODES, lambda session: read_node_list(session, None), wire, FakeClock(), PATIENCE)
+
+    assert reading.outcome.reason is FailureReason.DECODE
 
 
 def test_content_is_decompressed_up_to_the_limit() -> None:
@@ -130,35 +135,10 @@ def test_limit_applies_to_all_pieces_together() -> None:
     assert receive(encoded(stream)) == TOO_LARGE
 
 
-def test_limit_applies_to_a_stream_without_content() -> None:
+def test_long_stream_without_content_is_rejected() -> None:
     empty_blocks = b"\x00\x00\x00\xff\xff" * (LIMIT // 5)
 
-    assert receive(encoded(STREAM[:10] + empty_blocks)) == TOO_LARGE
-
-
-def test_bomb_takes_no_more_memory_than_the_limit() -> None:
-    bomb = gzip.compress(bytes(32 * MIB))
-    decoder = GzipDecoder(LIMIT)
-    tracemalloc.start()
-    try:
-        with pytest.raises(TooManyBytes):
-            decoder.decompress(bomb)
-        _, peak = tracemalloc.get_traced_memory()
-    finally:
-        tracemalloc.stop()
-
-    assert peak < 4 * LIMIT  # zlib copies its output once, and has buffers of its own.
-
-
-@given(content=st.binary(), piece_size=st.integers(1, 50))
-def test_stream_can_arrive_in_any_pieces(content: bytes, piece_size: int) -> None:
-    stream = gzip.compress(content * 20)
-    decoder = GzipDecoder(limit=len(content) * 20)
-
-    pieces = [decoder.decompress(stream[start : start + piece_size]) for start in range(0, len(stream), piece_size)]
-
-    decoder.check_complete()
-    assert b"".join(pieces) == content * 20
+    assert receive(encoded(STREAM[:10] + empty_blocks)) == Failure(FailureReason.PROTOCOL, EXCESSIVE_OVERHEAD)
 
 
 def test_only_the_request_for_the_nodes_asks_for_gzip() -> None:

@@ -9,8 +9,8 @@ import pytest
 import requests
 
 from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.nomad.client.adapter import Limits
 from nomad_exporter.nomad.client.connections import Connections
-from nomad_exporter.nomad.client.exchange import Limits
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.models import Role
 
@@ -50,6 +50,6 @@ def test_only_a_server_keeps_its_connection_while_descriptors_are_scarce(monkeyp
     with ours, theirs:
         theirs.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
 
-        connections.send(requests.Request("GET", "http://a1/").prepare(), timeout=Limits(time.monotonic() + 60, 10))
+        connections.get(requests.Request("GET", "http://a1/").prepare(), Limits(time.monotonic() + 60, 10))
 
         assert (ours.fileno() >= 0) == is_kept

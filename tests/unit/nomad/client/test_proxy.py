@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import socket
 import threading
 from pathlib import Path
@@ -92,6 +93,19 @@ def test_proxy_that_does_not_speak_http_proves_nothing(response: bytes) -> None:
         failure = poll(Address("https", "127.0.0.1", free_port()), Proxy(proxy))
 
     assert_inconclusive(failure, "no valid response of the proxy")
+
+
+def test_tunnel_without_a_free_descriptor_is_not_the_fault_of_the_proxy(
+    ca_file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(_: socket.socket) -> socket.socket:
+        raise OSError(errno.EMFILE, "Too many open files")
+
+    monkeypatch.setattr(socket.socket, "dup", refuse)
+    with scripted(silent) as proxy:
+        failure = poll(Address("https", "127.0.0.1", free_port()), Proxy(proxy), Tls(ca_file=ca_file))
+
+    assert failure == Failure(FailureReason.INTERNAL, "the exporter lacks resources: Too many open files")
 
 
 @pytest.mark.usefixtures("stopped_clock")

@@ -122,6 +122,18 @@ def test_redirect_is_not_followed() -> None:
     assert other.requests == []
 
 
+def test_body_of_a_redirect_is_limited() -> None:
+    with scripted(answer(bytes(2048), b"HTTP/1.1 307 Elsewhere\r\nLocation: /ui/")) as address:
+        failure = send_request(address, body_limit=1024)
+
+    assert failure == Failure(FailureReason.TOO_LARGE, "response is larger than 1 KiB")
+
+
+def test_retry_after_is_ignored() -> None:
+    with scripted(answer(b"body", b"HTTP/1.1 503 Later\r\nRetry-After: 3600")) as address:
+        assert send_request(address) == Reply(503, b"body")
+
+
 def test_request_is_sent_over_unix_socket(tmp_path_factory: pytest.TempPathFactory) -> None:
     path = tmp_path_factory.mktemp("u") / "api.sock"
     requests_seen: list[bytes] = []
@@ -687,9 +699,6 @@ def test_close_ends_a_hanging_handshake() -> None:
 
 # The library requests.
 
-SEND = "nomad_exporter.nomad.client.connections.Connections.send"
-"""What responses replaces."""
-
 
 @pytest.mark.parametrize(
     ("error", "failure"),
@@ -699,7 +708,7 @@ SEND = "nomad_exporter.nomad.client.connections.Connections.send"
     ],
 )
 def test_innermost_cause_determines_the_failure(error: Exception, failure: Failure) -> None:
-    with responses.RequestsMock(target=SEND) as mocked:
+    with responses.RequestsMock() as mocked:
         mocked.get("http://127.0.0.1:4646/v1/agent/self", body=error)
         outcome = send_request(Address("http", LOOPBACK, 4646))
 

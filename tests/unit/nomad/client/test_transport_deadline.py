@@ -79,10 +79,16 @@ def simulate(peer: Peer, monkeypatch: pytest.MonkeyPatch) -> FakeClock:
         def sendall(self, _: bytes) -> None:
             wait(self, peer.send)
 
-        def recv(self, _: int) -> bytes:
+        def dup(self) -> socket.socket:
+            duplicate = super().dup()
+            duplicate.pieces = self.pieces
+            return duplicate
+
+        def recv_into(self, buffer: memoryview) -> int:
             piece = next(self.pieces, b"")
             wait(self, peer.pause if piece else NEVER)
-            return piece
+            buffer[: len(piece)] = piece
+            return len(piece)
 
         def getpeercert(self, binary_form: bool) -> None:
             """Return no certificate."""

@@ -194,14 +194,35 @@ def test_host_name_invalid_in_url_is_a_dns_failure(host: str) -> None:
     [
         pytest.param(sending(b""), CLOSED, id="closed without a response"),
         pytest.param(reset, CLOSED, id="reset"),
+        pytest.param(sending(OK), CLOSED, id="closed after the status"),
+        pytest.param(sending(OK + b"Content-Le"), CLOSED, id="closed in a header"),
+        pytest.param(sending(b"HTTP/1.1 100 Continue\r\n\r\n"), CLOSED, id="closed after status 100"),
+        pytest.param(sending(CHUNKED + b"4\r\nbody\r\n0\r\n"), CLOSED, id="closed in the trailers"),
         pytest.param(sending(OK + b"Content-Length: 10\r\n\r\nbody"), CLOSED, id="closed in the body"),
         pytest.param(sending(OK + b"Transfer-Encoding: chunked\r\n\r\n4\r\nbo"), CLOSED, id="closed in a chunk"),
         pytest.param(sending(b"SSH-2.0-OpenSSH_9.6\r\n"), NOT_HTTP, id="another protocol"),
+        pytest.param(stalling(b"\x15\x03\x01\x00\x02\x02\x46"), NOT_HTTP, id="another protocol without lines"),
         pytest.param(sending(b"HTTP/2 200\r\n\r\n"), NOT_HTTP, id="another HTTP"),
         pytest.param(sending(b"HTTP/1.1 two-hundred OK\r\n\r\n"), NOT_HTTP, id="status is not a number"),
         pytest.param(sending(OK + b"X: %b\r\n\r\n" % (b"x" * 80_000)), TOO_MUCH_OVERHEAD, id="too long header"),
         pytest.param(sending(b"HTTP/1.1 100 Continue\r\n\r\n" * 4_000), TOO_MUCH_OVERHEAD, id="too many responses 100"),
-        pytest.param(sending(CHUNKED + b"-1\r\n" + b"body"), NOT_HTTP, id="chunk of size -1"),
+        pytest.param(sending(CHUNKED + b"-1\r\n" + b"body"), CLOSED, id="chunk of size -1"),
+        pytest.param(sending(OK + b"no colon\r\nX-Nomad-KnownLeader: false\r\n\r\n"), NOT_HTTP, id="malformed header"),
+        pytest.param(sending(OK + b"Content-Length: -4\r\n\r\nbody"), NOT_HTTP, id="negative length"),
+        pytest.param(sending(OK + b"Content-Length: four\r\n\r\nbody"), NOT_HTTP, id="length is not a number"),
+        pytest.param(
+            sending(OK + b"Content-Length: 0\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"),
+            NOT_HTTP,
+            id="both a length and chunks",
+        ),
+        pytest.param(
+            sending(OK + b"Transfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n"), NOT_HTTP, id="other transfer encoding"
+        ),
+        pytest.param(
+            sending(b"HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: h2c\r\n\r\n"),
+            Failure(FailureReason.PROTOCOL, "response has no final status"),
+            id="switch to another protocol",
+        ),
         pytest.param(sending(CHUNKED + b"0\r\n" + b"X: x\r\n" * 500_000), TOO_MUCH_OVERHEAD, id="too many trailers"),
         pytest.param(sending(CHUNKED + b"1\r\nx\r\n" * 50_000), TOO_MUCH_OVERHEAD, id="too many chunks"),
         pytest.param(

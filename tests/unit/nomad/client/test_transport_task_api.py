@@ -8,7 +8,7 @@ import pytest
 from nomad_exporter.nomad.agent import Address, Secret
 from nomad_exporter.nomad.client.connections import Connections
 from nomad_exporter.nomad.failures import FailureReason
-from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from tests.support.transports import LOOPBACK, TOKEN, transport
 from tests.support.waiting import PATIENCE
@@ -22,15 +22,15 @@ def client(monkeypatch):
     """Return a client that meets each request with the next of its ``outcomes``, a status or an exception."""
     client = SimpleNamespace(outcomes=[], tokens=[], deadlines=[])
 
-    def send(_, request, timeout):
+    def get(_, request, limits):
         client.tokens.append(request.headers.get("X-Nomad-Token"))
-        client.deadlines.append(timeout.deadline)
+        client.deadlines.append(limits.deadline)
         outcome = client.outcomes.pop(0)
         if isinstance(outcome, Exception):
             raise outcome
-        return SimpleNamespace(status_code=outcome, content=b"", headers={}, compressed_size=None)
+        return Reply(outcome, b"")
 
-    monkeypatch.setattr(Connections, "send", send)
+    monkeypatch.setattr(Connections, "get", get)
     return client
 
 

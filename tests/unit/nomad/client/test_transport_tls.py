@@ -12,6 +12,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+import requests
 import trustme
 
 from nomad_exporter.nomad.agent import Tls
@@ -120,6 +121,24 @@ def test_agent_of_another_ca_is_a_tls_failure(other_ca_file: Path, server_contex
     assert failure == Failure(
         FailureReason.TLS, "cannot verify agent certificate: unable to get local issuer certificate"
     )
+
+
+@pytest.mark.parametrize("setting", ["ca_file", "ca_path"])
+def test_public_ca_is_not_trusted_if_the_user_has_named_a_ca(
+    ca_file: Path, other_ca_file: Path, server_context: ServerContext, monkeypatch: pytest.MonkeyPatch, setting: str
+) -> None:
+    # The agent's CA becomes a public CA, for both requests and OpenSSL.
+    monkeypatch.setattr(requests.adapters, "DEFAULT_CA_BUNDLE_PATH", str(ca_file))
+    for variable in ("SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"):
+        monkeypatch.setenv(variable, str(ca_file))
+    monkeypatch.setenv("no_proxy", "*")
+
+    with tls_agent(server_context()) as address:
+        response_of_stock_requests = requests.get(f"{address}{SELF.path}", timeout=PATIENCE)
+        failure = send_request(address, tls=Tls(**{setting: other_ca_file}))
+
+    assert response_of_stock_requests.ok
+    assert failure == Failure(FailureReason.TLS, UNVERIFIED + "unable to get local issuer certificate")
 
 
 def test_certificate_for_another_address_is_a_tls_failure(ca_file: Path, server_context: ServerContext) -> None:
