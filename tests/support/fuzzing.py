@@ -243,7 +243,7 @@ def outcome(source: Source[Any], reply: Reply) -> FailureReason | None:
     """
     store, regions = _poll(AGENT, {**_DEFAULT, **dict.fromkeys(PATHS[source], reply)})
     entries = store.entries()
-    _check_page(lambda form: page_of((*_other_entries(), *entries), AT, MAX_AGE, form) + form.trailer)
+    _check_page(lambda form: page_of((*_other_entries(), *entries), AT, MAX_AGE, form))
     thresholds = Thresholds(health_interval=TIMEOUT, max_age=MAX_AGE)
     site = Site(store, thresholds, regions=regions, self_metrics=_SELF_METRICS, record_of=first_look)
     assert handle(site, get("/"), AT).status_code == 200

@@ -333,10 +333,10 @@ def test_change_renders_only_its_job():
     after = region.entry.rendered
     assert sum(chunks is not before.item_chunks.get(job) for job, chunks in after.item_chunks.items()) == 1
     changed = set(region.scrape().splitlines()) - set(first_scrape.splitlines())
-    assert sorted(line.partition(b"{")[0] for line in changed) == [
+    assert {line.partition(b"{")[0] for line in changed} == {
         b"nomad_job_allocations_running",
         b"nomad_job_allocations_wanted",
-    ]
+    }
 
 
 def test_new_list_shares_its_unchanged_jobs_and_runs_with_the_old_list():

@@ -11,6 +11,7 @@ from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.events.log import EventLog
 from nomad_exporter.problems.watch.watch import Watch
 from nomad_exporter.web.routes import ROUTES
+from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_exporter.web.status import overview, page
 from tests.support.clusters import calm_cluster
 from tests.support.discovery import Watcher
@@ -49,7 +50,7 @@ class Ticked:
 
     def lines(self, path, state):
         [route] = (route for route in ROUTES if route.path == path)
-        site = replace(self.site, fleet_state=lambda: state)
+        site = replace(self.site, fleet_state=lambda: state, self_metrics=SelfMetrics(has_process=False))
         lines = route.handler(site, get(path, accept="text/html"), self.now).body.decode().splitlines()
         return sorted(map(Line, lines)) if path == "/metrics" else lines
 

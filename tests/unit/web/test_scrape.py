@@ -55,7 +55,7 @@ def scraped(target: str = "/metrics", **headers: str) -> Response:
 
 
 def agents_on(response: Response) -> set[str]:
-    return set(re.findall(r'[{,]agent="([^"]*)"', response.body.decode()))
+    return set(re.findall(r'[{,]agent="([^"]+)"', response.body.decode()))
 
 
 def families_on(response: Response) -> set[str]:

@@ -78,7 +78,7 @@ def test_missing_metadata_is_an_empty_label() -> None:
 def test_protocol_zero_is_rendered() -> None:
     [line] = render_lines(FAMILIES, Members((Member("s1", protocol=0, delegate=0),)), "nomad_agent_member_info")
 
-    assert 'protocol="0",delegate="0"' in line
+    assert (line.labels["protocol"], line.labels["delegate"]) == ("0", "0")
 
 
 def test_no_members_have_no_series() -> None:

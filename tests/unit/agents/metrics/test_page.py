@@ -30,7 +30,7 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Sourc
 from nomad_exporter.output.metrics.formats import Format
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, page_of
-from tests.support.scraping import lines_of
+from tests.support.scraping import lines_of, parse_page
 from tests.support.work import work
 
 MAX_AGE = 45.0
@@ -206,13 +206,18 @@ def test_scrape_encodes_nothing_again_that_has_not_changed() -> None:
 
 
 def test_verdicts_change_between_two_scrapes_with_and_without_a_poll() -> None:
-    store = store_with(a=[health()], b=[health(NOW + 3600)])
-    ready = 'nomad_agent_ready{{agent="{}",nomad_cluster="default"}} {}'.format
+    store = store_with(a=[leading(), health()], b=[leading(), health()])
 
-    assert matching(page_lines(store), 'nomad_agent_ready{agent="a"') == [ready("a", 1)]
-    assert matching(page_lines(store, NOW + 3600), "nomad_agent_ready") == [ready("a", 0), ready("b", 1)]
-    store.record(agent("a"), health(NOW + 3600))
-    assert matching(page_lines(store, NOW + 3600), "nomad_agent_ready") == [ready("a", 1), ready("b", 1)]
+    def verdicts(at: Instant) -> dict[str, list[float]]:
+        page = parse_page(page_of(store.entries(), at, MAX_AGE, Format.TEXT).decode())
+        return {name: page.values(f"nomad_agent_{name}") for name in ("up", "ready")}
+
+    later = NOW + 3600
+    assert verdicts(NOW) == {"up": [1, 1], "ready": [1, 1]}
+    assert verdicts(later) == {"up": [0, 0], "ready": [0, 0]}
+    store.record(agent("b"), leading(at=later))
+    store.record(agent("b"), health(later))
+    assert verdicts(later) == {"up": [0, 1], "ready": [0, 1]}
 
 
 # Claims of the moment.

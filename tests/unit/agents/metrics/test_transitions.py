@@ -54,7 +54,8 @@ def test_counters_of_members_begin_at_zero() -> None:
     assert len(lines) == 14
     assert 'nomad_agent_member_transitions_total{from="alive",to="failed"} 0' in lines
     assert 'nomad_agent_member_transitions_total{from="failed",to="alive"} 0' in lines
-    assert {"nomad_agent_members_appeared_total 0", "nomad_agent_members_vanished_total 0"} <= {*lines}
+    assert "nomad_agent_members_appeared_total 0" in lines
+    assert "nomad_agent_members_vanished_total 0" in lines
 
 
 def test_counters_of_health_begin_at_zero() -> None:

@@ -19,6 +19,7 @@ from tests.support.answers import agent as agent_called
 from tests.support.fleets import AT as FLEET_AT
 from tests.support.fleets import Fleet, after_poll, client, cluster, dead, judge_fleet, leaderless
 from tests.support.rendering import render_lines
+from tests.support.scraping import Line
 
 AT = Instant(wall=1_000_000.0, monotonic=50.0)
 AGENT = Agent("a", Address("http", "nomad.example.org", 4646))
@@ -71,7 +72,7 @@ def lines(fleet: Fleet, agent: str, *names: str, at: Instant = FLEET_AT) -> list
     """Return the lines of an agent that is judged with the whole fleet, without the prefix of their names."""
     state = AgentAtScrape(judge_fleet(fleet, at=at)[agent], at, MAX_AGE)
     return [
-        line.removeprefix("nomad_agent_")
+        Line(line.removeprefix("nomad_agent_"))
         for name in names
         for line in render_lines(VERDICTS, state, f"nomad_agent_{name}")
     ]

@@ -153,7 +153,7 @@ def test_nodes_of_several_regions_have_the_region_in_their_names_unless_they_are
     listed = Agent("mine", Address("http", "127.0.1.102", 4646))
     watcher = Watcher(seed(), seed("127.0.2.1", region="west"), listed=[listed]).run(2)
 
-    assert [line.split('"')[1] for line in lines(watcher, "nomad_node_info")] == ["c1.global", "c2"]
+    assert [line.labels["agent"] for line in lines(watcher, "nomad_node_info")] == ["c1.global", "c2"]
 
 
 # One seed's word.

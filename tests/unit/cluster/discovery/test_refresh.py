@@ -52,7 +52,7 @@ def test_hundred_clients_join_and_leave_and_the_others_stay_untouched(monkeypatc
     assert watcher.run(2).names == EVERYONE
     assert all(old is new for old, new in zip(before, watcher.discovery.agents, strict=True))
     assert parse_page(watcher.get("/metrics").body.decode()).values(
-        "nomad_exporter_discovery_clients", state="retired"
+        "nomad_exporter_discovery_agents", state="retired"
     ) == [100]
 
 
