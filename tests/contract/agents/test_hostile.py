@@ -169,15 +169,12 @@ def test_series_of_each_agent_are_limited(page: Page) -> None:
 
 
 def test_what_is_left_out_is_counted(exporter: Exporter) -> None:
-    omitted = re.findall(
-        r'^nomad_exporter_poll_omitted_values\{agent="(.+?)",.*kind="(.+?)"\} (\d+)$',
-        scrape(exporter).text,
-        re.MULTILINE,
-    )
+    samples = exporter.samples("nomad_exporter_poll_omitted_values")
+    omitted = [(sample.labels["agent"], sample.labels["kind"], sample.value) for sample in samples]
 
-    assert ("has 2,000 members", "members", "1500") in omitted
-    assert ("has new members at each poll", "regions", "400") in omitted
-    assert ("sends 10,000 unknown keys", "unknown_stats", "9950") in omitted
+    assert ("has 2,000 members", "members", 1500) in omitted
+    assert ("has new members at each poll", "regions", 400) in omitted
+    assert ("sends 10,000 unknown keys", "unknown_stats", 9950) in omitted
     assert {agent for agent, _, _ in omitted}.isdisjoint(HEALTHY)
 
 
