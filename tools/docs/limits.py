@@ -144,7 +144,7 @@ INTERNAL_LIMITS = (
     Limit("size of a credential file", format_size(credential_files.MAX_BYTES), "the file cannot be used"),
     Limit(
         "headers of a response from Nomad",
-        f"100 lines, and {format_size(stream.OVERHEAD_BYTES)}",
+        f"99 headers, and {format_size(stream.OVERHEAD_BYTES)}",
         "the poll fails with `protocol`",
     ),
     Limit("servers in a Raft configuration", str(raft_configuration.RAFT_SERVERS_LIMIT), _INVALID),

@@ -9,6 +9,7 @@ from __future__ import annotations
 import http.client
 from contextlib import closing
 from dataclasses import dataclass
+from email.message import Message
 from http import HTTPStatus
 from io import BytesIO
 from typing import Any
@@ -39,27 +40,28 @@ class Limits:
     """Whether the body may be compressed with gzip. Any other content encoding is always invalid."""
 
 
-class _Response(http.client.HTTPResponse):
-    """A response of http.client that rejects invalid headers, where http.client would guess what they mean."""
+class _StrictConnection(http.client.HTTPConnection):
+    """A connection that rejects invalid headers, where http.client would guess what they mean."""
 
-    def begin(self) -> None:
-        super().begin()
+    def getresponse(self) -> http.client.HTTPResponse:
+        response = super().getresponse()
         # After a malformed line, http.client ignores all further headers.
-        if self.headers.defects or not self._has_valid_framing():
+        if response.headers.defects or not _has_valid_framing(response.headers):
+            response.close()
             raise http.client.HTTPException("invalid headers")
-
-    def _has_valid_framing(self) -> bool:
-        """Return whether the headers leave no doubt where the body ends."""
-        length = self.headers.get("Content-Length")
-        if "Transfer-Encoding" in self.headers:
-            return self.chunked and length is None
-        return length is None or length.strip().isdecimal()
+        return response
 
 
-class _Connection(HTTPConnection):
+def _has_valid_framing(headers: Message) -> bool:
+    """Return whether the headers leave no doubt where the body ends."""
+    length = headers.get("Content-Length")
+    if "Transfer-Encoding" in headers:
+        return headers["Transfer-Encoding"].lower() == "chunked" and length is None
+    return length is None or length.strip().isdecimal()
+
+
+class _Connection(HTTPConnection, _StrictConnection):  # type: ignore[misc]  # urllib3 wraps the response.
     """A connection of urllib3 whose socket is ``stream``. With TLS, the stream already encrypts."""
-
-    response_class = _Response
 
     def __init__(self, *arguments: Any, stream: Stream, **keywords: Any) -> None:
         super().__init__(*arguments, **keywords)
@@ -119,7 +121,7 @@ class Adapter(HTTPAdapter):
         if is_compressed:
             response.headers["Content-Encoding"] = encoding  # urllib3 2.6 does not ignore spaces after the value.
         body = self._read_body(response, limits.body_limit)
-        if response.chunked and self.stream.has_ended:
+        if "Transfer-Encoding" in response.headers and self.stream.has_ended:
             # http.client takes the end of the connection for the end of the trailers.
             raise ConnectionResetError
         compressed_size = response.tell() if is_compressed and body else None
