@@ -336,7 +336,7 @@ def test_exporter_stays_until_nomad_has_ended() -> None:
     assert hook.wait(PATIENCE) == 0
 
 
-def refusals(exporter: Exporter) -> int:
+def refusals(exporter: Exporter) -> float:
     """Return how many times the exporter has answered that a server must not be stopped."""
     page = exporter.get("/metrics").text
     return sum(parse_page(page).values("nomad_exporter_http_requests_total", path="/health/quorum", code="503"))
