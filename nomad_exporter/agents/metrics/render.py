@@ -27,8 +27,8 @@ from nomad_exporter.nomad.stats import Number
 from nomad_exporter.output.metrics.family import Family, Header, Samples
 from nomad_exporter.output.metrics.formats import (
     Chunks,
-    Earlier,
     Labels,
+    RenderedTable,
     format_samples,
     name_labels,
     render_family,
@@ -67,14 +67,14 @@ class VerdictLines:
     __slots__ = ("_newest",)
 
     def __init__(self) -> None:
-        self._newest: Earlier[Sequence[Samples]] = Earlier((), ())
+        self._newest: RenderedTable[Sequence[Samples]] = RenderedTable((), ())
 
     def render(self, samples: Sequence[Samples], labels: Labels) -> Chunks:
         """Return the lines for the ``samples`` of each family of ``VERDICTS``. Safe for threads."""
         newest = self._newest
         if newest.data != samples:
             chunks = [render_samples(family, own, labels) for family, own in zip(VERDICTS, samples, strict=True)]
-            newest = Earlier(samples, tuple(chunks))
+            newest = RenderedTable(samples, tuple(chunks))
             self._newest = newest
         return newest.chunks
 
@@ -148,7 +148,7 @@ def _what_expires(snapshot: Snapshot) -> object:
 def _render_polls(state: SourceState[Any], previous: Rendered) -> Chunks:
     earlier = None
     if state.source in previous.polls:
-        earlier = Earlier(previous.snapshot[state.source], previous.polls[state.source])
+        earlier = RenderedTable(previous.snapshot[state.source], previous.polls[state.source])
         if earlier.data is state:
             return earlier.chunks
     return render_table(POLLS, state, previous.labels, earlier, is_minimal=previous.is_minimal)
@@ -212,7 +212,9 @@ def _render_answer(rendered: Rendered, source: Source[Any]) -> Rendered:
     if over_budget:  # This is rare, because most agents stay far below the limit.
         families = tuple(_within_budget(family, over_budget) for family in families)
     previous = rendered.answers.get(source)
-    earlier = Earlier(previous.answer, previous.chunks) if previous and previous.answer and not over_budget else None
+    earlier = (
+        RenderedTable(previous.answer, previous.chunks) if previous and previous.answer and not over_budget else None
+    )
     chunks = render_table(families, answer, labels, earlier, is_minimal=rendered.is_minimal)
     unknown_chunks = {}
     for name, (header, value) in stats.items():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from itertools import chain
 from typing import Any
 
 from nomad_exporter.agents.budget import ValueBudget
@@ -70,5 +71,5 @@ def region_sections(listings: Iterable[RenderedListing]) -> Iterator[Section]:
         by_subject.setdefault(listing.metrics, []).append(listing)
     for metrics, own_listings in by_subject.items():
         yield from table_sections(metrics.region_families, [listing.region_chunks for listing in own_listings])
-        items = [chunks for listing in own_listings for chunks in listing.item_chunks.values()]
+        items = list(chain.from_iterable(listing.item_chunks.values() for listing in own_listings))
         yield from table_sections(metrics.item_families, items)

@@ -47,7 +47,7 @@ class Format(StrEnum):
     OPENMETRICS = "application/openmetrics-text; version=1.0.0; charset=utf-8; escaping=underscores"
 
 
-class Earlier(NamedTuple, Generic[T]):
+class RenderedTable(NamedTuple, Generic[T]):
     """The ``data`` for which a table was last rendered, and the result."""
 
     data: T
@@ -151,7 +151,12 @@ def _render_recurring(family: Family[T], samples: tuple[Sample, ...]) -> bytes:
 
 
 def render_table(
-    table: Sequence[Family[T]], data: T, labels: Labels, earlier: Earlier[T] | None = None, *, is_minimal: bool = False
+    table: Sequence[Family[T]],
+    data: T,
+    labels: Labels,
+    earlier: RenderedTable[T] | None = None,
+    *,
+    is_minimal: bool = False,
 ) -> Chunks:
     """Render the sample lines of each family of ``table``. With ``is_minimal``, only the essential families have lines.
 
