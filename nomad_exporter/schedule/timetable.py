@@ -8,7 +8,9 @@ name of the poll, which spreads many polls over the interval.
 Backoff: after runs that hung, a poll waits 2, 4, 8, … intervals, but at most ``MAX_BACKOFF_SECONDS``. The first run
 that does not hang ends the backoff.
 
-Pace: a poll can choose another interval after each run. It then has the same phase within that interval.
+Pace: a poll can choose another interval after each run. It then has the same phase within that interval. The
+first runs of such polls wait for all other due polls. In a large fleet they take minutes, in which the answers of the
+clients that were polled first would become too old.
 
 Capacity: a run that hangs occupies a thread until its timeout. ``CAPACITY`` limits the number of runs at the same time,
 and so the number of threads. Polls in backoff and polls with a pace cannot use the last ``RESERVE`` places.
@@ -84,6 +86,8 @@ class TimetableEntry:
     due: float
     hung_runs: int = 0
     """How many runs in a row have hung. The poll is in backoff unless this is 0."""
+    is_new: bool = False
+    """Whether the poll still waits for its first run."""
     recheck_delay: float = RECHECK_SECONDS
     """The delay before the poll is checked again, if it is not wanted."""
     is_running: bool = False
@@ -123,6 +127,7 @@ class Timetable:
         self._entries: dict[str, TimetableEntry] = {}
         self._regular = _Queue()
         self._with_pace = _Queue()
+        self._new_with_pace = _Queue()
         self._in_backoff = _Queue()
         self._running = 0
 
@@ -139,7 +144,7 @@ class Timetable:
         for poll in polls:
             old = old_entries.get(poll.name)
             if old is None:
-                self._add(TimetableEntry(poll, due=now + new_polls / RAMP_PER_SECOND))
+                self._add(TimetableEntry(poll, due=now + new_polls / RAMP_PER_SECOND, is_new=True))
                 new_polls += 1
             elif old.poll is poll or old.poll == poll:  # The test for identity is faster, and usually true.
                 self._entries[poll.name] = old_entries.pop(poll.name)
@@ -179,13 +184,15 @@ class Timetable:
         in_backoff = self._take_from(self._in_backoff, now, limit=self._capacity - self._reserve)
         limit = min(self._capacity - self._reserve, self._running + MAX_BURST)
         with_pace = self._take_from(self._with_pace, now, limit)
-        return regular + in_backoff + with_pace
+        new_with_pace = self._take_from(self._new_with_pace, now, limit)
+        return regular + in_backoff + with_pace + new_with_pace
 
     def end(self, entry: TimetableEntry, outcome: PollOutcome, now: float) -> int:
         """Record the end of a run. Return how many intervals the poll has skipped because the run was late or slow."""
         skipped = max(0, int((now - entry.due) / entry.poll.interval))
         self._running -= 1
         entry.is_running = False
+        entry.is_new = False
         if outcome is PollOutcome.HUNG:
             entry.hung_runs += 1
             entry.due = next_due(entry.poll, now, entry.hung_runs)
@@ -203,7 +210,8 @@ class Timetable:
 
         That poll may turn out to be unwanted or removed.
         """
-        return min(self._regular.next_due(), self._with_pace.next_due(), self._in_backoff.next_due())
+        queues = (self._regular, self._with_pace, self._new_with_pace, self._in_backoff)
+        return min(queue.next_due() for queue in queues)
 
     def _take_from(self, queue: _Queue, now: float, limit: int) -> list[TimetableEntry]:
         """Take due polls from ``queue`` while fewer than ``limit`` polls are running."""
@@ -222,7 +230,9 @@ class Timetable:
         self._enqueue(entry)
 
     def _enqueue(self, entry: TimetableEntry) -> None:
-        if entry.poll.pace:
+        if entry.poll.pace and entry.is_new:
+            self._new_with_pace.push(entry)
+        elif entry.poll.pace:
             self._with_pace.push(entry)
         elif entry.hung_runs:
             self._in_backoff.push(entry)

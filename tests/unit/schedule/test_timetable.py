@@ -266,6 +266,18 @@ def test_polls_with_a_pace_start_in_small_bursts_and_leave_the_reserve_to_others
     assert [entry.poll.name for entry in timetable.take(START + HOUR)] == ["server"]
 
 
+def test_first_runs_of_a_large_fleet_do_not_delay_the_clients_that_were_polled_first() -> None:
+    clients = [replace(poll, pace=lambda: 120.0) for poll in new_polls(range(2000))]
+    timetable = Timetable()
+    timetable.replace(clients, START)
+    [first] = timetable.take(START)
+    timetable.end(first, COMPLETED, START + 60)
+
+    taken = [entry.poll for entry in timetable.take(START + 180)]
+
+    assert taken == clients[:MAX_BURST]
+
+
 def test_poll_whose_pace_fails_keeps_its_usual_interval() -> None:
     with recorded_log("nomad_exporter.schedule") as records:
         due = next_due(replace(new_poll(), pace=lambda: 1 / 0), START)
