@@ -9,6 +9,7 @@ exporter fetches the whole list of nodes every time.
 - ``peak MB``: the highest resident memory since the exporter's start, in MiB
 - ``health late p99 s``: how late the newest poll of an agent's health has started, which may still be its first poll
 - ``server late max ms``: by how much the longest gap between two polls of the server's health exceeds their interval
+- ``healthy not ready``: the most clients that a scrape has called not ready although they have not failed
 - ``nodes kB in 15 s``: what the server sends for the list of nodes
 - ``ready s``: the time from the exporter's start until it has polled every agent once
 - ``dead s``, ``frozen s``: the time until the last of ``FAILING_CLIENTS`` is not ready, in steps of ``CHECK_SECONDS``
@@ -28,6 +29,7 @@ import re
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Set as AbstractSet
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -137,17 +139,18 @@ def measure_cost(setup: Setup) -> Figures:
 def measure_outage(setup: Setup) -> Rows:
     """Return the cost while half of the clients die at once, then hang, and then are listed as down."""
     half = setup.size // 2
+    failed = {node_name(number).encode() for number in range(half)}
     setup.clients.fail(Fault.DEAD, range(half))
-    dead = _measure(setup, FAILURE_SECONDS, awaited=(b'kind="client_silent"', half))
+    dead = _measure(setup, FAILURE_SECONDS, failed, awaited=b'kind="client_silent"')
     setup.clients.fail(Fault.FROZEN, range(half))
-    frozen = _measure(setup, MEASURED_SECONDS)
+    frozen = _measure(setup, MEASURED_SECONDS, failed)
     setup.region.lose(half)
-    lost = _measure(setup, 2 * MEASURED_SECONDS, awaited=(b'kind="node_lost"', half))
+    lost = _measure(setup, 2 * MEASURED_SECONDS, failed, awaited=b'kind="node_lost"')
     return {"half dead": dead, "half frozen": frozen, "half lost": lost}
 
 
-def _measure(setup: Setup, seconds: float, awaited: tuple[bytes, int] | None = None) -> Figures:
-    """Return the cost in the next ``seconds``, and when a scrape first has the ``awaited`` text often enough."""
+def _measure(setup: Setup, seconds: float, failed: AbstractSet[bytes] = frozenset(), awaited: bytes = b"") -> Figures:
+    """Return the cost in the next ``seconds``, and when a scrape first has ``awaited`` for each ``failed`` client."""
     pid = setup.exporter.process.pid
     with _scraping(setup) as scrapes, ExitStack() as stack:
         probe_seconds = []
@@ -162,7 +165,7 @@ def _measure(setup: Setup, seconds: float, awaited: tuple[bytes, int] | None = N
     took = time.monotonic() - began
     used = cpu_seconds(pid) - cpu_before
     slowest_probe = {"probe max ms": 1000 * max(probe_seconds)} if probe_seconds else {}
-    delay = {"all reported s": _first_with(scrapes, *awaited) - began} if awaited else {}
+    delay = {"all reported s": _first_with(scrapes, awaited, len(failed)) - began} if awaited else {}
     page = gzip.decompress(scrapes[-1].body)
     return {
         "cores": used / took,
@@ -173,10 +176,15 @@ def _measure(setup: Setup, seconds: float, awaited: tuple[bytes, int] | None = N
         "scrape max s": max(scrape.seconds for scrape in scrapes),
         "series": page.count(b"\n") - page.count(b"\n#") - 1,
         **slowest_probe,
-        "clients not ready": len(re.findall(rb"\nnomad_agent_ready{.*} 0(?:\.0)?$", page, re.MULTILINE)),
+        "healthy not ready": max(len(_not_ready(scrape) - failed) for scrape in scrapes),
         "nodes kB in 15 s": list_bytes / 1000 * INTERVAL / took,
         **delay,
     }
+
+
+def _not_ready(scrape: _Scrape) -> set[bytes]:
+    """Return the names of the agents that are not ready."""
+    return set(re.findall(rb'\nnomad_agent_ready{agent="(.*?)".*} 0\b', gzip.decompress(scrape.body)))
 
 
 def _cpu_of_scrape(scrapes: Sequence[_Scrape], used: float, took: float) -> float:
