@@ -55,8 +55,8 @@ class RenderedAnswer(Struct, frozen=True):
 
     chunks: Chunks
     omitted: bytes
-    answer: object = None
-    """The answer, if ``chunks`` have all its samples."""
+    reusable: RenderedTable[Any] | None = None
+    """The answer with its ``chunks``, unless the budget has left out some of its series."""
     unknown: Mapping[str, tuple[Header, bytes]] = {}
     """The header and the chunk of each unknown stat, by the name of its family."""
 
@@ -210,20 +210,20 @@ def _render_answer(rendered: Rendered, source: Source[Any]) -> Rendered:
 
     labels = rendered.labels
     if over_budget:  # This is rare, because most agents stay far below the limit.
-        families = tuple(_within_budget(family, over_budget) for family in families)
-    previous = rendered.answers.get(source)
-    earlier = (
-        RenderedTable(previous.answer, previous.chunks) if previous and previous.answer and not over_budget else None
-    )
-    chunks = render_table(families, answer, labels, earlier, is_minimal=rendered.is_minimal)
+        within_budget = [_within_budget(family, over_budget) for family in families]
+        chunks = render_table(within_budget, answer, labels, is_minimal=rendered.is_minimal)
+        reusable = None
+    else:
+        previous = rendered.answers.get(source)
+        earlier = previous.reusable if previous else None
+        chunks = render_table(families, answer, labels, earlier, is_minimal=rendered.is_minimal)
+        reusable = RenderedTable(answer, chunks)
     unknown_chunks = {}
     for name, (header, value) in stats.items():
         if (name, ()) not in over_budget:
             unknown_chunks[name] = (header, format_samples(name, (), [((), value)], labels))
     omitted = Omitted(source.name, {**answer.omitted, "series": len(over_budget)})
-    newest = RenderedAnswer(
-        chunks, render_family(OMITTED, omitted, labels), None if over_budget else answer, unknown_chunks
-    )
+    newest = RenderedAnswer(chunks, render_family(OMITTED, omitted, labels), reusable, unknown_chunks)
     return replace(rendered, series=budget, answers={**rendered.answers, source: newest})
 
 
