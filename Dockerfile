@@ -32,6 +32,8 @@ LABEL org.opencontainers.image.title="nomad-exporter" \
 COPY --from=build /opt/nomad-exporter /opt/nomad-exporter
 COPY LICENSE /licenses/LICENSE
 ENV PATH=/opt/nomad-exporter/bin:$PATH
+# glibc would keep a cache of freed memory for each of the exporter's many threads.
+ENV GLIBC_TUNABLES=glibc.malloc.tcache_count=0
 # A number, because Kubernetes cannot verify that a name is not root.
 USER 65532:65532
 EXPOSE 9441
