@@ -8,9 +8,10 @@ name of the poll, which spreads many polls over the interval.
 Backoff: after runs that hung, a poll waits 2, 4, 8, … intervals, but at most ``MAX_BACKOFF_SECONDS``. The first run
 that does not hang ends the backoff.
 
-Pace: a poll can choose another interval after each run. It then has the same phase within that interval. The
-first runs of such polls wait for all other due polls. In a large fleet they take minutes, in which the answers of the
-clients that were polled first would become too old.
+Pace: a poll can choose another interval after each run. It then has the same phase within that interval.
+
+First runs: in a large fleet they take minutes, in which the answers of the clients that were polled first would become
+too old. So other polls with a pace go first, and the first runs are sure of only one place in ``TURNS``.
 
 Capacity: a run that hangs occupies a thread until its timeout. ``CAPACITY`` limits the number of runs at the same time,
 and so the number of threads. Polls in backoff and polls with a pace cannot use the last ``RESERVE`` places.
@@ -39,6 +40,9 @@ MAX_BURST = 32
 
 Polls that start together can time out together, and hundreds of threads that wake at once keep each other from running.
 """
+
+TURNS = 4
+"""Among the polls with a pace, a first run gets one turn in so many. So the start ends even on a slow machine."""
 
 RAMP_PER_SECOND = 400
 """How many new polls start per second, so that a start or a reload does not poll all agents at once."""
@@ -130,6 +134,7 @@ class Timetable:
         self._new_with_pace = _Queue()
         self._in_backoff = _Queue()
         self._running = 0
+        self._turn = 0
 
     def replace(self, polls: Iterable[ScheduledPoll], now: float) -> None:
         """Replace all polls.
@@ -180,12 +185,11 @@ class Timetable:
 
     def take(self, now: float) -> list[TimetableEntry]:
         """Return the polls to run now. Each counts as running until it is passed to ``end``."""
-        regular = self._take_from(self._regular, now, limit=self._capacity)
-        in_backoff = self._take_from(self._in_backoff, now, limit=self._capacity - self._reserve)
+        regular = self._take(self._regular.pop_wanted, now, limit=self._capacity)
+        in_backoff = self._take(self._in_backoff.pop_wanted, now, limit=self._capacity - self._reserve)
         limit = min(self._capacity - self._reserve, self._running + MAX_BURST)
-        with_pace = self._take_from(self._with_pace, now, limit)
-        new_with_pace = self._take_from(self._new_with_pace, now, limit)
-        return regular + in_backoff + with_pace + new_with_pace
+        with_pace = self._take(self._pop_with_pace, now, limit)
+        return regular + in_backoff + with_pace
 
     def end(self, entry: TimetableEntry, outcome: PollOutcome, now: float) -> int:
         """Record the end of a run. Return how many intervals the poll has skipped because the run was late or slow."""
@@ -213,11 +217,17 @@ class Timetable:
         queues = (self._regular, self._with_pace, self._new_with_pace, self._in_backoff)
         return min(queue.next_due() for queue in queues)
 
-    def _take_from(self, queue: _Queue, now: float, limit: int) -> list[TimetableEntry]:
-        """Take due polls from ``queue`` while fewer than ``limit`` polls are running."""
+    def _pop_with_pace(self, now: float) -> TimetableEntry | None:
+        self._turn = (self._turn + 1) % TURNS
+        if self._turn == 0:
+            return self._new_with_pace.pop_wanted(now) or self._with_pace.pop_wanted(now)
+        return self._with_pace.pop_wanted(now) or self._new_with_pace.pop_wanted(now)
+
+    def _take(self, pop: Callable[[float], TimetableEntry | None], now: float, limit: int) -> list[TimetableEntry]:
+        """Take the due polls that ``pop`` returns, while fewer than ``limit`` polls are running."""
         taken = []
         while self._running < limit:
-            entry = queue.pop_wanted(now)
+            entry = pop(now)
             if entry is None:
                 break
             entry.is_running = True

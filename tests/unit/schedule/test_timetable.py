@@ -266,16 +266,18 @@ def test_polls_with_a_pace_start_in_small_bursts_and_leave_the_reserve_to_others
     assert [entry.poll.name for entry in timetable.take(START + HOUR)] == ["server"]
 
 
-def test_first_runs_of_a_large_fleet_do_not_delay_the_clients_that_were_polled_first() -> None:
+def test_first_runs_of_a_large_fleet_and_the_overdue_polls_of_known_clients_share_the_places() -> None:
     clients = [replace(poll, pace=lambda: 120.0) for poll in new_polls(range(2000))]
     timetable = Timetable()
     timetable.replace(clients, START)
-    [first] = timetable.take(START)
-    timetable.end(first, COMPLETED, START + 60)
+    known = timetable.take(START + 60)
+    for entry in known:
+        timetable.end(entry, COMPLETED, START + 60)
 
-    taken = [entry.poll for entry in timetable.take(START + 180)]
+    taken = timetable.take(START + 180)
 
-    assert taken == clients[:MAX_BURST]
+    are_known = Counter(entry in known for entry in taken)
+    assert (are_known[True], are_known[False]) == (24, 8)
 
 
 def test_poll_whose_pace_fails_keeps_its_usual_interval() -> None:
