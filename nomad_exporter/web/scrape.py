@@ -54,13 +54,18 @@ def _render(site: Site, request: Request, now: Instant) -> Response:
 
 def _parts(site: Site, request: Request, now: Instant, exposition_format: Format) -> Iterator[bytes]:
     """Yield the text family by family, because the whole text can have a hundred megabytes."""
-    names = frozenset(request.query_params.get("name[]", ()))
+    names = _wanted_names(request)
     sections = _sections(site, request, now)
     if names:
         sections = ((header, chunks) for header, chunks in sections if header.name in names)
     yield from render_sections(sections, exposition_format)
     own_metrics = () if request.query_params.get("agent") else site.self_metrics.collect(names)
     yield encode(own_metrics, exposition_format)
+
+
+def _wanted_names(request: Request) -> frozenset[str]:
+    """Return the metrics that a request names. As in the server of prometheus_client, an empty name does not count."""
+    return frozenset(request.query_params.get("name[]", ())) - {""}
 
 
 def _sections(site: Site, request: Request, now: Instant) -> Iterator[Section]:
@@ -98,7 +103,7 @@ def scrape_key(request: Request) -> Hashable:
     """
     agents = tuple(request.query_params.get("agent", ()))
     clusters = tuple(request.query_params.get("cluster", ())) if agents else ()
-    names = frozenset(request.query_params.get("name[]", ()))
+    names = _wanted_names(request)
     exposition_format = choose_format(request.headers.get("accept", ""))
     has_gzip = gzip_accepted(request.headers.get("accept-encoding", ""))
     return agents, clusters, names, exposition_format, has_gzip

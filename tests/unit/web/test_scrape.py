@@ -258,6 +258,10 @@ def test_unknown_name_selects_nothing(name, accept, body):
     assert (response.status_code, response.body) == (200, body)
 
 
+def test_empty_name_selects_everything():
+    assert names_on(scraped("/metrics?name[]=")) == names_on(scraped())
+
+
 def test_name_selects_among_the_series_of_the_named_agent():
     response = scraped("/metrics?agent=a2&name%5B%5D=nomad_agent_up&name[]=nomad_exporter_build_info")
 
