@@ -120,7 +120,8 @@ extraVolumeMounts: []
 extraContainers: []
 
 # CPU and memory of the exporter's container.
-# The defaults fit a small cluster. For 300 clients and 1,000 jobs, request 192Mi. See `docs/reference/performance.md`.
+# The defaults fit a small cluster. For 300 clients and 1,000 jobs, request 150m and 192Mi.
+# See `docs/reference/performance.md`.
 resources:
   requests: {cpu: 100m, memory: 128Mi}
 
