@@ -205,7 +205,12 @@ def test_host_name_invalid_in_url_is_a_dns_failure(host: str) -> None:
         pytest.param(sending(b"HTTP/2 200\r\n\r\n"), NOT_HTTP, id="another HTTP"),
         pytest.param(sending(b"HTTP/1.1 two-hundred OK\r\n\r\n"), NOT_HTTP, id="status is not a number"),
         pytest.param(sending(OK + b"X: %b\r\n\r\n" % (b"x" * 80_000)), TOO_MUCH_OVERHEAD, id="too long header"),
-        pytest.param(sending(b"HTTP/1.1 100 Continue\r\n\r\n" * 4_000), TOO_MUCH_OVERHEAD, id="too many responses 100"),
+        # Newer versions of Python stop by themselves after 100 interim responses or trailers, so these have fewer.
+        pytest.param(
+            sending(b"HTTP/1.1 100 Continue\r\nX: %b\r\n\r\n" % (b"x" * 1_000) * 90),
+            TOO_MUCH_OVERHEAD,
+            id="too long responses 100",
+        ),
         pytest.param(sending(CHUNKED + b"-1\r\n" + b"body"), CLOSED, id="chunk of size -1"),
         pytest.param(sending(OK + b"no colon\r\nX-Nomad-KnownLeader: false\r\n\r\n"), NOT_HTTP, id="malformed header"),
         pytest.param(sending(OK + b"Content-Length: -4\r\n\r\nbody"), NOT_HTTP, id="negative length"),
@@ -223,7 +228,9 @@ def test_host_name_invalid_in_url_is_a_dns_failure(host: str) -> None:
             Failure(FailureReason.PROTOCOL, "response has no final status"),
             id="switch to another protocol",
         ),
-        pytest.param(sending(CHUNKED + b"0\r\n" + b"X: x\r\n" * 500_000), TOO_MUCH_OVERHEAD, id="too many trailers"),
+        pytest.param(
+            sending(CHUNKED + b"0\r\n" + b"X: %b\r\n" % (b"x" * 30_000) * 90), TOO_MUCH_OVERHEAD, id="too long trailers"
+        ),
         pytest.param(sending(CHUNKED + b"1\r\nx\r\n" * 50_000), TOO_MUCH_OVERHEAD, id="too many chunks"),
         pytest.param(
             sending(OK + b"Content-Length: 4\r\nContent-Length: 5\r\n\r\nbody"), NOT_HTTP, id="two different lengths"
