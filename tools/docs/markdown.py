@@ -15,7 +15,7 @@ _CODE = re.compile(
     | \bnomad-agent-ca\.pem\b                        # a file of Nomad
     | --[a-z][\w-]*(?:\.[a-z][\w-]*)*                # a flag
     | (?<![\w./])/(?:-/)?[a-z][\w-]*(?:/[\w-]+)*     # a path
-    | \?[a-z]+\b                                     # a query parameter
+    | \?[a-z]+\b(?:\[\])?                            # a query parameter
     | (?<=\()(?:nomad|systemctl|journalctl|df|openssl|timeout)\ [\w /?'-]+(?=\))  # a command in parentheses
     | \b[a-z]+/[a-z]+\.json\b                       # a file
     | \b(?:user:password|host:port|unix:path)\b
