@@ -61,7 +61,7 @@ def agent_sections(
 def _verdict_chunks(group: _Group) -> list[Chunks]:
     """Return the lines of the verdicts of each agent in a group."""
     is_minimal = group.members[0].is_minimal
-    samples = [family.samples(group.first) if family.is_essential or not is_minimal else () for family in VERDICTS]
+    samples = [family.exported_samples(group.first, is_minimal=is_minimal) for family in VERDICTS]
     return [lines.verdicts.render(samples, lines.labels) for lines in group.members]
 
 

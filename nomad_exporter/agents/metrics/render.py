@@ -177,7 +177,7 @@ def _with_registration(rendered: Rendered) -> Rendered:
     if not agent.is_discovered or agent.registration is None:
         return rendered
     identity = registered_info(agent.registration, agent.region)
-    line = format_samples(INFO.name, INFO.labels, identity, rendered.labels)
+    line = render_samples(INFO, identity, rendered.labels)
     chunks = tuple(line if family is INFO else b"" for family in ANSWERS[SELF])
     return replace(rendered, answers={**rendered.answers, SELF: RenderedAnswer(chunks, b"")})
 
@@ -201,8 +201,8 @@ def _render_answer(rendered: Rendered, source: Source[Any]) -> Rendered:
     keys: list[SeriesKey] = [
         (family.name, values)
         for family in families
-        if family.labels and (family.is_essential or not rendered.is_minimal)
-        for values, _ in family.samples(answer)
+        if family.labels
+        for values, _ in family.exported_samples(answer, is_minimal=rendered.is_minimal)
     ]
     keys += [(name, ()) for name in stats]
     budget = rendered.series.admit(keys, state.answered or _NEVER)

@@ -66,6 +66,12 @@ class Family(Generic[T]):
     def header(self) -> Header:
         return Header(self.name, self.type, f"{self.help} ({self.origin})")
 
+    def exported_samples(self, data: T, *, is_minimal: bool) -> Samples:
+        """Return the samples of ``data``. With ``is_minimal``, only an essential family has samples."""
+        if is_minimal and not self.is_essential:
+            return ()
+        return self.samples(data)
+
 
 def one(number: Number | None) -> Samples:
     """Return the only sample of a family without labels, or no sample if the number is unknown."""

@@ -164,7 +164,7 @@ def render_table(
     """
     chunks = []
     for index, family in enumerate(table):
-        samples = family.samples(data) if family.is_essential or not is_minimal else ()
+        samples = family.exported_samples(data, is_minimal=is_minimal)
         if samples and earlier and samples == family.samples(earlier.data):
             chunks.append(earlier.chunks[index])
         else:
