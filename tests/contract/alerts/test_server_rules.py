@@ -309,12 +309,18 @@ def test_one_leader_with_two_names_is_no_alert():
     assert alerts_of(healthy(LISTED, 8) + renamed) == {}
 
 
-@pytest.mark.ci
-def test_two_clusters_with_one_name_page_although_their_leaders_have_one_name():
-    first = healthy(LISTED, 8)
+def namesake_of(first):
+    """Return the series of a second exporter, whose cluster has the same names but other Raft IDs."""
     second = first.labelled(instance="e2:9441")
     for setup in LISTED.setups:
         second = second.renamed("id", setup.id, f"other {setup.id}")
+    return second
+
+
+@pytest.mark.ci
+def test_two_clusters_with_one_name_page_although_their_leaders_have_one_name():
+    first = healthy(LISTED, 8)
+    second = namesake_of(first)
 
     [(alert, span)] = alerts_of(first + second.failing({6})).items()
 
@@ -324,9 +330,7 @@ def test_two_clusters_with_one_name_page_although_their_leaders_have_one_name():
 @pytest.mark.ci
 def test_page_about_two_clusters_with_one_name_outlasts_an_exporter_that_is_away_for_three_minutes():
     first = healthy(LISTED, 14)
-    second = first.labelled(instance="e2:9441")
-    for setup in LISTED.setups:
-        second = second.renamed("id", setup.id, f"other {setup.id}")
+    second = namesake_of(first)
 
     alerts = (first + second.failing({6, 7, 8})).alerts()
 
