@@ -10,8 +10,8 @@ that does not hang ends the backoff.
 
 Pace: a poll can choose another interval after each run. It then has the same phase within that interval.
 
-First runs: in a large fleet they take minutes, in which the answers of the clients that were polled first would become
-too old. So other polls with a pace go first, and the first runs are sure of only one place in ``TURNS``.
+First runs: the first runs of a large fleet take minutes. If they all went first, the answers of the clients that were
+polled earliest would become too old. So among the polls with a pace, repeated runs get most of the turns.
 
 Capacity: a run that hangs occupies a thread until its timeout. ``CAPACITY`` limits the number of runs at the same time,
 and so the number of threads. Polls in backoff and polls with a pace cannot use the last ``RESERVE`` places.
@@ -42,7 +42,10 @@ Polls that start together can time out together, and hundreds of threads that wa
 """
 
 TURNS = 4
-"""Among the polls with a pace, a first run gets one turn in so many. So the start ends even on a slow machine."""
+"""Of this many polls with a pace that start, one is a first run, if any first run is due.
+
+Without this share, repeated runs could keep a slow machine so busy that some clients are never polled.
+"""
 
 RAMP_PER_SECOND = 400
 """How many new polls start per second, so that a start or a reload does not poll all agents at once."""

@@ -4,7 +4,7 @@ The exporter has the default settings, and is scraped as often as the manual say
 exporter fetches the whole list of nodes every time.
 
 - ``cores``: the share of a core that the exporter takes, including the scrapes
-- ``scrape CPU ms``: the median CPU time of the exporter during a scrape, less what it takes in that time anyway
+- ``scrape CPU ms``: the median CPU time of the exporter during a scrape, without the estimated share of the polls
 - ``probe max ms``: the slowest of four probes a second about the server, in a huge fleet
 - ``peak MB``: the highest resident memory since the exporter's start, in MiB
 - ``health late p99 s``: how late the newest poll of an agent's health has started, which may still be its first poll

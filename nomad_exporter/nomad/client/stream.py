@@ -51,7 +51,10 @@ class Stream:
         self._received = 0
 
     def connect(self) -> None:
-        """Open the socket. Raises Dropped at the second call, with which urllib3 replaces a closed connection."""
+        """Open the socket.
+
+        urllib3 calls this again if the agent has closed the idle connection. That second call raises Dropped.
+        """
         open_socket = self._open_socket
         if open_socket is None:
             raise Dropped
@@ -108,6 +111,7 @@ class Stream:
     # The methods of a socket that urllib3 and http.client call.
 
     def sendall(self, data: bytes) -> None:
+        """Keep the request until ``receive`` sends it."""
         self._unsent += data
 
     def makefile(self, _mode: str) -> io.BufferedReader:
