@@ -105,6 +105,8 @@ class SourceState(Struct, Generic[A], frozen=True):
     """The part of the newest answer's age that does not count, because the next poll was planned later than usual."""
     last_failure: tuple[Failure, Instant] | None = None
     """The newest failure and the end of its poll. A later answer does not discard the failure."""
+    failing_since: Instant | None = None
+    """When the first poll after the newest answer began, if that poll has failed."""
     polls: int = 0
     failures: int = 0
 
@@ -121,7 +123,7 @@ class SourceState(Struct, Generic[A], frozen=True):
             if is_overtaken:
                 return replace(self, polls=polls)
             answered = replace(self, answer=outcome, answered=reading.ended, rest=reading.rest)
-            return replace(answered, polls=polls, last=reading, failure=None, evidence=reading)
+            return replace(answered, polls=polls, last=reading, failure=None, failing_since=None, evidence=reading)
         counted = replace(self, polls=polls, failures=self.failures + 1)
         if is_overtaken or outcome.is_leaderless:
             return counted
@@ -129,7 +131,7 @@ class SourceState(Struct, Generic[A], frozen=True):
         # A failed poll ends the rest, so the time from then on counts towards the age of the last answer.
         rest = min(self.rest, max(0.0, self.age(reading.began)))
         failed = replace(counted, last=reading, failure=outcome, last_failure=(outcome, reading.ended))
-        return replace(failed, evidence=evidence, rest=rest)
+        return replace(failed, evidence=evidence, rest=rest, failing_since=self.failing_since or reading.began)
 
     @property
     def has_timed_out(self) -> bool:

@@ -19,7 +19,7 @@ from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.cluster.jobs.metrics import job_metrics
 from nomad_exporter.cluster.jobs.read.check_results import RegionChecks
 from nomad_exporter.cluster.jobs.read.model import Jobs
-from nomad_exporter.cluster.jobs.read.options import EligibleNodes
+from nomad_exporter.cluster.jobs.read.options import EligibleNodes, SilentNodes
 from nomad_exporter.cluster.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
@@ -44,6 +44,9 @@ FindJobs = Callable[[RegionKey], Listing[Jobs, JudgedJobs] | None]
 FindChecks = Callable[[RegionKey], RegionChecks]
 """Returns what is known now about the service checks of a region."""
 
+FindSilentNodes = Callable[[RegionKey], SilentNodes]
+"""Returns the nodes of a region that may have died although Nomad lists them as ready."""
+
 REFRESH_INTERVALS = 1.5
 """After how many intervals a client is asked again about passing checks. That is in every second read."""
 
@@ -54,6 +57,7 @@ def job_subjects(
     find_checks: FindChecks = lambda _: RegionChecks(),
     consul: Send | None = None,
     find_jobs: FindJobs = lambda _: None,
+    find_silent_nodes: FindSilentNodes | None = None,
 ) -> list[Subject[Any, Any, SubjectMetrics[Any, Any]]]:
     """Return the subjects of the jobs and of their service checks.
 
@@ -61,7 +65,7 @@ def job_subjects(
     """
     jobs = Subject(
         source=JOBS,
-        read=partial(_read_jobs, config.jobs, find_nodes, find_jobs),
+        read=partial(_read_jobs, config.jobs, find_nodes, find_jobs, find_silent_nodes),
         clusters=config.jobs.clusters,
         has_jobs_token=True,
         interval=config.jobs.interval,
@@ -90,6 +94,7 @@ def _read_jobs(
     config: JobsConfig,
     find_nodes: FindNodes,
     find_jobs: FindJobs,
+    find_silent_nodes: FindSilentNodes | None,
     session: Session,
     server: Snapshot,
     previous: Jobs | None,
@@ -106,6 +111,8 @@ def _read_jobs(
         read_eligible_nodes=partial(_read_eligible_nodes, session),
         faulty_namespaces=_faulty_namespaces(find_jobs, server),
     )
+    if find_silent_nodes and server.server_region:
+        options = replace(options, silent_nodes=find_silent_nodes(server.server_region))
     if nodes is None and previous is None:
         options = replace(options, nodes_age=math.inf)
     return read_jobs(session, options, previous)

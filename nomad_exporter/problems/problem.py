@@ -9,6 +9,7 @@ from typing import NamedTuple
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.judge.region import RegionJobs
+from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
 from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.nodes.read.node import Node
@@ -193,6 +194,11 @@ class Problem:
         if self.kind is Kind.AGENT_NOT_READY:
             return self.cause is not None and self.cause.about.node is not None
         return self.kind is Kind.CLIENT_SILENT and self.cause is not None
+
+    @property
+    def awaits_heartbeats(self) -> bool:
+        """Whether the problem is that a job is unknown until Nomad has noticed whether its silent clients are dead."""
+        return self.about.job is not None and self.about.job.verdict.state is JobState.CLIENT_SILENT
 
     @property
     def arose_on(self) -> str:

@@ -103,7 +103,7 @@ class WatchedExporter:
         # With random phases, one of two equal exporters could see a fault just before a scrape, and the other after it.
         schedule = partial(SimulatedSchedule, self._loop, None)
         transport = partial(_Transport, loop=self._loop, datacenter=self._datacenter, connections=self._connections)
-        runtime = replace(runtime_on(self._loop, transport), schedule=schedule, clock=self._clock)
+        runtime = replace(runtime_on(self._loop, transport), schedule=schedule, clock=self.clock)
         self.process = Exporter(self._load_config(), self._load_config, runtime=runtime)
         self.process.start()
 
@@ -118,7 +118,7 @@ class WatchedExporter:
         """Return the page at a path, or None unless the exporter responds with the status 200."""
         if self._loop is None:
             return None
-        response = respond(self.process, self._clock, path)
+        response = respond(self.process, self.clock, path)
         self.process.self_metrics.requests.count(path, response.status_code, 0.0)
         return response.body.decode() if response.status_code == 200 else None
 
@@ -139,7 +139,8 @@ class WatchedExporter:
             pages += scrape_agents(self._datacenter, self._agents)
         self.scrapes += Scrapes(Scrape(minute, target, body) for target, body in pages)
 
-    def _clock(self) -> Instant:
+    def clock(self) -> Instant:
+        """Return the time of the running process."""
         return Instant(monotonic=self._loop.now, wall=self._loop.now)
 
     def _load_config(self) -> Config:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 from urllib.parse import parse_qs, unquote, urlsplit
 
@@ -108,6 +109,8 @@ class JobServer:
         self.unstable = []
         self.on_clients = []
         """The allocations that a filter for nodes finds."""
+        self.placed = []
+        """The running allocations of services and system jobs."""
         self.deployments = []
         self.evaluations = []
         self.evaluations_index = 1
@@ -250,6 +253,9 @@ class JobServer:
             return json_reply(found, self.evaluations_index)
         if url.path.startswith("/v1/job/"):
             return self._about_job(query["namespace"], url.path.removeprefix("/v1/job/"))
+        if 'ClientStatus == "running" and Job.Type' in query.get("filter", ""):
+            found = [each for each in self._placed(query) if is_allowed(each["Namespace"])]
+            return json_reply(found, self.allocations_index)
         if query.get("filter", "").startswith("NodeID =="):
             expression = query["filter"].encode().decode("unicode_escape")
             return json_reply([each for each in self.on_clients if f'"{each["NodeID"]}"' in expression])
@@ -267,6 +273,10 @@ class JobServer:
         if "per_page" in query or "prefix" in query:
             items = []
         return json_reply([item for item in items if is_allowed(item["Namespace"])], index)
+
+    def _placed(self, query):
+        pattern = query["filter"].split('"')[1] if query["filter"].startswith("NodeID matches") else ""
+        return [each for each in self.placed if re.search(pattern.encode().decode("unicode_escape"), each["NodeID"])]
 
     def _evaluations(self, query):
         found = [evaluation for evaluation in self.evaluations if evaluation["Status"] == query["status"]]

@@ -56,7 +56,7 @@ COVERAGE = {
     State("Yes", Color.GOOD): "nomad_cluster_jobs",
     State("No: checks are unknown", Color.NOTICE): " or ".join([jobs.UNKNOWN_CHECKS, *jobs.UNREPORTED_CHECKS.values()]),
     State("No: a request fails", Color.NOTICE): INCOMPLETE,
-    State("No: some jobs are unread", Color.NOTICE): f"nomad_cluster_jobs unless on ({CLUSTER}) {jobs.ALL_READ}",
+    State("No: some jobs are unknown", Color.NOTICE): f"nomad_cluster_jobs unless on ({CLUSTER}) {jobs.ALL_READ}",
     State("No: a region is not read", Color.WARNING): UNLISTED_REGIONS,
     State("No: a region has no leader", Color.BAD): WITHOUT_LEADER,
     NOT_MONITORED: needs.JOBS.switched_off,

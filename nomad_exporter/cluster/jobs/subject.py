@@ -12,6 +12,8 @@ if TYPE_CHECKING:  # An exporter that reads no jobs does not load the code that 
     from nomad_exporter.cluster.jobs.checks.source import Checks
     from nomad_exporter.cluster.jobs.checks.summary import SummedChecks
 
-JOBS: RegionSource[Jobs, JudgedJobs] = RegionSource(name="jobs", permission=Capability.LIST_JOBS)
+JOBS: RegionSource[Jobs, JudgedJobs] = RegionSource(
+    name="jobs", permission=Capability.LIST_JOBS, needs_polled_clients=True
+)
 
 CHECKS: RegionSource[Checks, SummedChecks] = RegionSource(name="checks", permission=Capability.READ_JOB)

@@ -85,8 +85,10 @@ class RegionReader:
         subject = next((subject for subject in self.regions.subjects if subject.source is source), None)
         return self.read(region, subject, lateness) if subject else PollOutcome.COMPLETED
 
-    def can_read(self, region: RegionKey, source: Source[Any]) -> bool:
-        """Return whether the region has a server that can be asked."""
+    def can_read(self, region: RegionKey, source: RegionSource[Any, Any]) -> bool:
+        """Return whether the region has a server that can be asked, and the read awaits no polls of other agents."""
+        if source.needs_polled_clients and region.cluster not in self.agents.polled_clusters:
+            return False
         return bool(servers_to_ask(self.agents.servers_of(region), source))
 
     def read(self, region: RegionKey, subject: Subject[Any, Any, Any], lateness: float = 0.0) -> PollOutcome:

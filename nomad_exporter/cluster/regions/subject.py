@@ -26,6 +26,8 @@ class RegionSource(Source[A], Generic[A, J]):
 
     role: Role | None = Role.SERVER
     needs_leader: bool = True
+    needs_polled_clients: bool = False
+    """Whether the first read waits for the first polls of the cluster's agents, except those of a large fleet."""
 
 
 def _unchanged(_: RegionKey, answer: A) -> A:

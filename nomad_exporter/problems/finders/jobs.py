@@ -186,8 +186,11 @@ def _fault(read: _Read, judged: JudgedJob) -> Problem:
     since = Since(judged.since - read.skew, is_exact=not judged.is_since_first_read)
     if kind is not Kind.JOB_UNREAD:
         return _job_problem(kind, read.region, judged, since, _is_confirmed(read, judged))
-    unread = _job_problem(kind, read.region, judged, since, None)
-    return replace(unread, own_wait=NEVER) if judged.job.key.namespace in read.unreadable_namespaces else unread
+    unknown = _job_problem(kind, read.region, judged, since, None)
+    # A silent client has an alert of its own.
+    if unknown.awaits_heartbeats or judged.job.key.namespace in read.unreadable_namespaces:
+        return replace(unknown, own_wait=NEVER)
+    return unknown
 
 
 def _is_confirmed(read: _Read, judged: JudgedJob) -> bool:

@@ -138,7 +138,7 @@ def test_unknown_checks_do_not_prove_that_no_job_is_down(expect: Expect) -> None
 
 
 def test_unread_jobs_do_not_prove_that_no_job_is_down(expect: Expect) -> None:
-    expect(view("a", "unread", "unknown", 0), {"Down": {"{}": GAP}, "OK": {}, **all_known("No: some jobs are unread")})
+    expect(view("a", "unread", "unknown", 0), {"Down": {"{}": GAP}, "OK": {}, **all_known("No: some jobs are unknown")})
 
 
 @pytest.mark.parametrize(("has_leader", "answer"), [(1, "No: a region is not read"), (0, "No: a region has no leader")])

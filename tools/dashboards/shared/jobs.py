@@ -82,7 +82,7 @@ UNLISTED_REGIONS = f"{ALL_CLUSTERS} unless on ({CLUSTER}) nomad_cluster_jobs"
 """The regions in which no exporter has a current list of jobs."""
 
 ALL_READ = 'nomad_cluster_jobs{condition="unknown"} == 0'
-"""The regions in which an exporter has listed the jobs, and has read each of them."""
+"""The regions in which an exporter has listed the jobs, and knows the state of each."""
 
 UNKNOWN_CHECKS = f'nomad_problem_start_timestamp_seconds{{kind="{Kind.CHECKS_UNKNOWN.label}"}}'
 """The regions in which service checks are monitored, but some of their results are unknown."""
@@ -95,7 +95,7 @@ def unreported(signs: Parts) -> Parts:
 
 UNREPORTED_CHECKS = unreported({"results of service checks are unknown": "nomad_job_allocations_unknown_checks > 0"})
 
-NOT_ALL_READ = lacking(ALL_READ, "no exporter has read all jobs of a region")
+NOT_ALL_READ = lacking(ALL_READ, "no exporter knows the state of all jobs of a region")
 
 GAPS: Parts = {**NOT_ALL_READ, "results of service checks are unknown": UNKNOWN_CHECKS, **UNREPORTED_CHECKS}
 """The regions in which a problem of a job would go unnoticed."""

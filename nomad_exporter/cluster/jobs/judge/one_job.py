@@ -8,6 +8,7 @@ from nomad_exporter.cluster.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.cluster.jobs.judge.periodic import judge_periodic
 from nomad_exporter.cluster.jobs.judge.runs import judge_parameterized
 from nomad_exporter.cluster.jobs.judge.services import judge_service
+from nomad_exporter.cluster.jobs.judge.silent_clients import with_silent_clients
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.verdict import LASTING_KINDS, JobVerdict
 from nomad_exporter.cluster.jobs.read.check_results import NO_CHECKS, JobChecks
@@ -27,6 +28,7 @@ def judge_job(job: Job, now: float, checks: JobChecks = NO_CHECKS) -> JobVerdict
         return build_verdict(job, Diagnosis(JobState.SCALED_TO_ZERO), "scaled to 0")
     job = without_old_marks(job, checks)
     verdict = with_checks(_judge_by_kind(job, now), job, checks)
+    verdict = with_silent_clients(verdict, job, now)
     return verdict if job.is_read else in_doubt(job, verdict)
 
 

@@ -22,7 +22,7 @@ class Condition(StrEnum):
     FAULTY = "faulty"
     """No allocation of a service is missing, but something else went wrong: a deployment, a run or a batch job."""
     UNKNOWN = "unknown"
-    """Facts about the job were not read."""
+    """Facts about the job were not read, or Nomad may not have noticed yet that its clients are dead."""
     OK = "ok"
 
     @property
@@ -77,6 +77,7 @@ class JobState(StrEnum):
     RUN_HANGS = "run_hangs"
 
     UNREAD = "unread"
+    CLIENT_SILENT = "client_silent"
 
 
 class Retry(StrEnum):
@@ -288,6 +289,13 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         "The exporter has read only a part of the job's data, and that part shows no fault.",
         "If this lasts, check that the jobs token has the capability read-job in the job's namespace, "
         "and read the exporter's log.",
+    ),
+    JobState.CLIENT_SILENT: StateRow(
+        (Condition.UNKNOWN,),
+        "A service or a system job seems ok, but needs its allocations on a client that does not respond. The leader "
+        "may be too new to have noticed that this client is dead.",
+        "Check the client's machine (systemctl status nomad). If it is dead, Nomad marks its allocations as lost five "
+        "minutes after the election. If only the exporter cannot reach it, this state ends within six minutes.",
     ),
 }
 """The meaning of every state. The documentation's table of states is generated from it."""

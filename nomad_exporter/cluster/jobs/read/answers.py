@@ -13,6 +13,7 @@ from nomad_exporter.cluster.jobs.read.fact_kinds import JobFacts, to_examine
 from nomad_exporter.cluster.jobs.read.model import JobKind
 from nomad_exporter.cluster.jobs.read.options import EligibleNodes
 from nomad_exporter.cluster.jobs.read.run_lists import RunLists
+from nomad_exporter.cluster.jobs.read.silent_nodes import SilentJobs
 
 _NODES_LAG = 5.0
 """By how many seconds the list of nodes may be older than it seems, because servers and their clocks differ."""
@@ -33,6 +34,7 @@ class Answers:
     nodes_read: float
     """The Unix time at which the nodes were requested. Infinity if they were read after the allocations."""
     changed_nodes: ChangedNodes = field(default_factory=dict)
+    silent_jobs: SilentJobs = field(default_factory=SilentJobs)
 
     def differs_from(self, old: Answers) -> bool:
         """Return whether any job may have changed since the previous read."""
@@ -43,6 +45,7 @@ class Answers:
             or self.eligible_nodes != old.eligible_nodes
             or self.expected_nodes != old.expected_nodes
             or self.changed_nodes != old.changed_nodes
+            or self.silent_jobs != old.silent_jobs
             or self.details.deployments is not old.details.deployments
             or self.details.unstable.marks != old.details.unstable.marks
             or self.details.unstable.is_current != old.details.unstable.is_current

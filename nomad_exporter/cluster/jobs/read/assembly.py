@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from nomad_exporter.cluster.jobs.read.answers import Answers
 from nomad_exporter.cluster.jobs.read.client_symptoms import ClientSymptom, newest_client_symptoms
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.cluster.jobs.read.endpoints.placements import Placements
 from nomad_exporter.cluster.jobs.read.endpoints.starts import Starts
 from nomad_exporter.cluster.jobs.read.evidence import client_symptoms_of, with_outcome
 from nomad_exporter.cluster.jobs.read.groups import (
@@ -38,6 +39,7 @@ class Memory:
     answers: Answers | None = None
     jobs: Mapping[JobKey, Job] = field(default_factory=dict)
     starts: Starts = field(default_factory=Starts)
+    placements: Placements = field(default_factory=Placements)
 
 
 def assemble(answers: Answers, before: Memory, now: float) -> Mapping[JobKey, Job]:
@@ -123,6 +125,7 @@ def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
         obsolete = len(answers.facts.allocations.last_known(listed) or ()) - len(allocations)
         deployment = with_outcome(deployment, allocations, obsolete)
     job = replace(job, groups=counted_groups(listed, scale, answers), deployment=deployment)
+    job = replace(job, silent_allocations=answers.silent_jobs.allocations_of(job))
     if job.kind is not JobKind.SYSTEM or not job.has_details or job.is_stopped:
         return job
     if deployment is None:

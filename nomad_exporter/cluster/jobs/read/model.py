@@ -222,6 +222,17 @@ class Runs(Struct, frozen=True, kw_only=True, gc=False):
         return max(self.last_failure, self.overlap_until) > (self.last_success or -math.inf)
 
 
+class SilentAllocations(Struct, frozen=True, gc=False):
+    """The running allocations of a job on clients that may have died without Nomad noticing."""
+
+    clients: tuple[str, ...]
+    """The names of these clients, sorted."""
+    by_group: tuple[tuple[str, int], ...]
+    """The names of task groups, each with the number of these allocations."""
+    is_assumed: bool = False
+    """Whether the allocations could not be listed, so that the numbers are the highest possible ones."""
+
+
 class Job(Struct, frozen=True, kw_only=True, gc=False):
     """A job that a user has registered. The runs of periodic and parameterized jobs are no jobs of their own."""
 
@@ -268,6 +279,8 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     schedule: PeriodicSchedule | None = None
     client_symptoms: tuple[ClientSymptom, ...] = ()
     """What the allocations of the job or of its runs have met on their clients, even if they were replaced since."""
+    silent_allocations: SilentAllocations | None = None
+    """None if the job is neither a service nor a system job, or has no such allocations."""
 
 
 class Obstacle(StrEnum):
@@ -317,6 +330,8 @@ class Jobs:
     """None if no work has waited for long, or if the token lacks ``read-job``."""
     starts: StartsByNode = field(default_factory=dict)
     """The last starts on the clients on which several jobs have failed, by the ID of the node."""
+    by_node: Mapping[str, frozenset[JobKey]] = field(default_factory=dict)
+    """The services and system jobs that run on each node, by its ID. A large region has only its silent nodes here."""
     checks: RegionChecks = field(default_factory=RegionChecks)
     """The results of service checks. They are a subject of their own, and are added after the read of jobs."""
     obstacle: Obstacle | None = None

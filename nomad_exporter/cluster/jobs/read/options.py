@@ -10,6 +10,9 @@ from nomad_exporter.cluster.jobs.read.model import JobKey
 EligibleNodes = Mapping[str, int]
 """The IDs of the nodes on which Nomad places allocations, each with the Raft index of the node's last change."""
 
+SilentNodes = Mapping[str, str]
+"""The IDs of the nodes that may have died although Nomad lists them as ready, each with the name of its client."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JobOptions:
@@ -31,6 +34,8 @@ class JobOptions:
     """How many seconds ago the ``eligible_nodes`` were requested. Infinity if their first list is still expected."""
     read_eligible_nodes: Callable[[], EligibleNodes | None] | None = None
     """Reads the ``eligible_nodes`` anew, if a verdict cannot wait for their next list. Returns None after a failure."""
+    silent_nodes: SilentNodes | None = None
+    """None if the caller polls no clients. It is then not read on which nodes the jobs run."""
     faulty_namespaces: frozenset[str] = frozenset()
     """The namespaces in which a job has a fault that was seen with ``read-job``."""
     allows_stale: bool = True

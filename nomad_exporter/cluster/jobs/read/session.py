@@ -66,6 +66,14 @@ class JobSession:
         complete = replace(request, path=request.path + self._stale, decode=partial(_decode_current, request.decode))
         return self._session.get(complete, with_jobs_token=self.has_jobs_token)
 
+    def get_within(self, request: JobRequest[T], share: float) -> T | Failure:
+        """Send a request that may take only this ``share`` of the read's time."""
+        usual = self._session.request_timeout
+        self._session.request_timeout = share * self._session.timeout
+        outcome = self.get(request)
+        self._session.request_timeout = usual
+        return outcome
+
     def get_with_agent_token(self, request: NomadRequest[T]) -> T | Failure:
         """Send a request that is not about jobs, and so must not have the jobs token."""
         return self._session.get(request)

@@ -22,6 +22,9 @@ No single endpoint of Nomad says whether a job runs as it should, so a read join
   ended, and after each change of a job in which any of the answers above shows a sign of trouble.
 - ``/v1/allocations`` also gives the last starts on the clients on which several jobs have failed. It is read while
   there is such a client, if its index has moved.
+- ``/v1/allocations`` also gives the nodes on which services and system jobs run. While clients may have died
+  unnoticed, each read begins with that list for their nodes. A small region reads it for all nodes if its index has
+  moved.
 - ``/v1/job/ID`` gives the schedule of a periodic job, the lifecycles of tasks if a running allocation has a pending
   task, and the drivers of tasks if no client has them. It also says whether a task group has checks, if that group runs
   nowhere or has just begun to run, and what a silent allocation can wait for. For a job with old records, it gives the
@@ -53,6 +56,12 @@ from nomad_exporter.cluster.jobs.read.obstacles import OBSTACLES, POLICY_REMEDY
 from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.jobs.read.run_lists import RunLists, read_run_lists
 from nomad_exporter.cluster.jobs.read.session import JobSession, is_denied
+from nomad_exporter.cluster.jobs.read.silent_nodes import (
+    find_silent_jobs,
+    jobs_by_node,
+    read_all_placements,
+    read_silent_placements,
+)
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.versions import major_and_minor
@@ -77,6 +86,9 @@ def read_jobs(session: Session, options: JobOptions, previous: Jobs | None) -> J
     if is_too_old(options.version):
         return _blocked_by(Obstacle.VERSION, options, before)
     job_session = JobSession(session, options)
+    silent_nodes = options.silent_nodes or {}
+    # If the counts came first, an allocation that is lost between the requests would count as running elsewhere.
+    silent_placements = read_silent_placements(job_session, silent_nodes)
     job_list = read_job_list(job_session, options.meta_keys, before.answers.job_list if before.answers else None)
     if isinstance(job_list, Failure):
         if is_denied(job_list) and not job_list.has_foreign_body:
@@ -85,6 +97,7 @@ def read_jobs(session: Session, options: JobOptions, previous: Jobs | None) -> J
     answers = _read_rest(job_session, options, job_list, before.answers)
     if isinstance(answers, Failure):
         return replace(answers, has_partial_response=True)
+    answers = replace(answers, silent_jobs=find_silent_jobs(silent_nodes, silent_placements))
 
     if job_list.invalid_entries:
         job_session.report(Failure(FailureReason.DECODE, f"jobs that cannot be decoded: {job_list.invalid_entries}"))
@@ -95,14 +108,18 @@ def read_jobs(session: Session, options: JobOptions, previous: Jobs | None) -> J
     candidates = clients_with_failures(symptoms, job_session.began.wall)
     candidates = [node_id for node_id in candidates if node_id in (answers.eligible_nodes or ())]
     starts = read_starts(job_session, candidates, answers.details.unstable.index, before.starts)
+    placements = before.placements
+    if options.silent_nodes is not None:
+        placements = read_all_placements(job_session, job_list, answers.details, placements)
     return Jobs(
         by_key=jobs,
         namespaces=_denied_capabilities(answers),
         backlog=answers.details.queue.backlog,
         starts=starts.by_node,
+        by_node=jobs_by_node(placements, silent_placements),
         failure=job_session.failure,
         omitted={"jobs": job_list.invalid_entries},
-        memory=Memory(answers, jobs, starts),
+        memory=Memory(answers, jobs, starts, placements),
     )
 
 

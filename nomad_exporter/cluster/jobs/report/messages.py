@@ -51,16 +51,16 @@ def describe_counts(survey: Survey, selection: JobSelection) -> Iterator[str]:
 
 
 def _describe_not_ok(survey: Survey) -> Iterator[str]:
-    unread = survey.counts[Condition.UNKNOWN]
-    broken = survey.total - survey.counts[Condition.OK] - unread
+    unknown = survey.counts[Condition.UNKNOWN]
+    broken = survey.total - survey.counts[Condition.OK] - unknown
     names = [
         f"{job_name(placed, with_region=survey.has_several_regions)} ({_in_brief(placed.judged.verdict)})"
         for placed in survey.not_ok[:broken]
     ]
     if names:
         yield f"Not ok: {format_list(names, omitted=broken - len(names))}."
-    if unread:
-        yield f"Not read: {unread}."
+    if unknown:
+        yield f"Unknown: {unknown}."
 
 
 def _in_brief(verdict: JobVerdict) -> str:

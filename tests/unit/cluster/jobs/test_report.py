@@ -178,7 +178,7 @@ def test_broken_job_is_a_no_whatever_is_unread(selected: dict[str, str]) -> None
 def test_failure_explains_the_unread_jobs() -> None:
     result = report([region_of(WEB, UNREAD, failure=TIMED_OUT)])
 
-    assert f"1 of 2 {JOBS_OK} default/global. Not read: 1." in result.answer.message
+    assert f"1 of 2 {JOBS_OK} default/global. Unknown: 1." in result.answer.message
     assert [str(entry.remedy) for entry in result.failing] == ["Raise the timeout."]
 
 

@@ -11,7 +11,14 @@ from msgspec.structs import replace
 from nomad_exporter.cluster.jobs.judge.causes import CAUSES, PLACEMENT_CAUSES
 from nomad_exporter.cluster.jobs.judge.one_job import judge_job
 from nomad_exporter.cluster.jobs.judge.states import JOB_STATES, JobState
-from nomad_exporter.cluster.jobs.read.model import Ending, JobKey, Outcome, PeriodicSchedule, PlacementReason
+from nomad_exporter.cluster.jobs.read.model import (
+    Ending,
+    JobKey,
+    Outcome,
+    PeriodicSchedule,
+    PlacementReason,
+    SilentAllocations,
+)
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Phase
 from tests.support.job_facts import (
     HOUR,
@@ -474,7 +481,35 @@ PERIODIC_JOBS = {
     "has unread runs": (periodic(None), "unread unknown: runs not read"),
 }
 
+ON_C2 = SilentAllocations(("c2",), (("app", 1),))
+NO_PROOF = "after an election, Nomad lists the allocations of a dead client as running for five minutes"
+NEEDS_C2 = f"according to Nomad; the job needs the client c2, which does not respond; {NO_PROOF}"
+
+ON_SILENT_CLIENTS = {
+    "would be down": (
+        service(group(1, 1), silent_allocations=ON_C2),
+        f"client_silent unknown: 1 of 1 running {NEEDS_C2}",
+    ),
+    "would be degraded": (
+        service(group(3, 3), silent_allocations=ON_C2),
+        f"client_silent unknown: 3 of 3 running {NEEDS_C2}",
+    ),
+    "has an allocation to spare": (service(group(2, 1), silent_allocations=ON_C2), "running ok: 2 running, 1 wanted"),
+    "keeps its fault": (service(group(1, 2), silent_allocations=ON_C2), "partly_running degraded: 1 of 2 running"),
+    "runs on another client": (system(group(2), silent_allocations=ON_C2), "running ok: 2 running"),
+    "has a group that runs on no other client": (
+        system(group(1), group(5, name="other"), silent_allocations=ON_C2),
+        f"client_silent unknown: 6 running {NEEDS_C2}",
+    ),
+    "may be anywhere": (
+        service(group(1, 1), silent_allocations=SilentAllocations(("c2", "c3"), (("app", 1),), is_assumed=True)),
+        "client_silent unknown: 1 of 1 running according to Nomad; the job's allocations could not be listed, so it "
+        f"may need the clients c2, c3, which do not respond; {NO_PROOF}",
+    ),
+}
+
 TABLES = {
+    "job on silent clients": ON_SILENT_CLIENTS,
     "service": SERVICES,
     "deployment": DEPLOYMENTS,
     "trouble": TROUBLES,

@@ -23,6 +23,7 @@ from nomad_exporter.cluster.jobs.read.model import (
     PeriodicSchedule,
     PlacementReason,
     Runs,
+    SilentAllocations,
 )
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, Phase
 from tests.support.job_facts import HOUR, MINUTE, NOON, deployment, trouble
@@ -79,6 +80,7 @@ def random_job(chance: random.Random) -> Job:
     )
     ending = Ending(pick(list(Outcome)), pick([None, random_trouble(chance, "app")]))
     failure = ending if ending.outcome in UNSUCCESSFUL else Ending(Outcome.FAILURE)
+    silent = SilentAllocations((pick(NAMES),), tuple((group.name, 1) for group in groups))
     return Job(
         key=JobKey("default", pick(NAMES)),
         kind=kind,
@@ -94,6 +96,7 @@ def random_job(chance: random.Random) -> Job:
         submitted=pick([0.0, *TIMES]),
         runs=Runs(active=pick([0, 1]), idle_since=pick(TIMES), failure=failure, **launches),
         schedule=pick([None, schedule, schedule]),
+        silent_allocations=pick([None, None, None, silent]) if kind in LASTING_KINDS else None,
     )
 
 

@@ -1,0 +1,70 @@
+"""The clients that may have died although the servers list them as ready, because their leader is new.
+
+An exporter cannot ask how long a leader has led. So after the exporter's start, every leader counts as new.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.agents.store import Store
+from nomad_exporter.cluster.jobs.read.options import SilentNodes
+from nomad_exporter.cluster.nodes.read.node import Node
+from nomad_exporter.cluster.nodes.subject import NODES
+from nomad_exporter.cluster.regions.store import RegionStore
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.problems.situation.silent_clients import deaths_noticed_until, has_proven_heartbeats, node_id_of
+
+
+def find_unproven_nodes(region: RegionKey, agents: Store[Any], regions: RegionStore[Any]) -> SilentNodes:
+    """Return the nodes whose agents do not respond, and whose heartbeats nothing has proven since.
+
+    Return none if the leader has led for long enough to notice a dead client itself.
+    """
+    servers = agents.servers_of(region)
+    if _is_failover_complete(servers):
+        return {}
+    noticed_until = deaths_noticed_until(servers)
+    snapshots = [entry.snapshot for entry in agents.entries() if _may_be_in(region, entry.snapshot)]
+    unproven = [each for each in snapshots if _is_silent(each) and not has_proven_heartbeats(each, noticed_until)]
+    nodes = {node_id_of(snapshot): snapshot.agent.name for snapshot in unproven if node_id_of(snapshot)}
+
+    unidentified = [snapshot for snapshot in unproven if not snapshot.roles and not node_id_of(snapshot)]
+    listing = regions.get(region, NODES)
+    if unidentified and listing:
+        identified = {node_id_of(snapshot) for snapshot in snapshots}
+        candidates = [node for node in listing.answer.current if node.id not in identified]
+        nodes |= _guess_nodes(unidentified, candidates)
+    return nodes
+
+
+def _is_failover_complete(servers: Sequence[Snapshot]) -> bool:
+    """Return whether the newest answer of a server shows that the present leader has led for long enough."""
+    answering = [server for server in servers if server[SELF].failure is None]
+    newest_term = max((server.failover.term or 0 for server in answering), default=0)
+    in_newest_term = [server for server in answering if (server.failover.term or 0) == newest_term]
+    return any(server.failover.complete_at == server[SELF].answered for server in in_newest_term)
+
+
+def _may_be_in(region: RegionKey, snapshot: Snapshot) -> bool:
+    return snapshot.agent.cluster == region.cluster and snapshot.known_region in ("", region.name)
+
+
+def _is_silent(snapshot: Snapshot) -> bool:
+    """Return whether an agent is polled in vain. If it has answered before, a single failed poll does not count."""
+    if snapshot.other_agent:
+        return not snapshot.agent.is_at_seed
+    health = snapshot[HEALTH]
+    if health.last is None or health.failure is None or health.failure.proves_life:
+        return False
+    return health.answered is None or health.last.began != health.failing_since
+
+
+def _guess_nodes(agents: Sequence[Snapshot], candidates: Sequence[Node]) -> dict[str, str]:
+    """Return the nodes that have the name or the host of one of these agents, which have never answered."""
+    names = {snapshot.agent.name for snapshot in agents}
+    hosts = {snapshot.agent.address.host for snapshot in agents}
+    return {node.id: node.name for node in candidates if node.name in names or node.address in hosts}

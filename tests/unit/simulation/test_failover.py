@@ -1,0 +1,130 @@
+"""Jobs in the minutes after an election, in which Nomad lists the allocations of a dead client as running."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from nomad_sim.model.jobs.catalogue import LOG_SHIPPER, PAYMENTS
+from nomad_sim.model.jobs.specs import Group, Key
+from tests.simulation.exporter import respond
+from tests.simulation.machines import address_of
+from tests.simulation.watched import WatchedCluster, discovering, listing, machines
+from tests.support.clusters import followers, leader
+from tests.support.scraping import parse_page
+
+pytestmark = [
+    pytest.mark.slow,  # Up to half an hour of simulated time.
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
+]
+
+DB = replace(PAYMENTS, key=Key("default", "db"), groups=(Group(count=1),))
+
+SILENT = "client_silent"
+
+
+def start_db(watched):
+    """Run a job with one allocation, and return the agent that has the allocation."""
+    jobs = watched.cluster.jobs_of_first_region()
+    jobs.run(DB)
+    watched.watch(1)
+    [allocation] = jobs.job(DB.key).live
+    return next(setup for setup in watched.setups if setup.id == allocation.node_id)
+
+
+def states(exporter):
+    series = parse_page(exporter.get_page("/metrics")).samples.get("nomad_job_state", ())
+    return {labels["nomad_job"]: labels["state"] for labels, _ in series}
+
+
+def states_of_db(watched, exporter, minutes):
+    """Let time pass, and return each state that the job has at a full second."""
+    seen = set()
+    for _ in range(round(minutes * 60)):
+        watched.watch(1 / 60)
+        seen.add(json.loads(respond(exporter.process, exporter.clock, "/health/jobs?job=db").body)["reason"])
+    return seen
+
+
+def elect_another_leader(watched):
+    former = leader(watched.cluster)
+    watched.cluster.kill(former)
+    watched.watch(0.25)
+    watched.cluster.start(former)
+
+
+def test_job_on_a_client_that_dies_with_the_leader_is_unknown_until_nomad_notices():
+    with WatchedCluster() as watched:
+        client = start_db(watched)
+        exporter = watched.start_exporter()
+        watched.watch(7)
+        watched.cluster.kill(client.full_name)
+        elect_another_leader(watched)
+        watched.watch(0.5)
+
+        assert states_of_db(watched, exporter, 4) == {SILENT}
+        assert states(exporter)[LOG_SHIPPER.key.id] == "running"
+        watched.watch(2)
+        assert states(exporter)["db"] == "running"
+        assert watched.cluster.jobs_of_first_region().job(DB.key).live[0].node_id != client.id
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("is_listed", [False, True])
+@pytest.mark.parametrize("is_server", [False, True])
+def test_exporter_that_starts_after_the_election_never_calls_the_job_ok(is_server, is_listed):
+    setups = machines(clients=0, client=True) if is_server else machines()
+    with WatchedCluster(setups) as watched:
+        client = start_db(watched)
+        seed = next(setup for setup in setups if setup.server and setup.id != client.id)
+        watched.cluster.pause(client.full_name)
+        former = leader(watched.cluster)
+        if former != client.full_name:
+            watched.cluster.kill(former)
+            watched.cluster.start(former)
+        watched.watch(1)
+        config = discovering(address=f"http://{address_of(seed)}")
+        if is_listed:
+            config = {**listing(setups), "poll": {"jobs": True}}
+            for agent in config["agents"]:
+                agent["name"] = f"not-called-{agent['name']}"
+        exporter = watched.start_exporter(config)
+
+        assert states_of_db(watched, exporter, 2) == {"unread", SILENT}
+
+
+@pytest.mark.ci
+def test_election_with_healthy_clients_changes_no_state():
+    with WatchedCluster() as watched:
+        start_db(watched)
+        exporter = watched.start_exporter()
+        watched.watch(1)
+        elect_another_leader(watched)
+
+        assert states_of_db(watched, exporter, 3) == {"ok"}
+
+
+@pytest.mark.ci
+def test_client_behind_a_firewall_is_doubted_only_until_it_has_proven_its_heartbeats():
+    with WatchedCluster() as watched:
+        client = start_db(watched)
+        watched.cluster.block_http(client.full_name)
+        exporter = watched.start_exporter()
+        watched.watch(1)
+        assert states_of_db(watched, exporter, 4.5) == {SILENT}
+
+        watched.watch(1.5)
+        elect_another_leader(watched)
+        assert states_of_db(watched, exporter, 3) == {"ok"}
+
+
+@pytest.mark.ci
+def test_client_that_falls_silent_under_an_old_leader_changes_no_state_even_if_a_follower_restarts():
+    with WatchedCluster() as watched:
+        client = start_db(watched)
+        exporter = watched.start_exporter()
+        watched.watch(7)
+        watched.cluster.block_http(client.full_name)
+        watched.cluster.kill(followers(watched.cluster)[0])
+
+        assert states_of_db(watched, exporter, 3) == {"ok"}
