@@ -9,6 +9,7 @@ The exporter judges the alerts of a row in a region if all of this holds:
 - Its first look there is over, so it has found the faults that are older than itself.
 - It can see what the alerts are about. Without a leader, for example, it cannot see the nodes.
 - It has decided about those old faults. A fault that still waits for its alert is not decided.
+- It holds no such alert about a job that has become unknown. Its own judgement would end that alert.
 """
 
 from __future__ import annotations
@@ -127,6 +128,12 @@ def is_blind(key: AlertKey, context: Context) -> bool:
     return _is_wanted(key.row, key.region, context)
 
 
+def is_job_unknown(key: AlertKey, alert: Alert, context: Context) -> bool:
+    """Return whether an alert is about a job whose state has become unknown."""
+    symptom = context.symptom_of(alert.problem) if key.row in JOB_ALERTS else None
+    return symptom is not None and symptom.kind is Kind.JOB_UNREAD
+
+
 def _is_switched_off(row: AlertRow, region: RegionKey, context: Context) -> bool:
     return row.topic is Topic.JOBS and context.jobs.get(region) in (SWITCHED_OFF, NOT_SWITCHED_ON)
 
@@ -163,7 +170,7 @@ def _awaits_first_answers(row: AlertRow, region: RegionKey, context: Context) ->
         return True
     if row.topic is Topic.JOBS:
         unread = context.present(region, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN)
-        return any(not problem.is_confirmed and problem.wait != NEVER for problem in unread)
+        return any(each.awaits_heartbeats or (not each.is_confirmed and each.wait != NEVER) for each in unread)
     if row.topic is Topic.AGENTS:
         undiscovered = context.present(RegionKey(region.cluster, UNKNOWN_REGION), Kind.NOT_DISCOVERED)
         return bool(undiscovered) or context.has_unpolled_agents
@@ -171,8 +178,10 @@ def _awaits_first_answers(row: AlertRow, region: RegionKey, context: Context) ->
 
 
 def _find_doubts(alerts: Mapping[AlertKey, Alert], context: Context) -> Iterator[Place]:
-    """Yield the places in which a predecessor may have had an alert that this exporter cannot confirm or name."""
+    """Yield the places with an alert that this exporter cannot confirm or name, including those of a predecessor."""
     for key, alert in alerts.items():
+        if alert.has_begun and is_job_unknown(key, alert, context):
+            yield key.row, key.region
         if alert.is_old:
             for row in _rows_in_doubt(key, alert, context):
                 yield from places_of(row, key.region, context)

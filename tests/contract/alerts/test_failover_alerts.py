@@ -1,0 +1,67 @@
+"""The alerts about jobs and clients during an outage of the servers, and in the minutes after an election."""
+
+from dataclasses import replace
+
+import pytest
+
+from nomad_sim.job_faults import behave
+from nomad_sim.model.jobs.catalogue import PAYMENTS
+from nomad_sim.model.jobs.specs import Behavior, Group, Key
+from tests.simulation.stories import SERVER, Once, Story, alert_minutes, deviations, restart
+from tests.simulation.watched import discovering, machines
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.ci,
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
+]
+
+DB = replace(PAYMENTS, key=Key("default", "db"), groups=(Group(count=1),))
+
+
+def new_story():
+    """Return a cluster whose only client c1 runs the job db."""
+    story = Story(machines(servers=1, clients=1), discovering())
+    story.cluster.jobs_of(SERVER).run(DB)
+    return story
+
+
+def about_jobs(minutes):
+    return {name: ranges for name, ranges in minutes.items() if "Job" in name}
+
+
+def test_unknown_jobs_raise_no_alert_however_often_the_leader_changes():
+    with new_story() as story:
+        story.start("steady")
+        story.watch_until(2)
+        story.cluster.block_http("c1")
+        for _ in range(5):
+            story.cluster.kill(SERVER)
+            story.cluster.start(SERVER)
+            story.watch(4)
+
+    scrapes = story.scrapes().steady
+    assert 'state="client_silent"' in scrapes[-1].body
+    assert about_jobs(alert_minutes(scrapes)) == {}
+
+
+def test_unknown_job_keeps_its_alert_even_across_a_restart_of_the_exporter():
+    with new_story() as story:
+        jobs = story.cluster.jobs_of(SERVER)
+        story.start("steady")
+        story.watch_until(1)
+        behave(DB.key, Behavior.EXITS)(jobs)
+        story.watch_until(4)
+        story.cluster.kill(SERVER)
+        story.cluster.start(SERVER)
+        story.cluster.block_http("c1")
+        story.watch(0.75)
+        jobs.purge(DB.key)
+        jobs.run(DB)
+        story.watch_until(5)
+        story.start("restarted")
+        story.watch_until(15)
+
+    scrapes = story.scrapes()
+    for watcher in (scrapes.steady, restart(scrapes.steady, scrapes.restarted)):
+        assert not deviations(about_jobs(alert_minutes(watcher)), {"NomadJobDown db": Once(3, 10, ends_within=4)})
