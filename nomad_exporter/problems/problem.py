@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import format_list, truncate
 from nomad_exporter.cluster.jobs.judge.region import RegionJobs
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
@@ -22,6 +23,9 @@ from nomad_exporter.problems.traits import Area, FaultyPart, Severity, SymptomGr
 
 MAX_NAME_LENGTH = 100
 """The maximum length of a name in a notification."""
+
+MAX_JOBS = 20
+"""The maximum number of jobs that a notification about another subject names. Further jobs are only counted."""
 
 _OUTDATED = "This was last seen in a read that is out of date."
 
@@ -64,6 +68,9 @@ class About(NamedTuple):
     affected_jobs: frozenset[JobKey] = frozenset()
     """The jobs whose allocations show the fault of a node."""
 
+    last_jobs: tuple[JobKey, ...] = ()
+    """The jobs that last ran on a client that does not respond, sorted and without the muted jobs."""
+
     missing: tuple[str, ...] = ()
     """The servers or the regions that gossip has lost."""
 
@@ -73,6 +80,14 @@ class About(NamedTuple):
 
     is_muted: bool = False
     """Whether ``--verdict.muted-jobs`` selects the job."""
+
+    def tell_last_jobs(self) -> str:
+        """Return the sentence that names the ``last_jobs``, or an empty text if there are none."""
+        if not self.last_jobs:
+            return ""
+        names = [truncate(str(key), MAX_NAME_LENGTH) for key in self.last_jobs[:MAX_JOBS]]
+        listed = format_list(names, omitted=len(self.last_jobs) - len(names), limit=MAX_JOBS)
+        return f"Jobs that last ran there: {listed}."
 
 
 ProblemKey = tuple[Kind, RegionKey, str, str]

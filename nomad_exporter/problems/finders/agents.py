@@ -12,6 +12,7 @@ from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason
@@ -85,6 +86,9 @@ def _verdict_problem(judged: JudgedAgent, verdict: Verdict, situation: Situation
     own_title = _OUT_OF_REACH if is_out_of_reach else ""
 
     region = situation.region_of(snapshot)
+    about = about_agent(snapshot)
+    if kind in (Kind.AGENT_SILENT, Kind.CLIENT_SILENT):
+        about = about._replace(last_jobs=_find_last_jobs(about.node_id, region, situation))
     return Problem(
         kind=kind,
         own_title=own_title,
@@ -92,15 +96,24 @@ def _verdict_problem(judged: JudgedAgent, verdict: Verdict, situation: Situation
         own_severity=Severity.CRITICAL if are_all_dead else None,
         region=region,
         name=snapshot.agent.name,
-        about=about_agent(snapshot),
+        about=about,
         since=since,
-        message=verdict.message,
+        message=f"{verdict.message} {about.tell_last_jobs()}".rstrip(),
         details=_tell_about_server(verdict, region, situation) if Role.SERVER in snapshot.known_roles else "",
         remedy=verdict.remedy,
         reason=reason,
         is_confirmed=is_confirmed,
         is_excused=_is_hiccup(kind, judged, since, situation.now),
     )
+
+
+def _find_last_jobs(node_id: str, region: RegionKey, situation: Situation) -> tuple[JobKey, ...]:
+    """Return the unmuted jobs that the newest read has found on a node, even if that read is out of date."""
+    known = next((entry.last_known for entry in situation.jobs if entry.region == region), None)
+    if known is None:
+        return ()
+    keys = known.jobs.by_node.get(node_id, ())
+    return tuple(sorted(key for key in keys if key in known.by_key and not known.by_key[key].is_muted))
 
 
 def _is_vanishing(problem: Problem, situation: Situation) -> bool:

@@ -10,12 +10,9 @@ from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import DEPENDENCIES, Kind
-from nomad_exporter.problems.problem import MAX_NAME_LENGTH, ExportedProblem, Problem, ProblemKey
+from nomad_exporter.problems.problem import MAX_JOBS, MAX_NAME_LENGTH, ExportedProblem, Problem, ProblemKey
 from nomad_exporter.problems.record.recurrence import AGAIN, tell_returns
 from nomad_exporter.problems.traits import FaultyPart, Severity
-
-MAX_JOBS = 20
-"""The maximum number of affected jobs that a summary names. Further jobs are only counted."""
 
 MAX_RETURNS = 10
 """The highest number of returns that a summary states. Each other summary is a new series."""
@@ -86,6 +83,8 @@ def _summarize(problem: Problem, jobs: Sequence[Problem]) -> str:
         sentences.append(f"The fault has come back at least {MAX_RETURNS} times.")
     elif problem.returns:
         sentences.append(f"The fault has {tell_returns(problem.returns)}.")
+    if problem.about.last_jobs:
+        sentences.append(problem.about.tell_last_jobs())
     down = [_name(job) for job in jobs if job.kind is Kind.JOB_DOWN]
     if down:
         sentences.append(f"Jobs that are down because of this: {format_list(down, limit=MAX_JOBS)}.")

@@ -65,3 +65,33 @@ def test_unknown_job_keeps_its_alert_even_across_a_restart_of_the_exporter():
     scrapes = story.scrapes()
     for watcher in (scrapes.steady, restart(scrapes.steady, scrapes.restarted)):
         assert not deviations(about_jobs(alert_minutes(watcher)), {"NomadJobDown db": Once(3, 10, ends_within=4)})
+
+
+@pytest.fixture(scope="module")
+def outage():
+    """Return the scrapes of an outage of the only server from minute 2 to 12, during which the client dies."""
+    with new_story() as story:
+        story.start("steady", {**discovering(), "verdict": {"muted_jobs": ["shop/*"]}})
+        story.watch_until(2)
+        story.cluster.kill(SERVER)
+        story.watch_until(3)
+        story.cluster.kill("c1")
+        story.watch_until(12)
+        story.cluster.start(SERVER)
+        story.watch_until(20)
+    return story.scrapes().steady
+
+
+def test_notification_about_the_client_names_the_unmuted_jobs_that_last_ran_there(outage):
+    [summary] = [
+        texts["summary"] for labels, texts in outage.texts(["NomadAgentNotLive"], 11) if labels["agent"] == "c1"
+    ]
+
+    assert summary.endswith("Jobs that last ran there: default/api, default/db, default/log-shipper, default/web.")
+
+
+def test_dead_job_gets_one_alert_when_nomad_has_noticed(outage):
+    minutes = {name: ranges for name, ranges in alert_minutes(outage).items() if name.endswith(" db")}
+
+    assert not deviations(minutes, {"NomadJobDown db": Once(19, 20)})
+    assert minutes["NomadJobDown db"][0].start > 16
