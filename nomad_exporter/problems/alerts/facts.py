@@ -7,12 +7,14 @@ from dataclasses import dataclass
 from urllib.parse import urlencode
 
 from nomad_exporter.agents.judge.quorum.remedies import absent_voters
+from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.base.text import format_count, format_list, truncate
 from nomad_exporter.cluster.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.output.reports.remedy import nomad_command
 from nomad_exporter.problems.alerts.context import Context
+from nomad_exporter.problems.alerts.texts import TEMPLATES_STOP
 from nomad_exporter.problems.finders.nodes import count_nodes
 from nomad_exporter.problems.kinds import MISSING_NODES, Kind
 from nomad_exporter.problems.problem import MAX_NAME_LENGTH, ExportedProblem, Problem
@@ -150,6 +152,12 @@ class AlertFacts:
         if quorum is None or quorum.has_single_server or quorum.moved or not absent_voters(quorum):
             return self.not_responding
         return f"Bring back {_list_names(quorum.names[voter] for voter in absent_voters(quorum))}. "
+
+    @property
+    def deadline_of_templates(self) -> str:
+        """A sentence if no server responds. Otherwise nothing, because one server is enough for a template."""
+        servers = self.context.servers_of(self.region_key)
+        return TEMPLATES_STOP if all(map(is_unresponsive, servers)) else ""
 
     @property
     def outage_remedy(self) -> str:

@@ -20,6 +20,11 @@ class Texts(NamedTuple):
 
 OF_PROBLEM = Texts()
 
+TEMPLATES_STOP = (
+    "After five minutes without any server, tasks stop if their templates read Nomad variables or services."
+)
+"""The deadline for whoever is on call. Clients give up on a template after twelve retries, which take 304 seconds."""
+
 _LOOK_AT_STATUS = "First look: `{curl_status}` on the exporter's machine"
 _LOOK_AT_REMEDY = f"{_LOOK_AT_STATUS}, which names the remedy."
 _LOOK_AT_MEMBERS = "First look: `{server_members}`."
@@ -31,12 +36,13 @@ _ASK_BEFORE_RESTART = (
 
 QUORUM_LOST = Texts(
     "Cluster {place} has no quorum that an exporter can see. {voters_to_bring_back}"
-    "Without a quorum, Nomad cannot place or replace allocations.",
+    "Without a quorum, Nomad cannot place or replace allocations. {deadline_of_templates}",
     "{outage_remedy}",
     ended="Ended: cluster {place} has no quorum.",
 )
 NEVER_ANSWERED = Texts(
-    "No agent of {place} has answered since the exporter started, so the quorum may be lost. Not responding: {names}.",
+    "No agent of {place} has answered since the exporter started, so the quorum may be lost. Not responding: {names}. "
+    + TEMPLATES_STOP,
     "The exporter cannot tell whether these agents are servers. Check their addresses, and start those that are down. "
     "If they are only clients, set their `role` in --config.file. "
     "First look: `systemctl status nomad` on their machines.",

@@ -95,3 +95,22 @@ def test_dead_job_gets_one_alert_when_nomad_has_noticed(outage):
 
     assert not deviations(minutes, {"NomadJobDown db": Once(19, 20)})
     assert minutes["NomadJobDown db"][0].start > 16
+
+
+def test_notification_has_the_deadline_of_templates_only_if_no_server_responds():
+    with Story(machines(clients=0), discovering()) as story:
+        story.start("steady")
+        story.watch_until(1)
+        story.cluster.kill("s1.global")
+        story.cluster.kill("s2.global")
+        story.watch_until(4)
+        story.cluster.kill("s3.global")
+        story.watch_until(5)
+    scrapes = story.scrapes().steady
+    [(_, one_left)] = scrapes.texts(["NomadQuorumLost"], 4)
+    [(_, none_left)] = scrapes.texts(["NomadQuorumLost"], 5)
+
+    assert "five minutes" not in one_left["summary"]
+    assert none_left["summary"].endswith(
+        "After five minutes without any server, tasks stop if their templates read Nomad variables or services."
+    )
