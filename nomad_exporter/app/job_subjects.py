@@ -100,7 +100,9 @@ def _read_jobs(
     previous: Jobs | None,
 ) -> Jobs | Failure:
     """Read the jobs with the options that follow from the configuration, and from what is known about the server."""
+    region = server.server_region
     nodes = _recent_nodes(find_nodes, server)
+    jobs = find_jobs(region) if region else None
     options = replace(
         _options_of(server),
         meta_keys=config.meta_keys,
@@ -109,18 +111,17 @@ def _read_jobs(
         expected_nodes=nodes.judgement.expected if nodes else None,
         nodes_age=session.began.since(nodes.requested) if nodes else 0.0,
         read_eligible_nodes=partial(_read_eligible_nodes, session),
-        faulty_namespaces=_faulty_namespaces(find_jobs, server),
+        faulty_namespaces=_faulty_namespaces(jobs),
+        follows_outage=jobs is not None and not jobs.is_fresh(session.began),
     )
-    if find_silent_nodes and server.server_region:
-        options = replace(options, silent_nodes=find_silent_nodes(server.server_region))
+    if find_silent_nodes and region:
+        options = replace(options, silent_nodes=find_silent_nodes(region))
     if nodes is None and previous is None:
         options = replace(options, nodes_age=math.inf)
     return read_jobs(session, options, previous)
 
 
-def _faulty_namespaces(find_jobs: FindJobs, server: Snapshot) -> frozenset[str]:
-    region = server.server_region
-    jobs = find_jobs(region) if region else None
+def _faulty_namespaces(jobs: Listing[Jobs, JudgedJobs] | None) -> frozenset[str]:
     not_ok = jobs.judgement.not_ok if jobs else ()
     return frozenset(judged.job.key.namespace for judged in not_ok if judged.needs_access_check)
 

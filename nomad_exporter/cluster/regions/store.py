@@ -86,7 +86,8 @@ class RegionStore(Generic[R]):
             newest = self.get(region, subject.source)
             if newest and reading.began.since(newest.requested) < 0:
                 return None
-            entry = self._put(region, subject, reading.outcome, reading.began, reading.ended, server, skew)
+            answer = subject.annotate(region, reading.outcome)
+            entry = self._put(region, subject, answer, reading.began, reading.ended, server, skew)
             for other in self._subjects.values():
                 listing = self.get(region, other.source)
                 if listing and other.annotates_from is subject.source:
@@ -95,9 +96,12 @@ class RegionStore(Generic[R]):
 
     def _judge_again(self, listing: Listing[A, J], subject: Subject[A, J, Any]) -> None:
         """Annotate and judge an answer once more. Its age stays as it is. The caller holds the lock."""
-        self._put(
-            listing.region, subject, listing.answer, listing.requested, listing.answered, listing.server, listing.skew
-        )
+        answer = listing.answer
+        newer = self._entries.get((listing.region, subject.annotates_from)) if subject.annotates_from else None
+        # A judgement has the date of its answer. A fault in much newer facts would seem to have lasted since then.
+        if newer is None or listing.is_fresh(newer.listing.answered):
+            answer = subject.annotate(listing.region, answer)
+        self._put(listing.region, subject, answer, listing.requested, listing.answered, listing.server, listing.skew)
 
     def _put(
         self,
@@ -109,13 +113,12 @@ class RegionStore(Generic[R]):
         server: AskedServer,
         skew: int,
     ) -> RegionEntry[R]:
-        """Annotate, judge, render and keep an answer. The caller holds the lock."""
+        """Judge, render and keep an annotated answer. The caller holds the lock."""
         key = (region, subject.source)
         previous = self._entries.get(key)
-        annotated = subject.annotate(region, answer)
         before = _judgement_with_skew(previous.listing, skew, requested) if previous else None
-        judgement = subject.judge(annotated, before, requested.wall + skew)
-        listing = Listing(region, subject, annotated, requested, answered, server, judgement, skew)
+        judgement = subject.judge(answer, before, requested.wall + skew)
+        listing = Listing(region, subject, answer, requested, answered, server, judgement, skew)
         rendered = self._render(listing, previous.rendered if previous else None)
         entry = RegionEntry(listing, rendered)
         self._entries[key] = entry

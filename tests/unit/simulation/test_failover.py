@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_sim.faults import inject_job_fault
 from nomad_sim.model.jobs.catalogue import LOG_SHIPPER, PAYMENTS
 from nomad_sim.model.jobs.specs import Group, Key
 from tests.simulation.exporter import respond
@@ -128,3 +129,27 @@ def test_client_that_falls_silent_under_an_old_leader_changes_no_state_even_if_a
         watched.cluster.kill(followers(watched.cluster)[0])
 
         assert states_of_db(watched, exporter, 3) == {"ok"}
+
+
+@pytest.mark.ci
+def test_crash_loop_that_began_in_an_outage_is_confirmed_a_minute_after_the_first_read():
+    with WatchedCluster(machines(servers=1, clients=2)) as watched:
+        exporter = watched.start_exporter()
+        watched.watch(1)
+        exporter.cut_off = set(watched.cluster.world.agents)
+        inject_job_fault(watched.cluster, "crash-sidecar")
+        watched.watch(5)
+        exporter.cut_off = set()
+        for _ in range(60):
+            if states(exporter):
+                break
+            watched.watch(1 / 60)
+
+        def is_confirmed():
+            problems = json.loads(respond(exporter.process, exporter.clock, "/health/problems").body)["problems"]
+            return next(problem["confirmed"] for problem in problems if problem["nomad_job"] == "cart")
+
+        watched.watch(0.75)
+        assert not is_confirmed()
+        watched.watch(1)
+        assert is_confirmed()

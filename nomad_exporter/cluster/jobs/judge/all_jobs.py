@@ -94,6 +94,7 @@ def _judge_new(patterns: _Patterns, jobs: Jobs, key: JobKey, now: float, *, is_f
     checks = _checks_of(jobs, key)
     verdict = judge_job(job, now, checks)
     began = verdict.trouble.began if verdict.trouble else 0.0
+    first_failure = max(began or now, jobs.resumed_at)
     return JudgedJob(
         job=job,
         verdict=verdict,
@@ -104,7 +105,7 @@ def _judge_new(patterns: _Patterns, jobs: Jobs, key: JobKey, now: float, *, is_f
         since=now,
         is_since_first_read=is_first_read,
         state_since=now,
-        first_failure=min(began or now, now),
+        first_failure=min(first_failure, now),
     )
 
 

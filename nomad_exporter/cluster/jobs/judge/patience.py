@@ -6,7 +6,7 @@ import math
 from collections.abc import Mapping
 
 from nomad_exporter.cluster.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
-from nomad_exporter.cluster.jobs.judge.troubles import crash_loops
+from nomad_exporter.cluster.jobs.judge.troubles import START_PATIENCE, crash_loops
 from nomad_exporter.cluster.jobs.judge.verdict import LASTING_KINDS, JudgedJob
 from nomad_exporter.cluster.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
 
@@ -73,8 +73,17 @@ def is_confirmed(judged: JudgedJob, read_at: float, *, is_autoscaled: bool = Fal
         return _is_lasting_loop(judged, read_at)
     if verdict.condition is Condition.DOWN and read_at - judged.since >= REPLACEMENT:
         return True
-    began = judged.since if verdict.state is JobState.STARTING else judged.state_since
-    return read_at - began >= _patience(judged, is_autoscaled=is_autoscaled)
+    return read_at - _start_of_wait(judged) >= _patience(judged, is_autoscaled=is_autoscaled)
+
+
+def _start_of_wait(judged: JudgedJob) -> float:
+    verdict = judged.verdict
+    if verdict.state is JobState.STARTING:
+        return judged.since
+    if verdict.state is JobState.NOT_STARTING and verdict.cause:
+        # The state begins by Nomad's dates, which also count the time of an outage.
+        return max(judged.state_since, judged.first_failure + START_PATIENCE.get(verdict.cause, 0.0))
+    return judged.state_since
 
 
 def has_stayed_down(old: JudgedJob, condition: Condition, now: float) -> bool:

@@ -92,7 +92,10 @@ class JudgedJob:
     state_since: float = 0.0
     """The Unix timestamp of the first read that showed the job in its present state and condition."""
     first_failure: float = 0.0
-    """The earliest known beginning of the trouble behind the present state. Nomad soon forgets a task's failures."""
+    """The earliest known beginning of the trouble behind the present state. Nomad soon forgets a task's failures.
+
+    If the state was first seen after an outage, this is not before the end of that outage.
+    """
     was_down: bool = False
     """Whether the job was down just before it got its present condition."""
     has_stayed_down: bool = False

@@ -334,6 +334,8 @@ class Jobs:
     """The services and system jobs that run on each node, by its ID. A large region has only its silent nodes here."""
     checks: RegionChecks = field(default_factory=RegionChecks)
     """The results of service checks. They are a subject of their own, and are added after the read of jobs."""
+    resumed_at: float = 0.0
+    """When the jobs were first read after their last outage, as of the servers. 0 if there was none."""
     obstacle: Obstacle | None = None
     failure: Failure | None = None
     """The first failure of a request after the list of jobs. The facts of that request are missing."""

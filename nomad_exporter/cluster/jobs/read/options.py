@@ -38,6 +38,8 @@ class JobOptions:
     """None if the caller polls no clients. It is then not read on which nodes the jobs run."""
     faulty_namespaces: frozenset[str] = frozenset()
     """The namespaces in which a job has a fault that was seen with ``read-job``."""
+    follows_outage: bool = False
+    """Whether the previous read is out of date."""
     allows_stale: bool = True
     """Whether the server may answer from its own copy of the state. Otherwise it asks its leader."""
     has_jobs_token: bool = False

@@ -111,12 +111,16 @@ def read_jobs(session: Session, options: JobOptions, previous: Jobs | None) -> J
     placements = before.placements
     if options.silent_nodes is not None:
         placements = read_all_placements(job_session, job_list, answers.details, placements)
+    resumed_at = previous.resumed_at if previous else 0.0
+    if options.follows_outage:
+        resumed_at = job_session.began.wall
     return Jobs(
         by_key=jobs,
         namespaces=_denied_capabilities(answers),
         backlog=answers.details.queue.backlog,
         starts=starts.by_node,
         by_node=jobs_by_node(placements, silent_placements),
+        resumed_at=resumed_at,
         failure=job_session.failure,
         omitted={"jobs": job_list.invalid_entries},
         memory=Memory(answers, jobs, starts, placements),

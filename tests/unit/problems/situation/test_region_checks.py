@@ -68,6 +68,16 @@ def test_jobs_are_judged_again_after_a_read_of_checks_and_keep_their_age(stores)
     assert (entry.age, entry.checks_age) == (30.0, 0.0)
 
 
+def test_fault_in_checks_that_are_read_after_an_outage_is_not_dated_before_it(stores):
+    stores.nomad.now += 600
+    stores.read_checks()
+    stores.regions.configure(stores.regions.subjects)  # As after each round of discovery.
+    stores.read_jobs()
+
+    judged = stores.known().known.by_key[WEB.key]
+    assert (judged.verdict.state, judged.since) == ("checks_failing", stores.nomad.now.wall)
+
+
 def test_metrics(stores):
     stores.read_checks()
     listings = [entry.rendered for entry in stores.regions.fresh_entries(stores.nomad.now)]

@@ -20,13 +20,17 @@ NO_ROOM = {"queued": 1, "placement_reason": PlacementReason.MEMORY}
 DOES_NOT_FIT = service(group(2, 2, **NO_ROOM), deployment=deployment("running", progress_deadline=3600))
 
 
-def confirmations(*phases, is_autoscaled=False):
-    """Return the seconds after noon of the reads that confirm a problem. A phase is a job and its number of reads."""
-    judged = judge_jobs((), Jobs(by_key={KEY: RUNS}), None, NOON - INTERVAL)
+def confirmations(*phases, is_autoscaled=False, before=RUNS, outage=0):
+    """Return the seconds from the first of these reads to each that confirms a problem.
+
+    A phase is a job and its number of reads. The first read is at noon, or after an ``outage`` of so many seconds.
+    """
+    judged = judge_jobs((), Jobs(by_key={KEY: before}), None, NOON - INTERVAL)
+    resumed_at = NOON + outage if outage else 0.0
     confirmed = []
     for number, job in enumerate(job for job, reads in phases for _ in range(reads)):
-        now = NOON + number * INTERVAL
-        judged = judge_jobs((), Jobs(by_key={KEY: job}), judged, now)
+        now = NOON + outage + number * INTERVAL
+        judged = judge_jobs((), Jobs(by_key={KEY: job}, resumed_at=resumed_at), judged, now)
         if is_confirmed(judged.by_key[KEY], now, is_autoscaled=is_autoscaled):
             confirmed.append(number * INTERVAL)
     return confirmed
@@ -62,6 +66,20 @@ def test_wait_depends_on_the_evidence(name):
     job, seconds = WAITS[name]
 
     assert confirmations((job, 25)) == list(range(seconds, 25 * INTERVAL, INTERVAL))
+
+
+@pytest.mark.parametrize("name", ["task that keeps failing", "template that waits", "prestart task that does not end"])
+def test_fault_that_nomad_dates_into_an_outage_begins_its_wait_afterwards(name):
+    job, seconds = WAITS[name]
+
+    assert confirmations((job, 25), outage=600)[0] == seconds
+
+
+@pytest.mark.parametrize("name", ["task that keeps failing", "start without details"])
+def test_fault_that_was_seen_before_an_outage_keeps_its_start(name):
+    job, _ = WAITS[name]
+
+    assert confirmations((job, 1), before=job, outage=600) == [0]
 
 
 def test_autoscaler_gets_time_to_add_a_client_while_the_job_runs():
