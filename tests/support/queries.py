@@ -5,10 +5,12 @@ from pathlib import Path
 
 PAGE = (Path(__file__).parents[2] / "docs/reference/metrics.md").read_text()
 
-ALERTS, QUERIES, _DOCUMENTED_JOINS = (
+QUERIES, CLUSTER_AVAILABILITY, JOB_AVAILABILITY, _DOCUMENTED_JOINS = (
     dict(query.removeprefix("# ").split("\n", 1) for query in block.split("\n\n"))
     for block in re.findall(r"```promql\n(.+?)```", PAGE, re.DOTALL)
 )
+
+OWN_RULE = re.search(r"```yaml\n(- alert: NomadProblem.+?)```", PAGE, re.DOTALL)[1]
 
 _AGENT = "job, instance, nomad_cluster, agent"
 

@@ -1,11 +1,9 @@
 """The texts and labels of the alerts about jobs: the exporter's series, as a real promtool expands them."""
 
-import json
 import re
 import shlex
 
 import pytest
-import yaml
 from msgspec.structs import replace
 
 from nomad_exporter.cluster.jobs.judge.region import GapReason
@@ -13,7 +11,6 @@ from tests.simulation.scrapes import FORMING_MINUTES
 from tests.support.pages import NOW
 from tests.support.region_jobs import gap, given_up, read
 from tests.support.replayed_exporter import ReplayedExporter
-from tools.rules import JOB_RULES
 
 ODD_IDS = ("-rf", "it's", "'';id;'", "$(id)`id`$1", 'a/b?c%s"<d>\\', "{{.}}", "задача.*")
 
@@ -83,14 +80,3 @@ def test_alert_has_the_meta_and_the_severity_of_its_job_and_nothing_of_an_export
         "meta_team": "shop",
         "meta_tier": "1",
     }
-
-
-def test_one_rule_of_the_manual_alerts_on_every_problem(scrapes):
-    manual = (JOB_RULES.parent.parent / "docs/reference/problems.md").read_text()
-    rule = re.search(r"```yaml\n(.*?)```", manual, re.DOTALL)[1]
-    rules = json.dumps({"groups": [{"name": "own", "rules": yaml.safe_load(rule)}]})
-
-    found = scrapes.texts(["NomadProblem"], 3, [rules])
-
-    assert len(rule.splitlines()) == 5
-    assert {texts["summary"] for _, texts in found} == {f"job_down {name} in default" for name in (*ODD_IDS, "owned")}
