@@ -16,7 +16,8 @@ from nomad_exporter.cluster.discovery.round import Ask, DiscoveryError
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import DOWN, Node
-from nomad_exporter.cluster.nodes.read.source import PATH, read_matching_nodes, read_nodes_index
+from nomad_exporter.cluster.nodes.read.source import PATH, read_leaders_index, read_matching_nodes, read_nodes_index
+from nomad_exporter.cluster.regions.replay import is_replaying
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources.node import NodeDetails, concerns_only_one_node, read_node_details
@@ -94,6 +95,7 @@ def _refresh_clients(
     if not head.has_leader and cached.cache_key and _is_older(index, cached.cache_key.raft_index):
         # Without a leader, a server that has restarted knows only the nodes of its last snapshot.
         return cached
+    _require_no_replay(ask, index, cached)
     cache_key = None if index is None else CacheKey(index, seed.rules)
     if cache_key and cache_key == cached.cache_key:
         return cached
@@ -102,8 +104,15 @@ def _refresh_clients(
     if has_same_nodes and has_same_rules:
         # In a busy cluster, the index moves although no node changes. The servers need not apply the filters again.
         return replace(cached, cache_key=cache_key)
-    clients = _read_nodes(ask, seed, gossip, stored)
+    clients = _read_nodes(ask, seed, gossip, cached, stored)
     return replace(clients, details=cached.details, cache_key=cache_key)
+
+
+def _require_no_replay(ask: Ask, index: int | None, cached: Clients) -> None:
+    """Raise DiscoveryError if a list with this index is a past state, which would drop the clients that were down."""
+    known_index = cached.cache_key.raft_index if cached.cache_key else None
+    if is_replaying(index, known_index, partial(ask, read_leaders_index)):
+        raise DiscoveryError(_SERVER_BEHIND)
 
 
 def _is_older(index: int | None, other_index: int | None) -> bool:
@@ -111,7 +120,7 @@ def _is_older(index: int | None, other_index: int | None) -> bool:
     return (index or 0) < (other_index or 0)
 
 
-def _read_nodes(ask: Ask, seed: SeedInfo, gossip: Iterable[Member], stored: Nodes | None) -> Clients:
+def _read_nodes(ask: Ask, seed: SeedInfo, gossip: Iterable[Member], cached: Clients, stored: Nodes | None) -> Clients:
     """Return the nodes, and which of them are selected or may have another port. Raises DiscoveryError."""
     user_filter = seed.seed.filter
     can_filter = all(major_and_minor(server.build) >= FILTER_VERSION for server in gossip if server.status == "alive")
@@ -125,6 +134,8 @@ def _read_nodes(ask: Ask, seed: SeedInfo, gossip: Iterable[Member], stored: Node
         selected = _matching_ids(ask, _limit_to_name(user_filter, only_name))
 
     answer = stored or ask(partial(read_matching_nodes, _limit_to_name(expression="", name=only_name)))
+    # A client or a load balancer may have passed this request to another server than the first one.
+    _require_no_replay(ask, answer.index, cached)
     all_ids = frozenset(node.id for node in answer.listed)
     if selected is None:
         selected = all_ids

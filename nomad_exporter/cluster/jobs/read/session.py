@@ -66,6 +66,10 @@ class JobSession:
         complete = replace(request, path=request.path + self._stale, decode=partial(_decode_current, request.decode))
         return self._session.get(complete, with_jobs_token=self.has_jobs_token)
 
+    def get_from_leader(self, request: JobRequest[T]) -> T | Failure:
+        """Send a request that the server must pass to its leader."""
+        return self._session.get(request, with_jobs_token=self.has_jobs_token)
+
     def get_within(self, request: JobRequest[T], share: float) -> T | Failure:
         """Send a request that may take only this ``share`` of the read's time."""
         usual = self._session.request_timeout

@@ -19,6 +19,7 @@ from nomad_exporter.cluster.nodes.read.decoding import decode_node
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.cluster.regions.headers import decode_index, has_leader
+from nomad_exporter.cluster.regions.replay import REPLAYING, is_replaying
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.decoding import LenientDecoder
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -40,6 +41,9 @@ PAGES_IN_TIMEOUT = 3
 PATH = "/v1/nodes"
 FIRST_PAGE = f"{PATH}?stale&per_page=1"
 """The first page has a single node, because its headers may show that the list has not changed."""
+
+_NO_NODE = "prefix=00000000"
+"""Every version of Nomad can select nodes by a prefix of the ID, and hardly any node has this prefix."""
 
 _BODY = BoundedDecoder(Decoder(list[msgspec.Raw]), NODES_LIMIT, "nodes")
 _NO_NODES: Mapping[str, Node] = {}
@@ -110,8 +114,12 @@ def read_matching_nodes(expression: str, session: Session) -> Nodes | Failure:
 
 def read_nodes_index(session: Session) -> Nodes | Failure:
     """Return the index of the list and whether there is a leader, without the nodes."""
-    # Every version of Nomad can select nodes by a prefix of the ID, and hardly any node has this prefix.
-    return session.get(replace(_WITH_OR_WITHOUT_LEADER, path=f"{FIRST_PAGE}&prefix=00000000"))
+    return session.get(replace(_WITH_OR_WITHOUT_LEADER, path=f"{FIRST_PAGE}&{_NO_NODE}"))
+
+
+def read_leaders_index(session: Session) -> int | Failure | None:
+    """Return the index of the list as the leader has it."""
+    return session.get(NomadRequest(f"{PATH}?per_page=1&{_NO_NODE}", decode_index))
 
 
 def _read_pages(
@@ -128,6 +136,8 @@ def _read_pages(
         return page
     if previous and page.index is not None and page.index == previous.index:
         return previous
+    if previous and is_replaying(page.index, previous.index, partial(read_leaders_index, session)):
+        return REPLAYING
     pages = [page]
     while page.next_token:
         if len(pages) >= PAGES_IN_TIMEOUT:

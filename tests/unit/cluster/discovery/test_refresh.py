@@ -11,8 +11,10 @@ import pytest
 
 from nomad_exporter.cluster.discovery.cluster import with_seeds
 from nomad_exporter.cluster.discovery.refresh import refresh
+from nomad_exporter.cluster.discovery.retention import LOST_SECONDS
 from nomad_exporter.cluster.discovery.round import RoundContext
 from nomad_exporter.cluster.discovery.trust import Seed
+from nomad_exporter.cluster.nodes.read.source import FIRST_PAGE
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import Reply
@@ -97,6 +99,30 @@ def test_cluster_without_a_leader_is_kept_and_is_found_after_a_restart():
 
     assert watcher.run(3).names == Watcher(cluster=watcher.cluster).run().names == EVERYONE
     assert b"quorum_lost" in watcher.get("/health/quorum").body
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("is_restored", "names"), [(False, EVERYONE), (True, "s1 s2 s3 c1")], ids=["replay", "restore"]
+)
+def test_dead_client_is_not_dropped_for_a_past_state_unless_the_leader_has_gone_back_too(is_restored, names):
+    watcher = Watcher().run()
+    past = {}
+    watcher.cluster.kill("c2")
+    pass_time(watcher.cluster, 60)
+    watcher.tamper = lambda path, reply: past.setdefault(path, reply) if path.startswith("/v1/node") else reply
+    watcher.run()
+    watcher.tamper = lambda _, reply: reply
+    watcher.cluster.start("c2")
+    pass_time(watcher.cluster, LOST_SECONDS)
+    watcher.run()
+
+    watcher.cluster.kill("c2")
+    if is_restored:
+        past["/v1/nodes?per_page=1&prefix=00000000"] = past[FIRST_PAGE]
+    watcher.tamper = past.get
+
+    assert watcher.run().names == names
 
 
 @pytest.mark.ci

@@ -25,6 +25,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.fields import (
 from nomad_exporter.cluster.jobs.read.model import JobKey, JobKind
 from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.cluster.regions.headers import decode_index
+from nomad_exporter.cluster.regions.replay import REPLAYING, is_replaying
 from nomad_exporter.nomad.bounded import SMALL_BODY_ENTRIES, BoundedDecoder, TooMany
 from nomad_exporter.nomad.decoding import ERRORS, TEXT_LIMIT
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -142,6 +143,10 @@ def read_job_list(session: JobSession, meta_keys: tuple[str, ...], previous: Job
     outcome = session.get(job_list_request(meta_keys, session.began, previous))
     if isinstance(outcome, Failure) and outcome.reason is FailureReason.TOO_LARGE:
         return replace(outcome, remedy=_TOO_LARGE_REMEDY, has_partial_response=True)
+    if isinstance(outcome, Failure) or previous is None:
+        return outcome
+    if is_replaying(outcome.index, previous.index, partial(session.get_from_leader, _INDEX)):
+        return REPLAYING
     return outcome
 
 

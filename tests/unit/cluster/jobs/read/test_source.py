@@ -9,6 +9,7 @@ from nomad_exporter.cluster.jobs.read.access import RECHECK_SECONDS
 from nomad_exporter.cluster.jobs.read.endpoints import job_list
 from nomad_exporter.cluster.jobs.read.fact_kinds import HEALTH_SECONDS, SCALE_REFRESHES
 from nomad_exporter.cluster.jobs.read.model import JobKey, Obstacle
+from nomad_exporter.cluster.regions.replay import REPLAYING
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sources import HEALTH
@@ -464,3 +465,12 @@ def test_allocation_that_pauses_between_the_list_and_the_counts_is_starting(serv
     server.put("web", summary=summary, scale={"Running": 0, "Placed": 1, "Healthy": 0})
     [group] = server.read_job("web").groups
     assert (group.running, group.starting) == (0, starting)
+
+
+def test_past_jobs_of_a_server_that_replays_its_log_are_not_believed(server):
+    server.put("web")
+    server.read()
+    server.faults["Dispatched"] = json_reply([], index=1)
+    server.faults["/v1/jobs?namespace=*&per_page=1&stale"] = json_reply([], index=1)
+
+    assert server.read() is REPLAYING

@@ -187,3 +187,20 @@ def test_node_is_decoded_again_only_if_it_was_modified(change: dict[str, Any], i
     after = decode(listing(node | change), before.by_id)
 
     assert (after.listed[0] is before.listed[0]) == is_reused
+
+
+@pytest.mark.parametrize(
+    ("of_leader", "is_believed"),
+    [
+        (Reply(200, b"[]", {b"x-nomad-index": b"90"}), False),
+        (Reply(500, b"No cluster leader"), False),
+        (listing(), True),
+    ],
+    ids=["replay", "leader still replays", "restore"],
+)
+def test_list_with_a_lower_index_counts_only_if_the_leader_has_gone_back_too(
+    of_leader: Reply, is_believed: bool
+) -> None:
+    wire = FakeWire({FIRST_PAGE: listing(), "/v1/nodes?per_page=1&prefix=00000000": of_leader})
+
+    assert isinstance(poll(wire, Nodes((), index=90)), Nodes) is is_believed
