@@ -51,6 +51,8 @@ class Situation:
         frozen = all(recorded.status is None for recorded in self.answers.values())
         if path.startswith("/v1/nodes?") and not frozen:
             return self.answers.get("/v1/nodes", NO_NODES)
+        if path in ("/v1/agent/self?stale", "/v1/agent/members?stale"):  # These endpoints ignore the parameter.
+            return self.answer(path.removesuffix("?stale"))
         return self.answers.get(path) or Recorded(None if frozen else 404, b"", None, 0.0)
 
 

@@ -153,7 +153,7 @@ def test_request_is_sent_over_unix_socket(tmp_path_factory: pytest.TempPathFacto
         thread.join()
 
     assert reply == Reply(200, b"body")
-    assert requests_seen[0].startswith(b"GET /v1/agent/self HTTP/1.1\r\nHost: 127.0.0.1\r\n")
+    assert requests_seen[0].startswith(b"GET /v1/agent/self?stale HTTP/1.1\r\nHost: 127.0.0.1\r\n")
 
 
 # Requests.

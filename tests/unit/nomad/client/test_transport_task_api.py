@@ -1,4 +1,7 @@
-"""After a timeout on a Unix socket, a request without a token tells a client without servers from a frozen client."""
+"""The task API, a Unix socket, has a server validate the token before every answer.
+
+That must need no leader. After a timeout, a request without a token tells a client without servers from a frozen one.
+"""
 
 import time
 from types import SimpleNamespace
@@ -8,8 +11,9 @@ import pytest
 from nomad_exporter.nomad.agent import Address, Secret
 from nomad_exporter.nomad.client.connections import Connections
 from nomad_exporter.nomad.failures import FailureReason
-from nomad_exporter.nomad.sources import SELF, Reply
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
+from nomad_exporter.nomad.sources.regions import REGIONS
 from tests.support.transports import LOOPBACK, TOKEN, transport
 from tests.support.waiting import PATIENCE
 
@@ -20,9 +24,10 @@ PORT = Address("http", LOOPBACK, 4646)
 @pytest.fixture
 def client(monkeypatch):
     """Return a client that meets each request with the next of its ``outcomes``, a status or an exception."""
-    client = SimpleNamespace(outcomes=[], tokens=[], deadlines=[])
+    client = SimpleNamespace(outcomes=[], urls=[], tokens=[], deadlines=[])
 
     def get(_, request, limits):
+        client.urls.append(request.url)
         client.tokens.append(request.headers.get("X-Nomad-Token"))
         client.deadlines.append(limits.deadline)
         outcome = client.outcomes.pop(0)
@@ -32,6 +37,28 @@ def client(monkeypatch):
 
     monkeypatch.setattr(Connections, "get", get)
     return client
+
+
+@pytest.mark.parametrize(
+    ("address", "path", "added"),
+    [
+        pytest.param(SOCKET, SELF.path, "?stale", id="self"),
+        pytest.param(SOCKET, MEMBERS.path, "?stale", id="members"),
+        pytest.param(SOCKET, REGIONS.path, "?stale", id="regions"),
+        pytest.param(SOCKET, "/v1/client/allocation/1/checks?namespace=shop", "&stale", id="service checks"),
+        pytest.param(SOCKET, HEALTH.path, "", id="health, which proves the path to the leader"),
+        pytest.param(SOCKET, "/v1/jobs?namespace=*", "", id="jobs, which check reads from the leader"),
+        pytest.param(PORT, SELF.path, "", id="port"),
+    ],
+)
+def test_request_needs_a_leader_only_if_it_needs_one_on_the_port(client, address, path, added):
+    client.outcomes = [200]
+
+    with transport(address) as wire:
+        wire.get(path, PATIENCE)
+
+    [url] = client.urls
+    assert url.endswith(path + added)
 
 
 @pytest.mark.parametrize(("without_token", "is_alive"), [(401, True), (200, True), (TimeoutError(), False)])
