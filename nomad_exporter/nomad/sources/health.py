@@ -83,13 +83,16 @@ class _HealthSource(AgentSource[Health]):
             return replace(plain, stale=stale.stale)
         # Blame the leader for a timeout only if it had at least half of the time. Otherwise, the agent itself was slow.
         if plain.reason is FailureReason.TIMEOUT and seconds_for_leader >= session.timeout / 2:
-            return _without_leader(stale.stale, session.timeout)
+            return _without_leader(stale.stale, f"leader did not respond within {durations.text(session.timeout)}")
+        # The task API has the leader validate the token first, and reports a failure as text instead of a health check.
+        if plain.status == 500 and not plain.has_foreign_body:
+            return _without_leader(stale.stale, "request to the leader failed")
         return replace(plain, has_partial_response=True)
 
 
-def _without_leader(stale: HealthAnswer, seconds: float) -> Health:
-    """Return the health of a server whose leader did not respond in time."""
-    check = Check(ok=False, message=f"leader did not respond within {durations.text(seconds)}")
+def _without_leader(stale: HealthAnswer, message: str) -> Health:
+    """Return the health of a server that knows a leader, but does not reach it."""
+    check = Check(ok=False, message=message)
     return Health(HealthAnswer(500, {**stale.checks, Role.SERVER: check}), stale, leader_reachable=False)
 
 

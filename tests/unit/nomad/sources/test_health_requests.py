@@ -11,7 +11,7 @@ from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import HEALTH, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT
+from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT, classify_status
 from tests.support.answers import HEALTHY, REFUSED, FakeClock, FakeWire, recorded
 from tests.support.sentences import SLOW_LEADER, error_text
 
@@ -24,6 +24,7 @@ NO_LEADER = Reply(500, b'{"server": {"ok": false, "message": "no leader"}}')
 
 
 TOO_MANY = Reply(429, b"Your IP is issuing too many concurrent connections")
+GATEWAY_ERROR = Reply(500, b"Internal Server Error")
 NOT_HEALTH = Failure(FailureReason.DECODE, error_text(HEALTH.decode, NO_HEALTH))
 
 
@@ -105,6 +106,14 @@ def test_plain_response_shows_dead_leader() -> None:
     assert outcome.leader_reachable is False
 
 
+def test_task_api_that_cannot_have_the_token_validated_shows_dead_leader() -> None:
+    outcome, _ = polled_health(stale=HEALTHY_SERVER, plain=Reply(500, b"Server error authenticating request\n"))
+
+    assert isinstance(outcome, Health)
+    assert (outcome.stale.status, outcome.plain.status) == (200, 500)
+    assert outcome.leader_reachable is False
+
+
 def test_slow_leader_makes_server_unhealthy() -> None:
     outcome, _ = polled_health(stale=HEALTHY_SERVER, plain=TIMED_OUT)
 
@@ -143,6 +152,7 @@ def test_leader_with_little_time_left_is_not_blamed() -> None:
         pytest.param(REFUSED, REFUSED, id="agent died in between"),
         pytest.param(TOO_MANY, AT_CONNECTION_LIMIT, id="too many connections"),
         pytest.param(NO_HEALTH, NOT_HEALTH, id="no health"),
+        pytest.param(GATEWAY_ERROR, classify_status(GATEWAY_ERROR), id="error of a gateway"),
     ],
 )
 def test_other_failure_of_plain_request_fails_the_poll(plain: Reply | Failure, failure: Failure) -> None:
