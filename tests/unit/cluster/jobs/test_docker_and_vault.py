@@ -110,6 +110,8 @@ DAEMON = "Failed to pull `registry.example.com/app:2`: Error response from daemo
 STATUS = DAEMON + "unexpected status from HEAD request to https://registry.example.com:5000/v2/app/manifests/2: "
 LOGIN = "Vault: failed to derive vault token: "
 KEY = "Template failed: kv.block(app): "
+GET_KEY = KEY + 'Get "http://127.0.0.1:8500/v1/kv/app?stale=&wait=300000ms": '
+PEERINGS = "Template failed: list.peerings: "
 VARIABLE = "Template failed: nomad.var.block(nomad/jobs/web@default.global): "
 
 
@@ -147,6 +149,17 @@ VARIABLE = "Template failed: nomad.var.block(nomad/jobs/web@default.global): "
         (KEY + "Unexpected response code: 500 (No cluster leader)", TaskError.CONSUL_UNREACHABLE),
         (KEY + "Unexpected response code: 500 (rpc error making call: ACL not found)", None),
         (KEY + "Unexpected response code: 500 (No path to datacenter)", None),
+        (KEY + "Unexpected response code: 429 ()", TaskError.CONSUL_UNREACHABLE),
+        (KEY + "Unexpected response code: 400 (Missing key name)", None),
+        (KEY + "unexpected EOF", TaskError.CONSUL_UNREACHABLE),
+        (GET_KEY + "EOF", TaskError.CONSUL_UNREACHABLE),
+        (GET_KEY + "read unix @->/run/consul.sock: read: connection reset by peer", TaskError.CONSUL_UNREACHABLE),
+        (GET_KEY + "write tcp 127.0.0.1:50000->127.0.0.1:8500: write: broken pipe", TaskError.CONSUL_UNREACHABLE),
+        (GET_KEY + "http: server closed idle connection", TaskError.CONSUL_UNREACHABLE),
+        (GET_KEY + "http2: client connection lost", TaskError.CONSUL_UNREACHABLE),
+        ("Template failed: (dynamic): parse: template: :1: unexpected EOF", None),
+        (PEERINGS + "Unexpected response code: 500 (No cluster leader)", TaskError.CONSUL_UNREACHABLE),
+        (PEERINGS + "Unexpected response code: 500 (desc = peering must be enabled to use this endpoint)", None),
         (VARIABLE + "Unexpected response code: 500 (No cluster leader)", TaskError.SERVERS_UNREACHABLE),
         ('Template failed: nomad.service(web@-1|k): Get "http://127.0.0.1/v1/service/web": EOF', None),
         (VARIABLE + "Unexpected response code: 403 (Permission denied)", None),
