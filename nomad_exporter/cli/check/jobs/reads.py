@@ -141,6 +141,7 @@ class JobReader:
             if has_stalled:
                 return jobs
             unread_before = unread
+            options = replace(options, is_continuation=True)
 
     def _options(self, agent: Snapshot) -> JobOptions:
         return replace(job_options(agent), only_id=self.selection.job, only_namespace=self.selection.namespace)

@@ -64,6 +64,7 @@ def assemble(answers: Answers, before: Memory, now: float) -> Mapping[JobKey, Jo
 def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: float) -> Job:
     namespace = listed.key.namespace
     has_details = answers.details.covers(namespace)
+    is_access_unknown = not has_details and not answers.details.is_denied(namespace)
     lacks_evidence = has_details and not listed.is_stopped and not answers.has_evidence(listed)
     job = Job(
         key=listed.key,
@@ -79,7 +80,7 @@ def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: floa
         node_pool=listed.node_pool,
         meta=listed.meta,
         # Until the access to its namespace is checked, the job may have a failed deployment that was not read.
-        is_read=namespace in answers.details.access and not lacks_evidence,
+        is_read=not is_access_unknown and not lacks_evidence,
         has_details=has_details,
         is_access_check_postponed=namespace in answers.details.postponed_checks,
         client_symptoms=_client_symptoms(listed, answers),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from nomad_exporter.cluster.jobs.read.access import NamespaceAccess, check_access, postponed_checks
+from nomad_exporter.cluster.jobs.read.access import SHARE_BEFORE_JOBS, NamespaceAccess, check_access, postponed_checks
 from nomad_exporter.cluster.jobs.read.backlog import EvaluationQueue, read_queue
 from nomad_exporter.cluster.jobs.read.endpoints.deployments import DEPLOYMENTS_INDEX, Deployments, deployments_request
 from nomad_exporter.cluster.jobs.read.endpoints.evaluations import PlacementReasons, placement_reasons_request
@@ -39,7 +39,7 @@ class RegionDetails:
     access: Mapping[str, NamespaceAccess] = field(default_factory=dict)
     """The access by namespace. A namespace is missing until it has been checked."""
     turns: Sequence[str] = ()
-    """The namespaces in the order in which their access was last asked for."""
+    """The namespaces whose access has been asked for, in the order of their next turns."""
     postponed_checks: frozenset[str] = frozenset()
     """The namespaces with a fault whose access this read could not check."""
     deleted_namespaces: frozenset[str] = frozenset()
@@ -55,6 +55,10 @@ class RegionDetails:
     def covers(self, namespace: str) -> bool:
         """Return whether the details of the jobs in a namespace can be read."""
         return namespace in self.deployments.namespaces
+
+    def is_denied(self, namespace: str) -> bool:
+        """Return whether the token is known to lack ``read-job`` in a namespace."""
+        return namespace in self.access and not self.access[namespace].is_granted
 
 
 def read_details(
@@ -75,7 +79,7 @@ def read_details(
         return RegionDetails(access=dict.fromkeys(namespaces, NamespaceAccess(is_granted=False, checked=session.began)))
 
     earlier_access = previous.access if previous.is_token_accepted else {}
-    access, turns = check_access(session, jobs, earlier_access, previous.turns)
+    access, turns = check_access(session, jobs, earlier_access, previous.turns, share=SHARE_BEFORE_JOBS)
     granted = frozenset(namespace for namespace, known in access.items() if known.is_granted)
     deployments = _read_deployments(session, index, granted, previous.deployments)
     if isinstance(deployments, Failure):
@@ -94,6 +98,18 @@ def read_details(
         is_token_accepted=True,
     )
     return _with_placement_reasons(session, details, request, previous) if request else details
+
+
+def with_remaining_checks(session: JobSession, jobs: Sequence[ListedJob], details: RegionDetails) -> RegionDetails:
+    """Use the rest of a read for the namespaces that await their first check.
+
+    The lists of this read have left out these namespaces, so only the next read covers them.
+    """
+    asked = {*details.access, *details.turns}
+    waiting = [job for job in jobs if job.key.namespace not in asked]
+    access, turns = check_access(session, waiting, {}, (), share=1.0)
+    # These namespaces keep their place in line, ahead of the checks that have used up the share of this read.
+    return replace(details, access={**details.access, **access}, turns=[*turns, *details.turns])
 
 
 def _read_deployments(

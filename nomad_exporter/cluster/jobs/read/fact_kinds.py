@@ -139,7 +139,7 @@ def read_job_facts(
         request=scale_request,
         revision=partial(_scale_revision, details),
         is_unsettled=partial(_is_scale_unsettled, details),
-        refreshes=SCALE_REFRESHES,
+        refreshes=0 if session.is_continuation else SCALE_REFRESHES,
     )
     scales = read_missing_facts(session, scales_kind, counted, previous.scales)
 

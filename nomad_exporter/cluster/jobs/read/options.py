@@ -40,6 +40,8 @@ class JobOptions:
     """The namespaces in which a job has a fault that was seen with ``read-job``."""
     follows_outage: bool = False
     """Whether the previous read is out of date."""
+    is_continuation: bool = False
+    """Whether the read only finishes a read that has just ended, so that it spends no time on unchanged jobs."""
     allows_stale: bool = True
     """Whether the server may answer from its own copy of the state. Otherwise it asks its leader."""
     has_jobs_token: bool = False

@@ -57,6 +57,7 @@ class JobSession:
         self._stale = "&stale" if options.allows_stale else ""
         self.has_jobs_token = options.has_jobs_token
         self.faulty_namespaces = options.faulty_namespaces
+        self.is_continuation = options.is_continuation
         self.began = session.began
         self.failure: Failure | None = None
         """The first failure that has left a gap in the answer."""

@@ -10,7 +10,8 @@ No single endpoint of Nomad says whether a job runs as it should, so a read join
   few of the oldest answers.
 - ``/v1/deployments`` gives the deployments that have neither succeeded nor been cancelled. It is read if its index has
   moved. Every five minutes, a request for each namespace shows where the token has ``read-job``. While a job has a
-  fault, each read sends that request for the job's namespace, as far as a third of its time allows.
+  fault, each read sends that request for the job's namespace, as far as a third of its time allows. A namespace that
+  was never checked may also use the time that the jobs leave.
 - ``/v1/evaluations`` says why placements fail. It is read while an allocation is queued.
 - ``/v1/evaluations`` also gives the work that waits for the scheduler. That list is read if its index has moved. While
   work is overdue, the newest completed evaluations show whether the queue moves. While the queue does not move,
@@ -46,7 +47,7 @@ from nomad_exporter.cluster.jobs.read.answers import Answers
 from nomad_exporter.cluster.jobs.read.assembly import Memory, assemble
 from nomad_exporter.cluster.jobs.read.changed_nodes import read_changed_nodes
 from nomad_exporter.cluster.jobs.read.client_symptoms import clients_with_failures
-from nomad_exporter.cluster.jobs.read.details import RegionDetails, read_details
+from nomad_exporter.cluster.jobs.read.details import RegionDetails, read_details, with_remaining_checks
 from nomad_exporter.cluster.jobs.read.endpoints.dispatched import REVERSE_VERSION
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import JobList, read_job_list
 from nomad_exporter.cluster.jobs.read.endpoints.starts import read_starts
@@ -172,7 +173,9 @@ def _read_rest(
         if eligible is not None:
             answers = replace(answers, eligible_nodes=eligible, nodes_read=math.inf)
     known_nodes = before.changed_nodes if before else {}
-    return replace(answers, changed_nodes=read_changed_nodes(session, facts, answers.eligible_nodes or {}, known_nodes))
+    changed_nodes = read_changed_nodes(session, facts, answers.eligible_nodes or {}, known_nodes)
+    details = with_remaining_checks(session, selected, details)
+    return replace(answers, details=details, changed_nodes=changed_nodes)
 
 
 def _is_at_rest(run_lists: RunLists, details: RegionDetails, before: Answers) -> bool:
@@ -194,8 +197,7 @@ def _denied_capabilities(answers: Answers) -> dict[str, frozenset[Capability]]:
         denied = set()
         if namespace in answers.facts.scales.denied:
             denied.add(Capability.READ_JOB_SCALING)
-        access = answers.details.access.get(namespace)
-        if access and not access.is_granted:
+        if answers.details.is_denied(namespace):
             denied.add(Capability.READ_JOB)
         denied_by_namespace[namespace] = frozenset(denied)
     return denied_by_namespace

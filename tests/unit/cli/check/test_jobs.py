@@ -209,6 +209,14 @@ def test_lack_of_time_is_named_and_the_next_attempt_goes_on(nomad: Nomad) -> Non
     assert check.attempt(5.0).answer.ok
 
 
+def test_checks_of_access_use_the_time_that_the_jobs_leave(nomad: Nomad) -> None:
+    for number in range(150):
+        nomad.jobs.put("web", namespace=f"team-{number}")
+    nomad.jobs.seconds_per_request = 0.08
+
+    assert nomad.check(S1).attempt(28.0).answer.ok
+
+
 def test_read_that_gets_no_further_than_the_lists_is_a_lack_of_time(nomad: Nomad) -> None:
     put_services(nomad, 120)
     nomad.jobs.seconds_per_request = 1.0

@@ -295,6 +295,24 @@ def test_checks_of_access_take_turns_and_leave_room_for_jobs(server, monkeypatch
     assert min(checks.values()) > 1
 
 
+@pytest.mark.parametrize(("capabilities", "is_read"), [(EVERYTHING, False), (CORE, True)])
+def test_namespace_that_is_checked_after_the_jobs_hides_no_failed_deployment(server, capabilities, is_read):
+    server.seconds_per_request = 0.08
+    for number in range(40):
+        server.put("web", namespace=f"team-{number:03}")
+    server.token["team-039"] = capabilities
+    server.deploy("web", "failed", namespace="team-039")
+    key = JobKey("team-039", "web")
+
+    job = server.read().by_key[key]
+    assert server.paths_with("deployments?namespace=team-039")
+    assert (job.is_read, job.has_details) == (is_read, False)
+
+    job = server.read().by_key[key]
+    assert job.is_read
+    assert (job.deployment is not None) == ("read-job" in capabilities)
+
+
 def test_check_of_access_that_fails_slowly_does_not_keep_the_others_waiting(server, monkeypatch):
     send = server.send
 
