@@ -176,6 +176,13 @@ def test_options_of_commands_exist(name: str) -> None:
     assert flags <= options()
 
 
+def test_service_for_consul_has_a_name_that_nomad_does_not_register() -> None:
+    # Nomad's own instance passes its check without servers, so Consul would go on offering the client.
+    [name] = re.findall(r'^service \{\n +name = "(.+)"', TEXTS["docs/guide/probes.md"], re.MULTILINE)
+
+    assert name not in ("nomad", "nomad-client")
+
+
 def options() -> set[str]:
     """Return the options of all commands."""
     commands = [entry.command(), *(lazy.load() for lazy in entry.COMMANDS.values())]
