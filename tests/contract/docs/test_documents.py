@@ -183,6 +183,15 @@ def test_service_for_consul_has_a_name_that_nomad_does_not_register() -> None:
     assert name not in ("nomad", "nomad-client")
 
 
+def test_introduction_token_lasts_as_long_as_the_runbook_says() -> None:
+    # Nomad silently shortens the token to max_identity_ttl, which is 30 minutes by default.
+    runbooks = TEXTS["docs/runbooks.md"]
+    [minutes] = re.findall(r"nomad node intro create -ttl=(\d+)m", runbooks)
+
+    assert int(minutes) <= 30
+    assert f"within {minutes} minutes, before the token expires" in runbooks
+
+
 def options() -> set[str]:
     """Return the options of all commands."""
     commands = [entry.command(), *(lazy.load() for lazy in entry.COMMANDS.values())]
