@@ -144,6 +144,8 @@ def _describe_deployment(judged: JudgedJob) -> str:
         return ""
     if job.has_details and job.is_read:
         return "The current version has no deployment that is in progress or has failed."
+    if not job.is_read_job_denied:
+        return "Deployments were not read completely."
     return "Deployments were not read. They need a jobs token with the capability read-job."
 
 

@@ -14,6 +14,8 @@ from nomad_exporter.cluster.jobs.read.troubles import Cause, Trouble
 
 _UNKNOWN_TROUBLE = Trouble(cause=Cause.UNKNOWN, group="")
 
+_GRANT_READ_JOB = "If this lasts, check that the jobs token has the capability read-job in the job's namespace."
+
 
 class Diagnosis(NamedTuple):
     """The state of a job, and why it has this state."""
@@ -49,6 +51,8 @@ def build_verdict(
     condition = condition or JOB_STATES[state].conditions[-1]
     retry = retry_for(job, state)
     advice = with_retry(diagnosis.advice, retry) or advice_for(state, diagnosis.trouble, retry)
+    if state is JobState.UNREAD and job.is_read_job_denied:
+        advice = _GRANT_READ_JOB
     next_step = JobRemedy(state, run or job.key, advice, deployment_id, diagnosis.trouble, diagnosis.old_run)
     return JobVerdict(
         state=state,

@@ -287,8 +287,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     JobState.UNREAD: StateRow(
         (Condition.UNKNOWN,),
         "The exporter has read only a part of the job's data, and that part shows no fault.",
-        "If this lasts, check that the jobs token has the capability read-job in the job's namespace, "
-        "and read the exporter's log.",
+        "If this lasts, read the exporter's log, and check the load of the servers.",
     ),
     JobState.CLIENT_SILENT: StateRow(
         (Condition.UNKNOWN,),

@@ -48,7 +48,7 @@ def describe_queued(job: Job, groups: Sequence[Group]) -> str:
 
 def _describe_lack(job: Job, group: Group) -> str:
     if group.placement_reason is None and not job.has_details:
-        return "the reason needs the capability read-job"
+        return "the reason needs the capability read-job" if job.is_read_job_denied else "the reason was not read"
     return describe_cause(placement_trouble(group))
 
 

@@ -149,7 +149,7 @@ class Tally:
     with_client_symptoms: tuple[Job, ...] = ()
     """The jobs whose allocations have shown symptoms of a faulty client."""
     kinds_without_details: frozenset[JobKind]
-    """The kinds of the jobs that should run, and were judged without the facts that need ``read-job``."""
+    """The kinds of the jobs that should run, and in whose namespaces the token lacks ``read-job``."""
     can_have_checks: bool = False
     """Whether a service or a system job should run. The checks of other jobs are not judged."""
     with_unknown_checks: tuple[JudgedJob, ...] = ()
@@ -206,7 +206,7 @@ def tally_jobs(jobs: Collection[JudgedJob]) -> Tally:
         not_ok=tuple(not_ok),
         with_deployment=tuple(judged for judged in active if judged.job.deployment),
         with_client_symptoms=tuple(judged.job for judged in active if judged.job.client_symptoms),
-        kinds_without_details=frozenset(judged.job.kind for judged in active if not judged.job.has_details),
+        kinds_without_details=frozenset(judged.job.kind for judged in active if judged.job.is_read_job_denied),
         can_have_checks=any(judged.job.kind in LASTING_KINDS for judged in active),
         with_unknown_checks=tuple(with_unknown_checks),
         unknown_checks=sum(judged.checks.unknown for judged in with_unknown_checks),

@@ -82,6 +82,7 @@ def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: floa
         # Until the access to its namespace is checked, the job may have a failed deployment that was not read.
         is_read=not is_access_unknown and not lacks_evidence,
         has_details=has_details,
+        is_access_unknown=is_access_unknown,
         is_access_check_postponed=namespace in answers.details.postponed_checks,
         client_symptoms=_client_symptoms(listed, answers),
     )

@@ -262,6 +262,8 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     """
     has_details: bool = False
     """Whether the facts that need ``read-job`` were read. If not, a ``deployment`` of None means nothing."""
+    is_access_unknown: bool = False
+    """Whether those facts are missing only because the check of ``read-job`` has failed or had to wait."""
     is_access_check_postponed: bool = False
     """Whether the token may have lost ``read-job`` unnoticed in a namespace that has a fault."""
     deployment: Deployment | None = None
@@ -281,6 +283,11 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     """What the allocations of the job or of its runs have met on their clients, even if they were replaced since."""
     silent_allocations: SilentAllocations | None = None
     """None if the job is neither a service nor a system job, or has no such allocations."""
+
+    @property
+    def is_read_job_denied(self) -> bool:
+        """Whether the token is known to lack ``read-job`` in the job's namespace."""
+        return not self.has_details and not self.is_access_unknown
 
 
 class Obstacle(StrEnum):

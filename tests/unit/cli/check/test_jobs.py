@@ -217,6 +217,21 @@ def test_checks_of_access_use_the_time_that_the_jobs_leave(nomad: Nomad) -> None
     assert nomad.check(S1).attempt(28.0).answer.ok
 
 
+@pytest.mark.parametrize(("capabilities", "is_blamed"), [(EVERYTHING, False), (CORE, True)])
+def test_lack_of_time_does_not_blame_read_job(nomad: Nomad, capabilities: frozenset[str], is_blamed: bool) -> None:
+    for number in range(100):
+        nomad.jobs.put("web", namespace=f"team-{number}")
+    nomad.jobs.put("api", namespace="zone", summary={"Queued": 1})
+    nomad.jobs.token = {"*": capabilities}
+    nomad.jobs.seconds_per_request = 0.08
+
+    report = nomad.check(S1).attempt(5.0)
+
+    assert report.answer.reason == "unplaceable"
+    assert ("read-job" in report.answer.message) is is_blamed
+    assert ("read-job" in format_jobs_json(report)) is is_blamed
+
+
 def test_read_that_gets_no_further_than_the_lists_is_a_lack_of_time(nomad: Nomad) -> None:
     put_services(nomad, 120)
     nomad.jobs.seconds_per_request = 1.0

@@ -50,6 +50,7 @@ def test_broken_job_has_its_cause_and_its_remedy():
         (deploying(version=7), "Version 7 is being deployed, 1 of 2 new allocations healthy."),
         (service(), "The current version has no deployment that is in progress or has failed."),
         (service(has_details=False), "Deployments were not read."),
+        (service(is_read=False), "Deployments were not read completely."),
     ],
 )
 def test_deployment_is_described_only_as_far_as_it_was_read(job, expected):

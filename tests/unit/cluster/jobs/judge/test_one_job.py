@@ -638,6 +638,20 @@ def test_remedy_ends_with_a_command(situation, ending):
 
 
 @pytest.mark.parametrize(
+    ("access", "is_blamed"),
+    [
+        pytest.param({"has_details": True}, False, id="granted"),
+        pytest.param({"has_details": False, "is_access_unknown": True}, False, id="not checked"),
+        pytest.param({"has_details": False}, True, id="denied"),
+    ],
+)
+def test_remedy_of_an_unread_job_names_read_job_only_after_a_denial(access, is_blamed):
+    verdict = judge_job(service(group(None), is_read=False, **access), NOW)
+
+    assert ("read-job" in str(verdict.remedy_in(""))) is is_blamed
+
+
+@pytest.mark.parametrize(
     ("job_id", "arguments"),
     [
         ("it's<b>$HOME;`id`", ["it's<b>$HOME;`id`"]),
