@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import re
 import time
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from urllib.parse import urlencode
 
 from nomad_sim.incidents.describe import describe_sample, fill_roles
 from nomad_sim.incidents.roles import RoleMap
-from nomad_sim.incidents.scenario import Match, Role, SampleExpectation, Step
+from nomad_sim.incidents.scenario import Incident, Match, Role, SampleExpectation, Step
 
 Fetch = Callable[[str], Awaitable[str]]
 """Returns the page of the exporter at a path. Raises OSError if there is none."""
@@ -21,6 +21,9 @@ Samples = Sequence[tuple[str, Mapping[str, str], float]]
 
 SCRAPE_PAUSE = 0.5
 """Seconds between two scrapes."""
+
+_OF_EVERY_AGENT = "nomad_agent_up"
+"""A metric that every monitored agent has."""
 
 _SAMPLE = re.compile(r"(\w+)\{(.*)\} (\S+)")
 _LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
@@ -53,7 +56,11 @@ class Observation:
         values = _values(samples, self.sample, selector)
         if self.sample.match is Match.INCREASED:
             return sum(values) - sum(_values(first, self.sample, selector)) >= self.sample.value
-        return not values if self.sample.match is Match.ABSENT else self.sample.value in values
+        if self.sample.match is Match.ABSENT:
+            # An agent that the exporter does not know lacks every sample, which proves nothing.
+            is_monitored = bool(_values(samples, SampleExpectation(_OF_EVERY_AGENT), selector))
+            return is_monitored and not values
+        return self.sample.value in values
 
 
 def _values(samples: Samples, expected: SampleExpectation, selector: Mapping[str, str]) -> list[float]:
@@ -103,9 +110,10 @@ class Observer:
         self._last_fault = 0.0
         self._task: asyncio.Task[None] | None = None
 
-    async def begin(self, role_map: RoleMap) -> None:
+    async def begin(self, incident: Incident) -> None:
         """Keep the present counters, from which those of the incident increase."""
-        self._first = await self._scrape([agent.agent for agent in role_map.values()])
+        expectations = [expectation for step in incident.steps for expectation in step.expectations]
+        self._first = await self._scrape(sample for expectation in expectations for sample in expectation.samples)
 
     def observe(self, step: Step, role_map: RoleMap, began: float) -> None:
         """Start to observe a step that ``began`` at this monotonic time."""
@@ -128,11 +136,8 @@ class Observer:
             await asyncio.gather(self._task, return_exceptions=True)
 
     async def _run(self) -> None:
-        # Only the whole page has the jobs.
-        has_jobs = not all(each.agents for each in self.observations)
-        agents = [] if has_jobs else sorted({name for each in self.observations for name in each.agents})
         while any(each.seconds is None for each in self.observations):
-            samples = await self._scrape(agents)
+            samples = await self._scrape(each.sample for each in self.observations)
             if samples:
                 self.observations = tuple(self._updated(each, samples) for each in self.observations)
             await asyncio.sleep(SCRAPE_PAUSE)
@@ -144,11 +149,13 @@ class Observer:
         self._report(f"  {met}")
         return met
 
-    async def _scrape(self, agents: Sequence[str]) -> Samples:
-        """Return the samples of some agents, or else all; none while the exporter does not know one of the agents."""
+    async def _scrape(self, expected: Iterable[SampleExpectation]) -> Samples:
+        """Return all samples of the ``expected`` metrics; none while the exporter does not respond."""
         if self._fetch is None:
             return ()
+        # A scrape with ?agent would lack the series of nodes and jobs.
+        names = sorted({_OF_EVERY_AGENT, *(sample.name for sample in expected)})
         try:
-            return parse_samples(await self._fetch(f"/metrics?{urlencode({'agent': agents}, doseq=True)}"))
+            return parse_samples(await self._fetch(f"/metrics?{urlencode({'name[]': names}, doseq=True)}"))
         except OSError:
             return ()

@@ -188,7 +188,7 @@ class IncidentRunner:
         """Run the actions of the next step and print the step; return the progress."""
         await self.observer.stop()
         if previous.steps_done == 0:
-            await self.observer.begin(previous.role_map)
+            await self.observer.begin(previous.incident)
         began = time.monotonic()
         # The progress is kept after each action, because a later one may be refused.
         progress = self.progress = replace(previous, steps_done=previous.steps_done + 1)

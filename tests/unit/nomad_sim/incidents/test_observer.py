@@ -20,6 +20,7 @@ ROLE_MAP: RoleMap = {
 }
 
 READY = 'nomad_agent_verdict_reason{agent="c1",verdict="ready",reason="servers_unreachable"} 1\n'
+UP = 'nomad_agent_up{agent="c1"} 1\n'
 COUNTER = 'changes_total{agent="c1"} '
 
 STEP = Step("Broken.", (Action("kill", (Role.LEADER,)),), (Expectation((Role.CLIENT,), ready="servers_unreachable"),))
@@ -45,8 +46,9 @@ def test_expectation_becomes_a_line_for_each_verdict_and_sample() -> None:
     [
         (observation(Match.EQUALS, 3.0), "", f"{COUNTER}3", True),
         (observation(Match.EQUALS, 3.0), "", f"{COUNTER}4", False),
-        (observation(Match.ABSENT), "", READY, True),
-        (observation(Match.ABSENT), "", f"{COUNTER}3", False),
+        (observation(Match.ABSENT), "", UP, True),
+        (observation(Match.ABSENT), "", UP.replace("c1", "c2"), False),
+        (observation(Match.ABSENT), "", f"{UP}{COUNTER}3", False),
         (observation(Match.INCREASED), f"{COUNTER}3", f"{COUNTER}4", True),
         (observation(Match.INCREASED), f"{COUNTER}3", f"{COUNTER}3", False),
         (observation(Match.EQUALS, 3.0), "", COUNTER.replace("c1", "c2") + "3", False),
@@ -80,7 +82,7 @@ def observe(pages: Sequence[str], monkeypatch: pytest.MonkeyPatch) -> list[str]:
         done.set()
 
     async def fetch(target: str) -> str:
-        assert target == "/metrics?agent=c1"
+        assert target == "/metrics?name%5B%5D=nomad_agent_up&name%5B%5D=nomad_agent_verdict_reason"
         if page := rest.pop(0):
             return page
         raise OSError
