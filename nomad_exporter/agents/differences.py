@@ -40,7 +40,8 @@ def find_changes(before: Snapshot, after: Snapshot, restart_proofs: tuple[str, .
             fields = {"proof": ",".join(restart_proofs)}
             yield poll_event(agent, AgentChange.RESTARTED, fields, (Transition.RESTARTS, ()))
         yield from _version_changes(agent, old_answer, new_answer)
-        yield from _leader_changes(agent, before.history.leader, after.history.leader)
+        was_away = bool(restart_proofs) or before[SELF].failure is not None
+        yield from _leader_changes(agent, before.history.leader, after.history.leader, was_away=was_away)
         yield from _raft_changes(agent, old_answer, new_answer)
     if before[MEMBERS].answer:
         yield from _member_changes(agent, before.history.gossip, after.history.gossip)
@@ -132,7 +133,7 @@ def _version_changes(agent: Agent, old: AgentSelf, new: AgentSelf) -> Iterator[E
         yield poll_event(agent, AgentChange.VERSION_CHANGED, fields, (Transition.VERSION_CHANGES, ()))
 
 
-def _leader_changes(agent: Agent, old: LastLeader, new: LastLeader) -> Iterator[Event]:
+def _leader_changes(agent: Agent, old: LastLeader, new: LastLeader, *, was_away: bool) -> Iterator[Event]:
     """Yield a change when the leader is found, changed, lost or recovered.
 
     A lost leader is counted only once the next leader is known. If the same leader returns, that counts as a loss. If
@@ -141,7 +142,7 @@ def _leader_changes(agent: Agent, old: LastLeader, new: LastLeader) -> Iterator[
     if new.address != old.address:
         if old.address:
             fields = {"from": old.address, "to": new.address}
-            payload = NewLeader(old.address, new.address)
+            payload = NewLeader(old.address, new.address, is_late=was_away or old.is_from_before_restart)
             yield poll_event(agent, AgentChange.LEADER_CHANGED, fields, (Transition.LEADER_CHANGES, ()), payload)
         else:
             yield poll_event(agent, AgentChange.LEADER_FOUND, {"leader": new.address})

@@ -55,6 +55,8 @@ class NewLeader:
 
     old_address: str
     new_address: str
+    is_late: bool = False
+    """Whether the server has been away, so that the change may be older, and other servers may have led meanwhile."""
 
 
 @dataclass(frozen=True, slots=True)

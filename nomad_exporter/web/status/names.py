@@ -48,6 +48,11 @@ class Names:
             return ""
         return RegionKey(snapshot.agent.cluster, snapshot.known_region).place
 
+    def may_be_server(self, agent: AgentKey) -> bool:
+        """Return whether an agent is monitored, and is not known to be only a client."""
+        snapshot = self._snapshots.get(agent)
+        return snapshot is not None and snapshot.may_be_server
+
     def is_monitored(self, reporter: AgentKey, gossip_name: str) -> bool:
         """Return whether the server with this name in gossip is one of the agents."""
         return self._find_server(reporter, gossip_name) is not None

@@ -52,9 +52,9 @@ class _MergedRow:
 def recent_changes(
     events: Sequence[DatedEvent], agents: Collection[AgentKey], names: Names, now: Instant
 ) -> list[ChangeRow]:
-    """Return the rows of the table, the newest first. If ``agents`` are given, use only the events of these agents."""
+    """Return the rows of the table, the newest first. If ``agents`` are given, use only what concerns them."""
     if agents:
-        events = [dated for dated in events if _is_about(dated.event, agents)]
+        events = _concerning(events, agents, names)
     rare = [dated for dated in events if not dated.event.about.category.is_frequent]
     frequent = [dated for dated in events if dated.event.about.category.is_frequent]
     rows = [*_newest_rows(frequent, names), *_newest_rows(rare, names)]
@@ -69,9 +69,21 @@ def _newest_rows(events: Iterable[DatedEvent], names: Names) -> list[_MergedRow]
     return _merge(_describe_all(events, names))[-MAX_CHANGES:]
 
 
-def _is_about(event: Event, agents: Collection[AgentKey]) -> bool:
-    """Return whether an event is about at least one of the ``agents``."""
-    return any(entity.agent in agents for entity in event.entities)
+def _concerning(events: Iterable[DatedEvent], agents: Collection[AgentKey], names: Names) -> list[DatedEvent]:
+    """Return the events of the ``agents``, and all reports about the leader and the members of their servers' clusters.
+
+    The reports of one server are not enough, because a server that has been away reports late, and only the outcome.
+    """
+    clusters = {names.cluster_of(agent) for agent in agents if names.may_be_server(agent)}
+
+    def is_kept(event: Event) -> bool:
+        if any(entity.agent in agents for entity in event.entities):
+            return True
+        reporter = event.about.agent
+        is_about_cluster = isinstance(event.payload, NewLeader | ChangedMember)
+        return is_about_cluster and reporter is not None and names.cluster_of(reporter) in clusters
+
+    return [dated for dated in events if is_kept(dated.event)]
 
 
 def _merge(wordings: Iterable[tuple[Instant, _Wording]]) -> list[_MergedRow]:
@@ -95,12 +107,11 @@ def _describe_all(events: Iterable[DatedEvent], names: Names) -> Iterator[tuple[
     for at, event in events:
         reporter = None if event.combined else event.about.agent
         match event.payload:
-            case NewLeader(old_address, new_address) if reporter:
+            case NewLeader() as change if reporter:
                 cluster = names.cluster_of(reporter) or names.agent_name(reporter)
-                report = names.server_name(reporter, new_address)
-                wording = _Wording(
-                    cluster, f"leader changed from {names.server_name(reporter, old_address)} to {report}"
-                )
+                report = names.server_name(reporter, change.new_address)
+                last_leader = newest_reports.get((names.cluster_of(reporter), cluster))
+                wording = _Wording(cluster, *_describe_new_leader(change, reporter, last_leader, names))
             case ChangedMember(name, report) if reporter:
                 if names.is_monitored(reporter, name):  # The server's own polls are better evidence than gossip.
                     continue
@@ -112,6 +123,19 @@ def _describe_all(events: Iterable[DatedEvent], names: Names) -> Iterator[tuple[
         if newest_reports.get(about) != report:
             newest_reports[about] = report
             yield at, wording
+
+
+def _describe_new_leader(
+    change: NewLeader, reporter: AgentKey, last_leader: str | None, names: Names
+) -> tuple[str, str]:
+    """Return the message and the details. ``last_leader`` is the leader in the cluster's previous row, if any."""
+    old = names.server_name(reporter, change.old_address)
+    new = names.server_name(reporter, change.new_address)
+    if change.is_late:
+        return f"leader changed to {new}", f"seen when {names.agent_name(reporter)} was back"
+    if last_leader not in (None, old):  # The reporter has missed a leader, for example because it was cut off.
+        return f"leader changed to {new}", ""
+    return f"leader changed from {old} to {new}", ""
 
 
 def _describe_event(event: Event, names: Names) -> _Wording:

@@ -292,6 +292,13 @@ def test_answer_after_failures_is_compared_with_last_answer() -> None:
     assert [change.kind for change in changes] == [AgentChange.AGENT_RECOVERED, AgentChange.LEADER_CHANGED]
 
 
+@pytest.mark.parametrize("outcomes", [(A, TIMED_OUT, B), (RUNNING, RESTARTED, B)])
+def test_leader_change_of_a_server_that_was_away_is_late(outcomes: tuple[AgentSelf | Failure, ...]) -> None:
+    changes = last_changes(*(reading(SELF, outcome) for outcome in outcomes))
+
+    assert changes[-1].payload == NewLeader("10.0.0.1:4647", "10.0.0.2:4647", is_late=True)
+
+
 def test_reading_that_began_earlier_changes_nothing() -> None:
     late = Reading(SELF, B, START + -1, 5.0)
 

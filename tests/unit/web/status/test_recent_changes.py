@@ -106,6 +106,35 @@ def test_new_leader_is_reported_once_and_by_name() -> None:
     ]
 
 
+def test_page_of_a_server_that_was_away_has_the_leaders_of_the_first_page() -> None:
+    first, second, third = (server(number).address for number in (1, 2, 3))
+    events = [
+        leader_changed(0, "a2", first, third),
+        leader_changed(30, "a2", third, second),
+        leader_changed(90, "a1", first, second),
+    ]
+
+    on_first_page = recent_changes(events, (), names(), NOW + 1000.0)
+
+    assert [row.at.age for row in on_first_page] == ["16m10s", "16m40s"]
+    assert recent_changes(events, [agent("a1").key], names(), NOW + 1000.0) == on_first_page
+    assert recent_changes(events, [agent("c1").key], names(), NOW + 1000.0) == []
+
+
+def test_server_that_has_missed_a_leader_names_no_predecessor() -> None:
+    first, second, third = (server(number).address for number in (1, 2, 3))
+
+    _, text = texts(leader_changed(0, "a2", first, third), leader_changed(90, "a1", first, second))
+
+    assert text == "default/global leader changed to a2"
+
+
+def test_only_witness_that_was_away_says_so() -> None:
+    late = polled(0, AgentChange.LEADER_CHANGED, "a1", NewLeader(server(1).address, server(2).address, is_late=True))
+
+    assert (texts(late), details(late)) == (["default/global leader changed to a2"], ["seen when a1 was back"])
+
+
 def test_server_that_is_not_monitored_has_its_name_in_gossip() -> None:
     [text] = texts(leader_changed(0, "a1", server(1).address, server(3).address))
 
