@@ -158,6 +158,9 @@ class Problem:
     returns: int = 0
     """How often a recurring problem has come back. 0 for any other problem."""
 
+    is_pausing: bool = False
+    """Whether the status page has worded a recurring problem for a pause. The record never sets this."""
+
     has_ended: bool = False
     """Whether the problem has left the list, and is only exported until its all-clear is due."""
 

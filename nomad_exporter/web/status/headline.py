@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count, format_list, truncate
@@ -48,8 +48,7 @@ def headline(problems: Sequence[Problem], if_fine: str, *, has_several_regions: 
     if first.severity is Severity.UNKNOWN and first.cause:
         # "The state is unknown" helps less than its cause, such as a missing token file. So lead with the cause.
         first = first.cause
-    # One title cannot name both agents and a region, as with the certificates of agents and that of their CA.
-    worst = [problem for problem in faults if problem.kind is first.kind and bool(problem.name) == bool(first.name)]
+    worst = [problem for problem in faults if title_key(problem) == title_key(first)]
     causes = _causes_of(worst, problems)
     named = {problem.key for problem in (*worst, *causes)}
     # An effect counts with its cause.
@@ -75,7 +74,7 @@ def cause_within_job(problems: Sequence[Problem]) -> str:
 def _causes_of(effects: Sequence[Problem], problems: Sequence[Problem]) -> list[Problem]:
     """Return the causes of the ``effects``, if all have a cause and one title can name them all."""
     causes = [effect.cause for effect in effects if effect.cause]
-    if len(causes) < len(effects) or len({cause.kind for cause in causes}) > 1:
+    if len(causes) < len(effects) or len(set(map(title_key, causes))) > 1:
         return []
     if effects[0].name:
         return causes
@@ -85,7 +84,13 @@ def _causes_of(effects: Sequence[Problem], problems: Sequence[Problem]) -> list[
 
 
 def _grouping_key(problem: Problem) -> tuple[object, ...]:
-    return problem.kind, problem.region, problem.reason
+    return title_key(problem), problem.region, problem.reason
+
+
+def title_key(problem: Problem) -> Hashable:
+    """Return what problems must have in common to share a title."""
+    # One title cannot name both agents and a region, as with the certificates of agents and that of their CA.
+    return problem.kind, bool(problem.name), problem.own_title if problem.is_pausing else ""
 
 
 def title(problems: Sequence[Problem], *, has_several_regions: bool, is_first: bool = True) -> str:
@@ -101,4 +106,5 @@ def title(problems: Sequence[Problem], *, has_several_regions: bool, is_first: b
         regions=regions,
         place=f" in {regions}" if has_several_regions else "",
     )
-    return clause + AGAIN if all(problem.returns for problem in problems) else clause
+    needs_suffix = all(problem.returns and not problem.is_pausing for problem in problems)
+    return clause + AGAIN if needs_suffix else clause

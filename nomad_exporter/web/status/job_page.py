@@ -25,6 +25,7 @@ from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.job_counts import count_check_results, list_numbers
 from nomad_exporter.web.status.jobs import JobRow, ShownJob, job_row
 from nomad_exporter.web.status.names import Names
+from nomad_exporter.web.status.pauses import shown_problems
 from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_with_problems
 from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
 from nomad_exporter.web.status.times import age_text
@@ -85,7 +86,7 @@ def build_job_page(
         is_about_all_jobs = not problem.name and Area.JOBS in problem.areas
         return problem.region == listed.region and (problem.about.job_key == job.key or is_about_all_jobs)
 
-    problems = with_causes_and_effects(record.problems, is_about_job)
+    problems = with_causes_and_effects(shown_problems(record, [listed.read], site.fleet_state()), is_about_job)
     own_problems = [problem for problem in problems if problem.about.job_key in (None, job.key)]
     ended = [each for each in record.ended if is_about_job(each.problem)]
     options = {"has_several_regions": has_several_regions, "has_all_rows": has_all_rows}

@@ -16,6 +16,7 @@ from nomad_exporter.web.status.facts import MachineFacts, machine_facts
 from nomad_exporter.web.status.machines import Machine
 from nomad_exporter.web.status.matching import fold
 from nomad_exporter.web.status.names import Names
+from nomad_exporter.web.status.pauses import shown_problems
 from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_with_problems
 from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
 from nomad_exporter.web.status.rows import MachineRow, machine_row
@@ -72,7 +73,7 @@ def build_machine_page(site: Site, machine: Machine, situation: Situation, *, ha
         return arose_here or is_about_machine(problem)
 
     record = site.record(now)
-    problems = with_causes_and_effects(record.problems, is_shown)
+    problems = with_causes_and_effects(shown_problems(record, situation.jobs, situation.fleet_state), is_shown)
     ended = [each for each in record.ended if any(map(is_shown, each.problem.with_causes()))]
     options = {"has_several_regions": situation.has_several_regions, "has_all_rows": has_all_rows}
     faults, notices = faults_and_notices(problems, record.alerts, now, **options)

@@ -23,6 +23,7 @@ from nomad_exporter.web.status.headline import Headline, headline
 from nomad_exporter.web.status.job_counts import describe_jobs
 from nomad_exporter.web.status.jobs import JobRow, ShownJob, find_jobs, job_row
 from nomad_exporter.web.status.machines import Machine, find_machines
+from nomad_exporter.web.status.pauses import shown_problems
 from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_of_worst
 from nomad_exporter.web.status.rows import ClusterRow, MachineRow, cluster_rows, machine_row
 from nomad_exporter.web.status.tiles import Tile, build_tiles
@@ -91,7 +92,7 @@ def build_overview(
     is_whole = not roles and situation.node_ids is None
 
     is_on_page = _select_problems(situation, machines, cluster_names, has_roles=bool(roles))
-    problems = only(record.problems, is_on_page)
+    problems = only(shown_problems(record, situation.jobs, situation.fleet_state), is_on_page)
     ended = [each for each in record.ended if is_on_page(each.problem)]
     has_several_regions = situation.has_several_regions
     faults, notices = faults_and_notices(

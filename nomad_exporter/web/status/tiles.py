@@ -15,7 +15,7 @@ from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.situation.statuses import JobStatus, MachineStatus, Status
 from nomad_exporter.problems.traits import Area, Severity
-from nomad_exporter.web.status.headline import title
+from nomad_exporter.web.status.headline import title, title_key
 from nomad_exporter.web.status.machines import Machine
 from nomad_exporter.web.status.problem_groups import tone_of_worst
 
@@ -131,12 +131,14 @@ def _explain_lack_of_numbers(tone: Tone | None, counts: Sequence[Count], *, has_
 
 
 def _find_note(problems: Sequence[Problem], situation: Situation) -> str:
-    uncounted = [problem for problem in problems if not problem.name or _is_about_missing_job(problem)]
+    uncounted = [problem for problem in problems if not _is_counted(problem)]
     if not uncounted:
         return ""
-    alike = [problem for problem in uncounted if problem.kind is uncounted[0].kind]
+    alike = [problem for problem in uncounted if title_key(problem) == title_key(uncounted[0])]
     return title(alike, has_several_regions=situation.has_several_regions)
 
 
-def _is_about_missing_job(problem: Problem) -> bool:
-    return problem.about.job_key is not None and problem.about.job is None
+def _is_counted(problem: Problem) -> bool:
+    """Return whether the numbers of a tile show a problem."""
+    is_about_missing_job = problem.about.job_key is not None and problem.about.job is None
+    return bool(problem.name) and not is_about_missing_job and not problem.is_pausing
