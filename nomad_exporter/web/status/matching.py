@@ -6,7 +6,11 @@ import unicodedata
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TypeVar
 
+from nomad_exporter.agents.nomad_names import nomad_name
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.http_server.http import HTTPError
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.web.status.jobs import ShownJob
 from nomad_exporter.web.status.machines import Machine
 
@@ -32,13 +36,13 @@ def split_words(text: str) -> Sequence[str]:
 
 
 def matching_jobs(jobs: Sequence[ShownJob], words: Sequence[str]) -> Sequence[ShownJob]:
-    """Return the jobs that match all ``words``. A word is a part of an ID or a name, or a cluster or a region."""
-    return _matching(jobs, words, _names_of_job, lambda job: job.region)
+    """Return the jobs that match all ``words``. A word is a part of an ID or a name, or the whole of a fact."""
+    return _matching(jobs, words, _names_of_job, _facts_of_job)
 
 
 def matching_machines(machines: Sequence[Machine], words: Sequence[str]) -> Sequence[Machine]:
     """Return the machines that match all ``words``. A word is a part of a name, or the whole of another fact."""
-    return _matching(machines, words, lambda machine: machine.names, _facts_of_machine)
+    return _matching(machines, words, _names_of_machine, _facts_of_machine)
 
 
 def _names_of_job(listed: ShownJob) -> Iterator[str]:
@@ -48,13 +52,39 @@ def _names_of_job(listed: ShownJob) -> Iterator[str]:
         yield f"{job.key.namespace}/{name}"
 
 
-def _facts_of_machine(machine: Machine) -> Iterator[str]:
-    yield from machine.region
+def _facts_of_job(listed: ShownJob) -> Iterator[str]:
+    yield from _facts_of_region(listed.region)
+    yield listed.judged.job.node_pool
+
+
+def _names_of_machine(machine: Machine) -> Iterator[str]:
+    yield from machine.names
     if machine.agent:
-        yield machine.agent.snapshot.agent.address.host
+        # With its region, the name of every server would match a word such as "lo".
+        yield nomad_name(machine.agent.snapshot).removesuffix(f".{machine.region.name}")
+
+
+def _facts_of_machine(machine: Machine) -> Iterator[str]:
+    yield from _facts_of_region(machine.region)
+    if machine.agent:
+        yield from _facts_of_agent(machine.agent.snapshot)
     if machine.node:
         node = machine.node.judged.node
-        yield from (node.id, node.id[:_SHORT_ID], node.address, *node.group)
+        yield from (node.id, node.id[:_SHORT_ID], node.address, node.version, *node.group)
+
+
+def _facts_of_agent(snapshot: Snapshot) -> Iterator[str]:
+    address = snapshot.agent.address
+    yield from (nomad_name(snapshot), address.host, address.host_port, str(address))
+    answer = snapshot[SELF].answer
+    if answer:
+        yield from (answer.datacenter, answer.version)
+    if answer and answer.member:
+        yield answer.member.address
+
+
+def _facts_of_region(region: RegionKey) -> tuple[str, ...]:
+    return region.cluster, region.name, region.full_name
 
 
 def _matching(

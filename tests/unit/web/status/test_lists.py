@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from urllib.parse import quote
 
 import pytest
@@ -9,11 +10,12 @@ from msgspec.structs import replace
 
 from nomad_exporter.cluster.jobs.judge.region import GapReason
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.sources import SOURCES
 from nomad_exporter.web.routes import build_routes
 from nomad_exporter.web.status.lists import ROWS_PER_PAGE
 from tests.support.html_pages import html_of, links_in, names_in, text_of
 from tests.support.node_lists import down, node, site_with_nodes
-from tests.support.pages import NOW, get, handle
+from tests.support.pages import NOW, get, handle, recorded, site_of, store_of
 from tests.support.region_jobs import gap, given_up, read, service, site_with
 
 JOBS = site_with(read(service("shop/Payments"), service("shop/Straße"), service("lab/café"), given_up("lab/pay-old")))
@@ -62,6 +64,27 @@ def test_search_finds_a_job_by_its_id_and_by_its_name(target):
 )
 def test_search_finds_machines_by_a_part_of_their_name_or_a_whole_fact(words, expected):
     assert names_in(html_of(MACHINES, f"/search?q={quote(words)}")) == expected
+
+
+SERVER = site_of(store_of(*(recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES)))
+
+
+@pytest.mark.parametrize("label", ["Name in Nomad", "Address", "Cluster", "Version"])
+def test_search_finds_a_server_by_what_its_page_shows(label):
+    [fact] = re.findall(f"<dt>{label}</dt><dd>(.*?)</dd>", html_of(SERVER, "/?agent=a1"))
+
+    assert names_in(html_of(SERVER, f"/search?q={quote(fact)}")) == ["a1"]
+
+
+@pytest.mark.parametrize(
+    ("words", "expected"), [("dc1", ["a1"]), ("s2", ["a1"]), ("a1.example.org:4646", ["a1"]), ("dc", []), ("lob", [])]
+)
+def test_search_finds_a_server_by_a_part_of_its_name_in_nomad_or_a_whole_fact(words, expected):
+    assert names_in(html_of(SERVER, f"/search?q={quote(words)}")) == expected
+
+
+def test_search_finds_a_job_by_its_cluster_as_the_pages_write_it():
+    assert names_in(html_of(JOBS, "/search?q=default/global+payments"), "Jobs") == ["shop/Payments"]
 
 
 def test_one_search_has_both_lists_also_as_text():
