@@ -63,9 +63,15 @@ class Links:
         return _url(self.request.path, parameters)
 
     def choices(self, name: str, texts: Mapping[str, str], default: str = "") -> list[Link]:
-        """Return a link for each value of the parameter ``name``. ``texts`` has the text of each value's link."""
+        """Return a link for each value of the parameter ``name``. ``texts`` has the text of each value's link.
+
+        What the request has chosen is always among the links, because a hidden filter would mislead the reader.
+        """
         current = self.request.query_params.get(name, [default])
-        return [Link(text, self.with_value(name, value), current == [value]) for value, text in texts.items()]
+        links = [Link(text, self.with_value(name, value), current == [value]) for value, text in texts.items()]
+        if not any(link.is_current for link in links):
+            links.append(Link(", ".join(texts.get(value, value) for value in current), "", is_current=True))
+        return links
 
     def cluster_choices(self) -> list[Link]:
         """Return the links that choose a cluster. There are none if only one cluster is monitored."""

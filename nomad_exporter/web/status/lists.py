@@ -28,7 +28,7 @@ from nomad_exporter.web.status.machines import Machine, find_machines
 from nomad_exporter.web.status.matching import matching_jobs, matching_machines, split_words
 from nomad_exporter.web.status.plain_text import render_lists_text
 from nomad_exporter.web.status.rows import MachineRow, machine_row
-from nomad_exporter.web.status.tiles import ranked_counts
+from nomad_exporter.web.status.tiles import Count
 from nomad_exporter.web.templates import accepts_html
 
 ROWS_PER_PAGE = 100
@@ -60,7 +60,7 @@ def job_list(routes: Sequence[Route], site: Site, request: Request, now: Instant
     regions = of_clusters(site.jobs(now), selected_clusters(site, request))
     jobs = matching_jobs(find_jobs(regions, site.fleet_state()), _words(request))
     listed = list_jobs(site, regions, _with_status(jobs, JobStatus, request), _page(request), now)
-    filters = {"State": _status_choices(frame, jobs), "Cluster": frame.links.cluster_choices()}
+    filters = {"State": _status_choices(frame, jobs, JobStatus), "Cluster": frame.links.cluster_choices()}
     return respond_with_lists(frame, "Jobs", jobs=listed, filters=filters)
 
 
@@ -74,7 +74,7 @@ def machine_list(routes: Sequence[Route], site: Site, request: Request, now: Ins
     listed = list_machines(situation, _with_status(machines, MachineStatus, request), _page(request))
     filters = {
         "Role": frame.links.choices("role", {"": "all", **{str(role): f"{role}s" for role in Role}}),
-        "State": _status_choices(frame, machines),
+        "State": _status_choices(frame, machines, MachineStatus),
         "Cluster": frame.links.cluster_choices(),
     }
     return respond_with_lists(frame, "Machines", machines=listed, filters=filters)
@@ -154,8 +154,12 @@ def _slice(members: Sequence[Member], page: int) -> tuple[int, Sequence[Member]]
     return page, members[(page - 1) * ROWS_PER_PAGE : page * ROWS_PER_PAGE]
 
 
-def _status_choices(frame: PageFrame, members: Sequence[Member]) -> list[Link]:
-    texts = {count.status.label: str(count) for count in ranked_counts(Counter(member.status for member in members))}
+def _status_choices(frame: PageFrame, members: Sequence[Member], statuses: type[Status]) -> list[Link]:
+    """Return a link for each status that occurs, and for the chosen status even if nothing has it."""
+    numbers = Counter[Status](member.status for member in members)
+    chosen = first_value(frame.links.request, "state")
+    offered = [status for status in statuses if numbers[status] or status.label == chosen]
+    texts = {status.label: str(Count(status, numbers[status])) for status in offered}
     return frame.links.choices("state", {"": f"all {len(members):,}", **texts})
 
 

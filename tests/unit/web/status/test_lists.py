@@ -131,6 +131,18 @@ def test_filters_count_what_they_list():
     assert len(names_in(html_of(JOBS, f"/{links['3 running']}"), "Jobs")) == 3
 
 
+@pytest.mark.parametrize(
+    ("site", "target", "expected"),
+    [
+        (MACHINES, "/machines?state=lost&role=server", ["servers", "0 lost", "15 s"]),
+        (JOBS, "/jobs?state=stopped", ["0 stopped", "15 s"]),
+        (MACHINES, "/machines?role=server&role=client&state=lost&refresh=30", ["servers, clients", "1 lost", "30"]),
+    ],
+)
+def test_every_choice_stays_visible(site, target, expected):
+    assert re.findall('<strong aria-current="true">(.*?)</strong>', html_of(site, target)) == expected
+
+
 def test_list_says_which_region_it_lacks():
     site = site_with(read(service()), gap(GapReason.UNREAD, RegionKey("default", "west")))
 
