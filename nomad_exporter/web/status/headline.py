@@ -10,6 +10,7 @@ from nomad_exporter.cluster.jobs.judge.causes import describe_trouble
 from nomad_exporter.problems.kinds import NOT_MONITORED
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.recurrence import AGAIN
+from nomad_exporter.problems.selection import causes_of_region
 from nomad_exporter.problems.traits import Severity
 
 MAX_NAMES = 3
@@ -78,13 +79,8 @@ def _causes_of(effects: Sequence[Problem], problems: Sequence[Problem]) -> list[
         return []
     if effects[0].name:
         return causes
-    # The problem of a cluster has only the first of its dead servers as its cause, but the reader needs all of them.
-    keys = {_grouping_key(cause) for cause in causes}
-    return [problem for problem in problems if _grouping_key(problem) in keys]
-
-
-def _grouping_key(problem: Problem) -> tuple[object, ...]:
-    return title_key(problem), problem.region, problem.reason
+    keys = {cause.key for effect in effects for cause in causes_of_region(effect, problems)}
+    return [problem for problem in problems if problem.key in keys]
 
 
 def title_key(problem: Problem) -> Hashable:
