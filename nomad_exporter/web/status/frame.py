@@ -19,6 +19,9 @@ from nomad_exporter.web.templates import render_html
 DEFAULT_REFRESH = "15"
 """The default of ``?refresh``, in seconds."""
 
+BRIEF_SECONDS = 2
+"""The longest time for which a page stays that only waits for the next record of problems."""
+
 _REFRESH_CHOICES = {"off": "off", "5": "5 s", "15": "15 s", "60": "60 s"}
 """The values of ``?refresh`` that the page offers, each with the text of its link."""
 
@@ -33,18 +36,22 @@ class PageFrame:
     """The seconds after which the page is refreshed, or ``off``."""
     now: Instant
 
-    def render(self, template: str, **values: Any) -> Response:
-        """Render a template that extends ``frame.html``."""
+    def render(self, template: str, *, is_brief: bool = False, **values: Any) -> Response:
+        """Render a template that extends ``frame.html``. A page that ``is_brief`` is refreshed sooner than chosen."""
+        next_refresh = self.refresh
+        if is_brief and self.refresh != "off":
+            next_refresh = str(min(int(self.refresh), BRIEF_SECONDS))
         page = render_html(
             template,
             links=self.links,
             routes=[route for route in self.routes if route.title],
             refresh=self.refresh,
+            next_refresh=next_refresh,
             refresh_links=self.links.choices("refresh", _REFRESH_CHOICES, DEFAULT_REFRESH),
             time=time_text(self.now.wall),
             **values,
         )
-        return page if self.refresh == "off" else page.with_header("Refresh", self.refresh)
+        return page if self.refresh == "off" else page.with_header("Refresh", next_refresh)
 
 
 def build_frame(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> PageFrame:

@@ -61,6 +61,11 @@ class Overview:
     machine_rows: Sequence[MachineRow]
 
     @property
+    def has_just_changed(self) -> bool:
+        """Whether a row shows a fault that the record of problems does not have yet."""
+        return self.headline.main == _JUST_CHANGED
+
+    @property
     def only_agent_row(self) -> MachineRow | None:
         """The row of the only agent on the page. None if the page shows no agent or several agents."""
         if len(self.agents) != 1:

@@ -80,7 +80,9 @@ def _first_page(frame: PageFrame, site: Site, clusters: Collection[str]) -> Resp
         return render_text(
             overview, facts, changes, now, endpoints=endpoints, base_url=site.base_url, shared_names=names.shared
         )
-    return frame.render("status.html", overview=overview, facts=facts, changes=changes)
+    return frame.render(
+        "status.html", overview=overview, facts=facts, changes=changes, is_brief=overview.has_just_changed
+    )
 
 
 def _selected_situation(site: Site, request: Request, clusters: Collection[str], now: Instant) -> Situation:

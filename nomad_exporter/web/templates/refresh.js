@@ -1,7 +1,12 @@
 // Refresh the page in place, so that it keeps a half-typed search and its unfolded parts, and outlives a restart of the
 // exporter. Without this script, the header Refresh reloads the page.
-const interval = 1000 * document.currentScript.dataset.seconds;
+let interval = intervalOf(document);
 const timeout = 15000;
+
+// Each response says when to ask again.
+function intervalOf(page) {
+  return 1000 * page.querySelector("script[data-seconds]").dataset.seconds;
+}
 
 async function fetchPage() {
   // fetch refuses a URL with a password, which location.href may have.
@@ -31,6 +36,7 @@ function show(page) {
       details.dataset.chosen = "";
     }
   }
+  interval = intervalOf(page);
   document.title = page.title;
   document.querySelector("link[rel=icon]").href = page.querySelector("link[rel=icon]").href;
   document.querySelector("main").replaceWith(page.querySelector("main"));

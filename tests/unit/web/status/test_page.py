@@ -23,6 +23,7 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.output.events.event import DatedEvent
+from nomad_exporter.problems.record.record import first_record
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from nomad_exporter.web.status.recent_changes import MAX_CHANGES
 from tests.support.answers import agent
@@ -241,6 +242,17 @@ def test_wrong_parameter_is_refused_by_name(target: str, code: int, problem: str
 @pytest.mark.parametrize(("target", "seconds"), [("/", "15"), ("/?refresh=5", "5"), ("/?refresh=off", "")])
 def test_refresh_is_a_parameter(target: str, seconds: str) -> None:
     assert status(mixed(), target).headers.get("Refresh", "") == seconds
+
+
+@pytest.mark.parametrize(("target", "seconds"), [("/", "2"), ("/?refresh=1", "1"), ("/?refresh=off", "")])
+def test_page_that_is_ahead_of_the_record_asks_again_soon(target: str, seconds: str) -> None:
+    site = replace(site_of(mixed()), record_of=lambda *_: first_record(NOW))
+
+    response = handle(site, get(target, accept=BROWSER), NOW)
+
+    assert b"Something has just changed" in response.body
+    assert response.headers.get("Refresh", "") == seconds
+    assert "".join(re.findall(r'<script data-seconds="(\d+)"', response.body.decode())) == seconds
 
 
 def test_links_keep_the_other_parameters() -> None:
