@@ -152,6 +152,8 @@ def render_page(view: View) -> tuple[str, Mapping[str, str]]:
     page = _template().render(
         view=view,
         style=_style(),
+        script=_script(),
+        refresh_seconds=REFRESH_SECONDS,
         tabs=TABS,
         replace=replace,
         faults={name: fault for name, fault in FAULTS.items() if name in available},
@@ -186,11 +188,21 @@ def _style() -> str:
     return files(__package__).joinpath("templates", "control.css").read_text()
 
 
+@cache
+def _script() -> str:
+    """Return the script with which the exporter's status page refreshes itself."""
+    return files("nomad_exporter").joinpath("web", "templates", "refresh.js").read_text(encoding="utf-8")
+
+
+def _hash_source(text: str) -> str:
+    digest = hashlib.sha256(text.encode()).digest()
+    return f"'sha256-{base64.b64encode(digest).decode()}'"
+
+
 def _security_headers() -> Mapping[str, str]:
     """Return the headers that keep other sites from loading, framing or scripting the page."""
-    digest = base64.b64encode(hashlib.sha256(_style().encode()).digest()).decode()
     policy = (
-        f"default-src 'none'; style-src 'sha256-{digest}'; img-src data:; form-action 'self'; base-uri 'none'; "
-        "frame-ancestors 'none'"
+        f"default-src 'none'; style-src {_hash_source(_style())}; script-src {_hash_source(_script())}; "
+        "img-src data:; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
     )
     return {"content-security-policy": policy, "x-content-type-options": "nosniff"}

@@ -8,7 +8,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 import pytest
-from playwright.sync_api import Browser, Locator, expect
+from playwright.sync_api import Browser, Locator, Page, expect
 
 from nomad_exporter.agents.judge.reasons import OUTAGE_RECOVERY_GUIDE
 from nomad_exporter.cluster.jobs.judge.region import GapReason
@@ -187,6 +187,40 @@ def test_refresh_keeps_what_the_reader_does_and_says_when_it_fails(demo: Demo, c
         expect(page.get_by_role("alert")).to_have_count(0, timeout=PATIENCE * 1000)
 
         assert page.get_by_role("searchbox").input_value() == "half a wor"
+
+
+def wait_for_refresh(page: Page) -> None:
+    """Return when the content of the page has been replaced."""
+    page.locator("main").evaluate("main => main.classList.add('old')")
+    expect(page.locator("main.old")).to_have_count(0, timeout=PATIENCE * 1000)
+
+
+def test_refresh_keeps_the_focus_among_links_with_one_address(demo: Demo, chromium: Browser) -> None:
+    with opened(chromium, f"{demo.exporter}/?refresh=1") as opened_page:
+        page = opened_page.page
+        machines = page.get_by_role("table", name="Machines")
+        name = machines.get_by_role("link", name="s2")
+        reason = machines.get_by_role("link", name="quorum lost").last
+        for element in (name, reason, page.locator("summary")):
+            element.focus()
+            wait_for_refresh(page)
+            expect(element).to_be_focused()
+
+
+def test_control_page_keeps_the_focus_and_moves_it_to_no_other_button(demo: Demo, chromium: Browser) -> None:
+    with opened(chromium, f"{demo.control}/?tab=agents") as opened_page:
+        page = opened_page.page
+        button = page.get_by_role("button", name="stop-docker c1")
+        button.focus()
+        wait_for_refresh(page)
+        expect(button).to_be_focused()
+
+        demo.do("c1", "stop-docker")
+        expect(button).to_have_count(0, timeout=PATIENCE * 1000)
+        demo.do("c1", "start-docker")
+
+        expect(page.get_by_role("row", name="c1").locator(".buttons")).to_be_focused()
+        assert opened_page.console == []
 
 
 @pytest.mark.full

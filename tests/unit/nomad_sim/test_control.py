@@ -45,7 +45,8 @@ def test_browser_gets_page_with_security_headers() -> None:
         assert reply.headers["content-type"] == "text/html; charset=utf-8"
         assert reply.headers["content-security-policy"].startswith("default-src 'none'; ")
         assert reply.text.startswith("<!doctype html>")
-        assert "<script" not in reply.text
+        assert re.search("; script-src 'sha256-[^ ]+'; ", reply.headers["content-security-policy"])
+        assert re.findall("<script.*?>", reply.text) == ['<script data-seconds="3">']
 
     run_with_harness(scenario)
 

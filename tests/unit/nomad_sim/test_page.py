@@ -145,7 +145,15 @@ def test_reload_can_be_switched_off() -> None:
     assert "refresh" not in headers
     assert 'action="/c1/kill?refresh=off"' in page
     assert "may be out of date" in page
+    assert "<script" not in page
     assert render_page(view())[1]["refresh"] == "3; url=/"
+
+
+def test_error_leads_back_to_the_tab_instead_of_being_refreshed() -> None:
+    page, headers = render_page(view(notice="no", choices=Choices("jobs")))
+
+    assert "<script" not in page
+    assert headers["refresh"] == "15; url=/?tab=jobs"
 
 
 def test_unsuitable_incident_shows_requirements() -> None:
