@@ -1,12 +1,14 @@
-"""A few incidents, run by the demo with real processes. tests/unit/simulation/test_incidents.py plays the others.
+"""Incidents, run by the demo with real processes.
 
-These incidents expect only states that last until the next step. So a busy machine needs more time to show a state,
-but cannot miss it.
+The control page must tick every check of every incident. For a few incidents, the tests also compare all outputs of the
+exporter with the expectations, which tests/unit/simulation/test_incidents.py does for the others. These few incidents
+expect only states that last until the next step. So a busy machine needs more time to show a state, but cannot miss it.
 """
 
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Mapping
 from functools import partial
 from itertools import takewhile
@@ -30,6 +32,9 @@ END_TO_END = ["full-restart", "second-cluster"]
 """The first incident closes and reopens real ports. The second one makes the demo reload its exporter by a signal."""
 
 PACE = "5"
+
+PACE_OF_PASSING_STATES = "2"
+"""At this pace, a state that soon passes, such as that of a non-voter, lasts for several polls."""
 
 LONG_PATIENCE = 3 * PATIENCE
 """The maximum seconds for a state that takes an election and several polls."""
@@ -104,6 +109,37 @@ def test_exporter_meets_expectations_of_incident(name: str) -> None:
             roles = run_step(demo, incident, number)
             wait_for_expectations(demo, step, roles, first_page)
             compare_with_check(step, roles, partial(check, demo))
+
+
+def flags_for(incident: Incident) -> list[str]:
+    """Return the flags of a demo in which an incident can run."""
+    required = incident.requirements
+    has_passing_state = any(expectation.transient for step in incident.steps for expectation in step.expectations)
+    flags = ["--pace", PACE_OF_PASSING_STATES if has_passing_state else PACE, "--regions", str(required.regions)]
+    if required.acl:
+        flags.append("--acl")
+    if required.tls:
+        flags.append("--tls")
+    return flags
+
+
+def checks_with(demo: Demo, mark: str) -> list[str]:
+    """Return those checks of the last step that the control page shows with this mark."""
+    progress = demo.get(f"{demo.control}/incidents").text.partition("\n\n")[2]
+    return [line for line in progress.splitlines() if re.match(f"  {mark} ", line)]
+
+
+@pytest.mark.parametrize("name", INCIDENTS)
+def test_control_page_ticks_every_check_of_incident(name: str) -> None:
+    incident = INCIDENTS[name]
+    with running_demo(*flags_for(incident)) as demo:
+        eventually_equal(lambda: verdicts_that_are_no(demo), [], LONG_PATIENCE, LONG_INTERVAL)
+        eventually(lambda: demo.get(f"{demo.exporter}/health/jobs").ok, LONG_PATIENCE, LONG_INTERVAL)
+
+        for number, step in enumerate(incident.steps, 1):
+            run_step(demo, incident, number)
+            eventually_equal(lambda: checks_with(demo, "expected"), [], step.duration + LONG_PATIENCE, LONG_INTERVAL)
+            assert checks_with(demo, r"\+\d+ s ✓")
 
 
 def is_progress(line: str) -> bool:
