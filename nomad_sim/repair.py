@@ -1,16 +1,20 @@
-"""The repair of all faults at once."""
+"""The repair of all faults at once, and the faults of nodes and jobs that still need it."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import replace
 
 from nomad_sim.faults import EXPORTER_TOKEN, ConflictError, inject, server_problems
 from nomad_sim.model import gossip
 from nomad_sim.model.agents import Agent, State
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.job_operations import JobOperator
-from nomad_sim.model.jobs.catalogue import SUBMITTED, TRANSCODE
+from nomad_sim.model.jobs.catalogue import STANDARD, SUBMITTED, TRANSCODE
+from nomad_sim.model.jobs.specs import Spec
+from nomad_sim.model.jobs.state import FAILED
+from nomad_sim.model.jobs.store import JobStore
 from nomad_sim.runtime import ClusterServer
 from nomad_sim.setup import Setup
 
@@ -87,3 +91,29 @@ def _repair_nodes_and_jobs(cluster: Cluster, region: str) -> None:
         jobs.repair()
         # The newest run may be about to fail, or may have failed and been collected.
         jobs.dispatch(TRANSCODE.key)
+
+
+def faults_of_nodes_and_jobs(server: ClusterServer) -> Iterator[str]:
+    """Yield a text for each fault of a monitored client's node, of a scheduler, or of a job."""
+    world = server.cluster.world
+    monitored = {setup.id for setup in server.monitored}
+    for region, jobs in world.jobs.items():
+        for node_id, node in world.nodes[region].items():
+            if node_id in monitored and not node.eligible:
+                yield f"{node.setup.full_name}: ineligible"
+        if jobs.is_paused:
+            yield "the scheduler is paused"
+        # A region without clients has no jobs.
+        broken = [spec for spec in STANDARD if jobs.store.by_key and _is_broken(spec, jobs.store)]
+        broken += [spec for spec in SUBMITTED if spec.key in jobs.store.by_key]
+        if broken:
+            yield f"broken or changed jobs: {', '.join(str(spec.key) for spec in broken)}"
+
+
+def _is_broken(standard: Spec, store: JobStore) -> bool:
+    """Return whether a standard job is gone, differs in more than its release, or has a newest run that failed."""
+    job = store.by_key.get(standard.key)
+    if job is None or replace(job.spec, release=standard.release) != standard:
+        return True
+    newest_runs = store.runs_of(standard.key)[-1:] if standard.is_parameterized else ()
+    return any(allocation.status == FAILED for run in newest_runs for allocation in run.allocations)

@@ -20,7 +20,7 @@ from nomad_sim.incidents.scenario import ADD, BOOTSTRAP, Action, ApiCall, Incide
 from nomad_sim.job_faults import JOB_FAULTS
 from nomad_sim.model.agents import Agent
 from nomad_sim.options import FAST_INTERVAL
-from nomad_sim.repair import repair_everything
+from nomad_sim.repair import faults_of_nodes_and_jobs, repair_everything
 from nomad_sim.runtime import ClusterServer
 from nomad_sim.sockets import ListenError
 
@@ -159,6 +159,7 @@ class IncidentRunner:
             yield f"changed setup: {', '.join(changed)}"
         if self._api.acl.revoked:
             yield "a token is revoked"
+        yield from faults_of_nodes_and_jobs(self.server)
 
     def _continue(self, incident: Incident, number: int) -> Progress:
         progress = self.progress

@@ -7,7 +7,7 @@ import socket
 
 import pytest
 
-from nomad_sim.faults import ConflictError, inject
+from nomad_sim.faults import ConflictError, inject, inject_job_fault
 from nomad_sim.incidents.catalogue import INCIDENTS
 from nomad_sim.incidents.runner import IncidentRunner
 from nomad_sim.incidents.scenario import Action, Incident, Role, Step
@@ -116,6 +116,43 @@ def test_incident_requires_that_no_token_is_revoked() -> None:
         await harness.runner.run_step(KILLED, 1)
 
     run_with_harness(scenario, acl=True)
+
+
+@pytest.mark.parametrize(
+    ("name", "fault"),
+    [
+        ("service-down", "broken or changed jobs: shop/payments"),
+        ("checks-fail", "broken or changed jobs: default/web"),
+        ("deployment-fails", "broken or changed jobs: default/api"),
+        ("job-does-not-fit", "broken or changed jobs: default/too-big"),
+        ("scheduler-paused", "the scheduler is paused"),
+        ("client-ineligible", "c1: ineligible"),
+    ],
+)
+def test_incident_requires_the_repair_of_nodes_and_jobs(name: str, fault: str) -> None:
+    async def scenario(harness: SimHarness) -> None:
+        await harness.later(30.0)
+        await harness.runner.run_step(INCIDENTS[name], 1)
+        with pytest.raises(ConflictError, match=rf"repair the cluster first \({fault}\)"):
+            harness.runner.start(KILLED)
+        await harness.runner.run_step(INCIDENTS[name], 2)
+        await harness.runner.run_step(KILLED, 1)
+
+    run_with_harness(scenario)
+
+
+@pytest.mark.parametrize("fault", ["purge", "dispatch-failing"])
+def test_incident_waits_for_the_repair_of_a_job_that_is_gone_or_has_failed(fault: str) -> None:
+    async def scenario(harness: SimHarness) -> None:
+        await harness.later(30.0)
+        inject_job_fault(harness.cluster, fault)
+        await harness.later(60.0)
+        with pytest.raises(ConflictError, match="repair the cluster first"):
+            harness.runner.start(KILLED)
+        await harness.runner.repair()
+        await harness.runner.run_step(KILLED, 1)
+
+    run_with_harness(scenario)
 
 
 def test_incident_requires_a_leader() -> None:
