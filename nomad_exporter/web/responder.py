@@ -16,6 +16,7 @@ from nomad_exporter.web.route import HandlerResult, Route
 from nomad_exporter.web.routes import ROUTES
 from nomad_exporter.web.selection import with_agent_labels
 from nomad_exporter.web.site import Site
+from nomad_exporter.web.templates import accepts_html, render_error
 
 AGENT_ALIASES = frozenset({"agent", "agents", "instance", "name", "node", "server", "target"})
 """The parameters with which a client may try to select an agent, in lower case. Only ``agent`` itself is valid."""
@@ -72,6 +73,8 @@ def _handle_in_lane(route: Route, get_site: Callable[[], Site], request: Request
     try:
         return _handle(route, get_site(), request, clock())
     except HTTPError as error:
+        if route.is_for_people and accepts_html(request):
+            return render_error(error, request)
         return error.to_response()
 
 
@@ -79,10 +82,23 @@ def _find_route(request: Request, routes: Mapping[str, Route]) -> Route:
     """Return the route of a request. Raises HTTPError for an unknown path, and for a method that is not allowed."""
     route = routes.get(request.path)
     if route is None:
-        raise HTTPError(404, f"not found; paths: {', '.join(routes)}")
+        return _route_of_unknown_path(request, routes)
     if request.method not in route.methods:
         raise HTTPError(405, "method not allowed", {"Allow": ", ".join(route.methods)})
     return route
+
+
+def _route_of_unknown_path(request: Request, routes: Mapping[str, Route]) -> Route:
+    """Return a route that refuses a browser with a page. Raises HTTPError for other clients, and without pages."""
+    message = f"not found; paths: {', '.join(routes)}"
+    lane = next((route.lane for route in routes.values() if route.is_for_people), "")
+    if not lane or not accepts_html(request):
+        raise HTTPError(404, message)
+
+    def refuse(*_: object) -> Response:
+        raise HTTPError(404, message)
+
+    return Route(path=request.path, handler=refuse, summary="", is_for_people=True, lane=lane)
 
 
 def _validate_query(request: Request, route: Route) -> None:

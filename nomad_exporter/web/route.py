@@ -40,6 +40,8 @@ class Route:
     """Whether the page of a machine links to the route with ``?agent``."""
     needs_selection: bool = False
     """Whether a request must select among several agents. The status page links only where the agent is clear."""
+    is_for_people: bool = False
+    """Whether a browser gets an error as a page with the menu. Such a route needs a ``lane`` to render that page."""
     is_probe: bool = False
     """Whether the route is a health probe. Probes are also served at the separate listen addresses for probes."""
     has_default_agent: bool = True

@@ -52,6 +52,7 @@ _METRICS = Route(
 # HAProxy's "option httpchk PATH" sends OPTIONS.
 _probe = partial(Route, is_probe=True, methods=("GET", "HEAD", "OPTIONS"))
 _verdict = partial(_probe, takes_agent=True, is_per_agent=True, lane=VERDICTS)
+_for_people = partial(Route, is_for_people=True, lane=PAGES)
 _bridge = partial(_probe, handler=bridge, summary=_BRIDGE_SUMMARY, takes_agent=True, ends_rests=True)
 
 _LINKED = (
@@ -117,17 +118,15 @@ _LINKED = (
         summary="200 once every agent has been polled, successfully or not",
         title="Exporter ready",
     ),
-    Route(
+    _for_people(
         path="/reasons",
         handler=reasons,
         summary="what each reason means, and what to do about it",
-        lane=PAGES,
     ),
-    Route(
+    _for_people(
         path="/runbooks",
         handler=runbooks,
         summary="what to do about each alert; with ?alert, about one",
-        lane=PAGES,
     ),
 )
 """The routes to which the status page links, apart from the metrics."""
@@ -159,7 +158,7 @@ def build_routes(metrics_path: str = _METRICS.path) -> tuple[Route, ...]:
     """
     linked = (replace(_METRICS, path=metrics_path), *_LINKED)
     pages = [
-        Route(path=path, handler=partial(_page, linked), summary=summary, lane=PAGES, takes_agent=path == "/")
+        _for_people(path=path, handler=partial(_page, linked), summary=summary, takes_agent=path == "/")
         for path, summary in _PAGES.items()
         if metrics_path not in ("/", path)
     ]

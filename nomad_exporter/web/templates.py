@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from nomad_exporter import __version__
 from nomad_exporter.agents.judge.reasons import OUTAGE_RECOVERY_GUIDE
 from nomad_exporter.base.text import printable
-from nomad_exporter.http_server.http import HTML, Request, Response
+from nomad_exporter.http_server.http import HTML, HTTPError, Request, Response
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -27,6 +27,18 @@ def render_html(template: str, **values: Any) -> Response:
     """Render a template into a response. All ``values`` are escaped."""
     page = _environment().get_template(template).render(version=__version__, **values)
     return Response(200, page.encode(), HTML, _security_headers())
+
+
+def render_error(error: HTTPError, request: Request) -> Response:
+    """Return the page that refuses a request. It has the menu, and the words of a search for the reader to correct."""
+    page = render_html(
+        "error.html",
+        root="../" * (request.path.count("/") - 1),
+        heading="This page does not exist" if error.status_code == 404 else "This page cannot be shown",
+        detail=error.detail,
+        words=request.query_params.get("q", [""])[0],
+    )
+    return Response(error.status_code, page.body, HTML, {**page.headers, **error.headers, "Vary": "Accept"})
 
 
 @cache
@@ -49,7 +61,7 @@ def _environment() -> Environment:
         lstrip_blocks=True,
     )
     environment.globals.update(
-        recovery_guide=OUTAGE_RECOVERY_GUIDE, style=_read("page.css"), script=_read("refresh.js")
+        recovery_guide=OUTAGE_RECOVERY_GUIDE, style=_read("page.css"), script=_read("refresh.js"), root=""
     )
     return environment
 

@@ -77,6 +77,14 @@ def test_page_is_accessible_fits_and_asks_for_nothing(
         assert page.width <= width
 
 
+@pytest.mark.full
+@pytest.mark.parametrize("path", ["/jobs/", f"/?refresh={'9' * 200}"])
+def test_error_page_is_accessible_and_fits(demo: Demo, chromium: Browser, path: str) -> None:
+    with opened(chromium, f"{demo.exporter}{path}", NARROW) as page:
+        assert page.accessibility_problems() == []
+        assert page.width <= NARROW
+
+
 def test_first_screen_of_a_phone_has_the_headline_the_tiles_and_the_first_problem(
     demo: Demo, chromium: Browser
 ) -> None:

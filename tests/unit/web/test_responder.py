@@ -20,14 +20,14 @@ from nomad_exporter.agents.metrics.render import Rendered
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.http_server.asgi import Message, request_response
-from nomad_exporter.http_server.http import Request, text
+from nomad_exporter.http_server.http import TEXT, Request, text
 from nomad_exporter.nomad.sources import SOURCES
 from nomad_exporter.schedule.chores import Chore
 from nomad_exporter.web import management
 from nomad_exporter.web.responder import responder
 from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES
 from nomad_exporter.web.site import ReloadError, Site
-from tests.support.pages import NOW, fleet, get, handle, recorded, site_of, store_of
+from tests.support.pages import NOW, ask, fleet, get, handle, recorded, site_of, store_of
 from tests.support.sentences import RELOAD_FAILED_IN_RESPONSE
 
 PATHS = sorted(route.path for route in ROUTES if "GET" in route.methods)
@@ -116,6 +116,32 @@ def test_other_paths_are_404_for_any_method(path: str, method: str) -> None:
     known = ", ".join(route.path for route in ROUTES)
 
     assert handle(SITE, Request(method, path), NOW) == text(404, f"not found; paths: {known}")
+
+
+@pytest.mark.parametrize("target", ["/job", "/jobs/", "/jobs/shop/web", "//example.org/", "/runbooks?alert=x"])
+def test_browser_gets_a_404_whose_menu_works_below_any_prefix(target: str) -> None:
+    response = handle(SITE, get(target, accept="text/html"), NOW)
+
+    links = re.findall('(?:<a href|action)="([^"]*)"', response.body.decode())
+    # A browser resolves dots segment by segment, whereas urljoin drops the empty segments.
+    address = f"http://e/nomad{target.replace('//', '/empty/')}"
+    assert response.status_code == 404
+    assert [urljoin(address, link).removeprefix("http://e/nomad") for link in links] == [
+        *("/", "/jobs", "/machines", "/search", "/runbooks", "/reasons")
+    ]
+
+
+@pytest.mark.parametrize("target", ["/metrics?agent=x", "/health/ready?agent=x", "/health/problems?severity=x"])
+def test_error_for_programs_is_the_same_for_a_browser(target: str) -> None:
+    assert handle(SITE, get(target, accept="text/html"), NOW) == handle(SITE, get(target), NOW)
+
+
+def test_address_for_probes_has_no_page_for_an_unknown_path() -> None:
+    respond = responder(lambda: SITE, lambda: NOW, PROBE_ROUTES)
+
+    response = asyncio.run(ask(respond, get("/jobs", accept="text/html")))
+
+    assert (response.status_code, response.media_type) == (404, TEXT)
 
 
 @pytest.mark.parametrize("path", ["/metrics", "/health"])

@@ -5,7 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import replace
+from html import unescape
 from unittest.mock import ANY
+from urllib.parse import quote
 
 import pytest
 from msgspec.structs import replace as replace_reading
@@ -233,10 +235,13 @@ def test_parameters_select_agents(target: str, names: list[str]) -> None:
     ],
 )
 def test_wrong_parameter_is_refused_by_name(target: str, code: int, problem: str) -> None:
-    response = status(mixed(), target)
+    as_text = handle(site_of(mixed()), get(target), NOW)
+    as_html = status(mixed(), target)
 
-    assert response.status_code == code
-    assert response.body.decode().startswith(problem)
+    assert as_text.status_code == as_html.status_code == code
+    assert as_text.body.decode().startswith(problem)
+    assert problem in text_of(as_html.body.decode())
+    assert links_in(as_html.body.decode())["Jobs"] == "jobs"
 
 
 @pytest.mark.parametrize(("target", "seconds"), [("/", "15"), ("/?refresh=5", "5"), ("/?refresh=off", "")])
@@ -287,6 +292,15 @@ def test_texts_of_agents_are_escaped() -> None:
     assert text_of(page).count(MARKUP) >= 4
 
 
+def test_refused_search_stays_text_and_stays_in_its_field() -> None:
+    page = status(mixed(), f"/search?q={quote(MARKUP)}&cluster={quote(MARKUP)}").body.decode()
+
+    [words] = re.findall('<input type="search"[^>]* value="([^"]*)">', page)
+    assert "<script" not in page
+    assert "unknown cluster '<script>" in text_of(page)
+    assert unescape(words) == MARKUP
+
+
 def test_texts_of_agents_are_printable() -> None:
     unhealthy = HealthAnswer(500, {Role.SERVER: Check(ok=False, message="no\x1b[31m leader\u202e")})
 
@@ -302,7 +316,7 @@ def test_page_has_no_secrets() -> None:
     assert b"hidden-" not in status(Store((named,), render_agent)).body
 
 
-@pytest.mark.parametrize("path", ["/", "/?agent=a1", "/search?q=a", "/reasons", "/runbooks"])
+@pytest.mark.parametrize("path", ["/", "/?agent=a1", "/search?q=a", "/reasons", "/runbooks", "/jobs/"])
 def test_page_allows_its_own_style_and_script_only(path: str) -> None:
     response = status(fleet("a1"), path)
     policy = response.all_headers["Content-Security-Policy"]
