@@ -252,6 +252,14 @@ def test_control_page_has_the_headline_and_the_repair_on_the_first_screen(demo: 
         assert repair["bottom"] <= 640
 
 
+@pytest.mark.parametrize("tab", ["agents", "jobs"])
+def test_phone_names_each_value_of_the_control_page(demo: Demo, chromium: Browser, tab: str) -> None:
+    with opened(chromium, f"{demo.control}/?tab={tab}&refresh=off", NARROW) as page:
+        table = page.page.locator("table").first
+
+        assert labels(table.locator("tbody tr").first) == table.locator("thead th").all_text_contents()[1:]
+
+
 def test_control_page_shows_what_the_exporter_has_shown(demo: Demo, chromium: Browser) -> None:
     with opened(chromium, f"{demo.control}/?tab=incidents&refresh=off") as page:
         expected = page.page.get_by_role("listitem").filter(has_text="s1, s2 live: unresponsive")
