@@ -10,7 +10,7 @@ from collections.abc import Container
 from dataclasses import replace
 
 from nomad_exporter.cluster.jobs.judge.one_job import judge_job
-from nomad_exporter.cluster.jobs.judge.states import RUNS_NOWHERE
+from nomad_exporter.cluster.jobs.judge.states import RUNS_NOWHERE, JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
 from nomad_exporter.cluster.jobs.read.check_results import GroupChecks, JobChecks, Provider
 from nomad_exporter.cluster.jobs.read.model import Job
@@ -35,7 +35,7 @@ def await_checks(old: JudgedJob, new: JudgedJob, monitored: frozenset[Provider],
     if not checked_groups:
         return new
     new = replace(new, checked_groups=checked_groups)
-    may_have_been_out = old.verdict.condition in RUNS_NOWHERE or any(map(_is_in_doubt, old.checks.groups))
+    may_have_been_out = _may_run_nowhere(old) or any(map(_is_in_doubt, old.checks.groups))
     if not may_have_been_out and not begun:
         return new
     return _await_until(new, min(now + AWAIT_SECONDS, old.awaits_checks_until), now)
@@ -43,7 +43,7 @@ def await_checks(old: JudgedJob, new: JudgedJob, monitored: frozenset[Provider],
 
 def _await_until(new: JudgedJob, until: float, now: float) -> JudgedJob:
     """Return the job as starting if one of its ``checked_groups`` has no result, unless the time ``until`` has come."""
-    if new.verdict.condition in RUNS_NOWHERE:
+    if _may_run_nowhere(new):
         return new
     if now >= until:
         return replace(new, checked_groups=frozenset())
@@ -52,6 +52,10 @@ def _await_until(new: JudgedJob, until: float, now: float) -> JudgedJob:
         return new
     verdict = replace(verdict, valid_until=min(verdict.valid_until, until))
     return replace(new, verdict=verdict, awaits_checks_until=until)
+
+
+def _may_run_nowhere(judged: JudgedJob) -> bool:
+    return judged.verdict.condition in RUNS_NOWHERE or judged.verdict.state is JobState.CLIENT_SILENT
 
 
 def _running_groups(job: Job) -> set[str]:

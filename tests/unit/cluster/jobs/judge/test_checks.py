@@ -17,7 +17,7 @@ from nomad_exporter.cluster.jobs.read.check_results import (
     Provider,
     RegionChecks,
 )
-from nomad_exporter.cluster.jobs.read.model import PlacementReason
+from nomad_exporter.cluster.jobs.read.model import PlacementReason, SilentAllocations
 from nomad_exporter.cluster.jobs.report.answer import report_jobs
 from nomad_exporter.cluster.jobs.report.output import jobs_to_dict
 from nomad_exporter.cluster.jobs.report.selection import select_jobs
@@ -173,6 +173,14 @@ def test_outage_lasts_for_a_while_if_running_allocations_have_no_results(seconds
 def test_unknown_results_that_vanish_are_no_yes_if_the_group_has_checks(is_defined, state):
     after = read(RUNS, after=region_with(checks(unknown=2, is_defined=is_defined)))
     assert after.known.by_key[KEY].verdict.state == state
+
+
+def test_results_that_vanish_with_a_silent_client_are_awaited_only_when_the_client_is_back():
+    on_silent_client = service(group(2, 2), silent_allocations=SilentAllocations(("c2",), (("app", 2),)))
+    silent = read(on_silent_client, after=region_with(checks(unknown=2)))
+
+    assert silent.known.by_key[KEY].verdict.state == "client_silent"
+    assert read(RUNS, after=silent).known.by_key[KEY].verdict.state == "starting"
 
 
 def test_new_results_change_the_verdict_of_an_unchanged_job_and_no_other():
