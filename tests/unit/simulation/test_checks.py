@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from nomad_exporter.agents.failover import FAILOVER_SECONDS
 from nomad_sim.api.jobs.endpoints import CLIENT_ALLOCATION_PREFIX
 from nomad_sim.api.jobs.task_states import SECRET
 from nomad_sim.model.jobs.catalogue import API, PAYMENTS, WEB
@@ -100,7 +101,7 @@ def test_frozen_client_makes_only_its_own_allocations_unknown(world: ClusterWith
     world.cluster.world.timing = replace(world.cluster.world.timing, heartbeat_grace=600.0)
     exporter = world.start_exporter(jobs_token=JOB_READER, nomad_checks=True)
     world.inject("deploy")
-    world.pass_time()
+    world.pass_time(FAILOVER_SECONDS + 30)  # Under a new leader, the whole job of a silent client would be unknown.
     assert (clients_of(world, WEB), clients_of(world, API)) == (["c1"] * 3, ["c1", "c2"])
 
     world.cluster.pause("c2")
