@@ -54,7 +54,7 @@ from nomad_exporter.output.events.log import EventLog
 from nomad_exporter.problems.metrics import ProblemsText
 from nomad_exporter.problems.record.recorder import Recorder
 from nomad_exporter.problems.situation.region_checks import region_checks
-from nomad_exporter.problems.situation.unproven_clients import find_unproven_nodes
+from nomad_exporter.problems.situation.unproven_clients import can_find_unproven_nodes, find_unproven_nodes
 from nomad_exporter.problems.watch.watch import CALM_TICK_SECONDS, TICK_SECONDS, Watch
 from nomad_exporter.schedule.schedule import Schedule
 from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable
@@ -310,8 +310,16 @@ class Exporter:
             find_nodes = partial(self._regions.get, source=NODES)
             find_jobs = partial(self._regions.get, source=JOBS)
             find_silent_nodes = partial(find_unproven_nodes, agents=self._agents, regions=self._regions)
+            are_silent_nodes_known = partial(
+                can_find_unproven_nodes,
+                agents=self._agents,
+                regions=self._regions,
+                has_large_fleet=config.has_large_fleet,
+            )
             consul = self._fleet.consul.get if self._fleet.consul else None
-            subjects += job_subjects(config, find_nodes, self._find_checks, consul, find_jobs, find_silent_nodes)
+            subjects += job_subjects(
+                config, find_nodes, self._find_checks, consul, find_jobs, find_silent_nodes, are_silent_nodes_known
+            )
         self._regions.configure(subjects)
         region_sources = [subject.source for subject in self._regions.subjects]
         self._agents.keep([*_agent_sources(config), *region_sources])

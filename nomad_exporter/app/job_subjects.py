@@ -58,6 +58,7 @@ def job_subjects(
     consul: Send | None = None,
     find_jobs: FindJobs = lambda _: None,
     find_silent_nodes: FindSilentNodes | None = None,
+    are_silent_nodes_known: Callable[[RegionKey], bool] = lambda _: True,
 ) -> list[Subject[Any, Any, SubjectMetrics[Any, Any]]]:
     """Return the subjects of the jobs and of their service checks.
 
@@ -67,6 +68,7 @@ def job_subjects(
         source=JOBS,
         read=partial(_read_jobs, config.jobs, find_nodes, find_jobs, find_silent_nodes),
         clusters=config.jobs.clusters,
+        is_prepared=are_silent_nodes_known,
         has_jobs_token=True,
         interval=config.jobs.interval,
         timeout=config.jobs.timeout,

@@ -12,8 +12,6 @@ if TYPE_CHECKING:  # An exporter that reads no jobs does not load the code that 
     from nomad_exporter.cluster.jobs.checks.source import Checks
     from nomad_exporter.cluster.jobs.checks.summary import SummedChecks
 
-JOBS: RegionSource[Jobs, JudgedJobs] = RegionSource(
-    name="jobs", permission=Capability.LIST_JOBS, needs_polled_clients=True
-)
+JOBS: RegionSource[Jobs, JudgedJobs] = RegionSource(name="jobs", permission=Capability.LIST_JOBS)
 
 CHECKS: RegionSource[Checks, SummedChecks] = RegionSource(name="checks", permission=Capability.READ_JOB)

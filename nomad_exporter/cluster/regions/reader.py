@@ -81,13 +81,17 @@ class RegionReader:
         ]
 
     def _read_as_configured(self, region: RegionKey, source: Source[Any], lateness: float) -> PollOutcome:
-        # A reload replaces the subjects, but keeps a scheduled poll whose interval and timeout have not changed.
-        subject = next((subject for subject in self.regions.subjects if subject.source is source), None)
+        subject = self._find_subject(source)
         return self.read(region, subject, lateness) if subject else PollOutcome.COMPLETED
 
+    def _find_subject(self, source: Source[Any]) -> Subject[Any, Any, Any] | None:
+        # A reload replaces the subjects, but keeps a scheduled poll whose interval and timeout have not changed.
+        return next((subject for subject in self.regions.subjects if subject.source is source), None)
+
     def can_read(self, region: RegionKey, source: RegionSource[Any, Any]) -> bool:
-        """Return whether the region has a server that can be asked, and the read awaits no polls of other agents."""
-        if source.needs_polled_clients and region.cluster not in self.agents.polled_clusters:
+        """Return whether the region has a server that can be asked, and a first read has nothing else to wait for."""
+        subject = self._find_subject(source)
+        if subject and self.regions.get(region, source) is None and not subject.is_prepared(region):
             return False
         return bool(servers_to_ask(self.agents.servers_of(region), source))
 

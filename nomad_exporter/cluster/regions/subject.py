@@ -26,8 +26,6 @@ class RegionSource(Source[A], Generic[A, J]):
 
     role: Role | None = Role.SERVER
     needs_leader: bool = True
-    needs_polled_clients: bool = False
-    """Whether the first read waits for the first polls of the cluster's agents, except those of a large fleet."""
 
 
 def _unchanged(_: RegionKey, answer: A) -> A:
@@ -43,6 +41,8 @@ class Subject(Generic[A, J, M]):
     """Sends all requests of one read, given the session, the server that is asked, and the previous answer or None."""
     clusters: frozenset[str] | None = None
     """The clusters whose regions are read, or None for all clusters."""
+    is_prepared: Callable[[RegionKey], bool] = lambda _: True
+    """Returns whether the exporter knows enough about a region to read the subject for the first time."""
     has_jobs_token: bool = False
     """Whether the readings of this subject say how long the jobs token is valid."""
     interval: float

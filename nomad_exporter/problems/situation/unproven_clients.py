@@ -28,17 +28,34 @@ def find_unproven_nodes(region: RegionKey, agents: Store[Any], regions: RegionSt
     if _is_failover_complete(servers):
         return {}
     noticed_until = deaths_noticed_until(servers)
-    snapshots = [entry.snapshot for entry in agents.entries() if _may_be_in(region, entry.snapshot)]
+    snapshots = _agents_in(region, agents)
     unproven = [each for each in snapshots if _is_silent(each) and not has_proven_heartbeats(each, noticed_until)]
     nodes = {node_id_of(snapshot): snapshot.agent.name for snapshot in unproven if node_id_of(snapshot)}
 
-    unidentified = [snapshot for snapshot in unproven if not snapshot.roles and not node_id_of(snapshot)]
+    unidentified = list(filter(_is_unidentified, unproven))
     listing = regions.get(region, NODES)
     if unidentified and listing:
         identified = {node_id_of(snapshot) for snapshot in snapshots}
         candidates = [node for node in listing.answer.current if node.id not in identified]
         nodes |= _guess_nodes(unidentified, candidates)
     return nodes
+
+
+def can_find_unproven_nodes(
+    region: RegionKey, agents: Store[Any], regions: RegionStore[Any], *, has_large_fleet: bool
+) -> bool:
+    """Return whether each agent has been polled once, and the nodes have been asked for if only they identify an agent.
+
+    The first polls of a large fleet take minutes, so its discovered clients are not waited for.
+    """
+    snapshots = _agents_in(region, agents)
+    if has_large_fleet:
+        snapshots = [snapshot for snapshot in snapshots if not snapshot.agent.is_discovered_client]
+    if any(snapshot[HEALTH].last is None for snapshot in snapshots):
+        return False
+    if not any(_is_silent(snapshot) and _is_unidentified(snapshot) for snapshot in snapshots):
+        return True
+    return regions.get(region, NODES) is not None or any(server[NODES].failure for server in agents.servers_of(region))
 
 
 def _is_failover_complete(servers: Sequence[Snapshot]) -> bool:
@@ -49,8 +66,15 @@ def _is_failover_complete(servers: Sequence[Snapshot]) -> bool:
     return any(server.failover.complete_at == server[SELF].answered for server in in_newest_term)
 
 
-def _may_be_in(region: RegionKey, snapshot: Snapshot) -> bool:
-    return snapshot.agent.cluster == region.cluster and snapshot.known_region in ("", region.name)
+def _agents_in(region: RegionKey, agents: Store[Any]) -> list[Snapshot]:
+    """Return the agents of a region, and those of its cluster whose region is not known."""
+    in_cluster = [entry.snapshot for entry in agents.entries() if entry.snapshot.agent.cluster == region.cluster]
+    return [snapshot for snapshot in in_cluster if snapshot.known_region in ("", region.name)]
+
+
+def _is_unidentified(snapshot: Snapshot) -> bool:
+    """Return whether an agent has never answered, so that it may be the client of any node."""
+    return not snapshot.roles and not node_id_of(snapshot)
 
 
 def _is_silent(snapshot: Snapshot) -> bool:

@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from nomad_sim.faults import inject_job_fault
+from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.jobs.catalogue import LOG_SHIPPER, PAYMENTS
 from nomad_sim.model.jobs.specs import Group, Key
 from tests.simulation.exporter import respond
@@ -73,12 +74,13 @@ def test_job_on_a_client_that_dies_with_the_leader_is_unknown_until_nomad_notice
 @pytest.mark.ci
 @pytest.mark.parametrize("is_listed", [False, True])
 @pytest.mark.parametrize("is_server", [False, True])
-def test_exporter_that_starts_after_the_election_never_calls_the_job_ok(is_server, is_listed):
+@pytest.mark.parametrize("die", [Cluster.kill, Cluster.pause])
+def test_exporter_that_starts_after_the_election_never_calls_the_job_ok(die, is_server, is_listed):
     setups = machines(clients=0, client=True) if is_server else machines()
     with WatchedCluster(setups) as watched:
         client = start_db(watched)
         seed = next(setup for setup in setups if setup.server and setup.id != client.id)
-        watched.cluster.pause(client.full_name)
+        die(watched.cluster, client.full_name)
         former = leader(watched.cluster)
         if former != client.full_name:
             watched.cluster.kill(former)
@@ -91,7 +93,7 @@ def test_exporter_that_starts_after_the_election_never_calls_the_job_ok(is_serve
                 agent["name"] = f"not-called-{agent['name']}"
         exporter = watched.start_exporter(config)
 
-        assert states_of_db(watched, exporter, 2) == {"unread", SILENT}
+        assert states_of_db(watched, exporter, 2) - {"unread"} == {SILENT}
 
 
 @pytest.mark.ci
