@@ -10,7 +10,7 @@ from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Store
-from nomad_exporter.cluster.jobs.read.options import SilentNodes
+from nomad_exporter.cluster.jobs.read.options import SilentNode, SilentNodes
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.cluster.nodes.subject import NODES
 from nomad_exporter.cluster.regions.store import RegionStore
@@ -30,15 +30,18 @@ def find_unproven_nodes(region: RegionKey, agents: Store[Any], regions: RegionSt
     noticed_until = deaths_noticed_until(servers)
     snapshots = _agents_in(region, agents)
     unproven = [each for each in snapshots if _is_silent(each) and not has_proven_heartbeats(each, noticed_until)]
-    nodes = {node_id_of(snapshot): snapshot.agent.name for snapshot in unproven if node_id_of(snapshot)}
+    names = {node_id_of(snapshot): snapshot.agent.name for snapshot in unproven if node_id_of(snapshot)}
+    listing = regions.get(region, NODES)
+    if listing is None:
+        return {node_id: SilentNode(name) for node_id, name in names.items()}
 
     unidentified = list(filter(_is_unidentified, unproven))
-    listing = regions.get(region, NODES)
-    if unidentified and listing:
+    if unidentified:
         identified = {node_id_of(snapshot) for snapshot in snapshots}
         candidates = [node for node in listing.answer.current if node.id not in identified]
-        nodes |= _guess_nodes(unidentified, candidates)
-    return nodes
+        names |= _guess_nodes(unidentified, candidates)
+    listed = listing.answer.by_id
+    return {node_id: SilentNode(name, _is_given_up(listed.get(node_id))) for node_id, name in names.items()}
 
 
 def can_find_unproven_nodes(
@@ -87,8 +90,12 @@ def _is_silent(snapshot: Snapshot) -> bool:
     return health.answered is None or health.last.began != health.failing_since
 
 
+def _is_given_up(node: Node | None) -> bool:
+    return node is None or node.is_silent
+
+
 def _guess_nodes(agents: Sequence[Snapshot], candidates: Sequence[Node]) -> dict[str, str]:
-    """Return the nodes that have the name or the host of one of these agents, which have never answered."""
+    """Return the names by ID of the nodes that have the name or the host of one of these unidentified agents."""
     names = {snapshot.agent.name for snapshot in agents}
     hosts = {snapshot.agent.address.host for snapshot in agents}
     return {node.id: node.name for node in candidates if node.name in names or node.address in hosts}

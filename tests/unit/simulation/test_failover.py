@@ -10,6 +10,7 @@ from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.jobs.catalogue import LOG_SHIPPER, PAYMENTS
 from nomad_sim.model.jobs.specs import Group, Key
 from tests.simulation.exporter import respond
+from tests.simulation.jobs import COUNTS_TOKEN, ClusterWithJobs
 from tests.simulation.machines import address_of
 from tests.simulation.watched import WatchedCluster, discovering, listing, machines
 from tests.support.clusters import followers, leader
@@ -155,3 +156,18 @@ def test_crash_loop_that_began_in_an_outage_is_confirmed_a_minute_after_the_firs
         assert not is_confirmed()
         watched.watch(1)
         assert is_confirmed()
+
+
+@pytest.mark.ci
+def test_client_that_is_already_down_leaves_no_job_in_doubt_for_a_token_without_read_job(tmp_path):
+    world = ClusterWithJobs(tmp_path)
+    world.pass_time()
+    world.cluster.kill("c2")
+    world.pass_time(120)
+    exporter = world.start_exporter(token=COUNTS_TOKEN)
+    world.pass_time(60)
+    found = exporter.states()
+    world.stop()
+
+    assert found["default/web"] == "running"
+    assert SILENT not in found.values()

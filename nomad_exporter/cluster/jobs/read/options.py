@@ -4,14 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from nomad_exporter.cluster.jobs.read.model import JobKey
 
 EligibleNodes = Mapping[str, int]
 """The IDs of the nodes on which Nomad places allocations, each with the Raft index of the node's last change."""
 
-SilentNodes = Mapping[str, str]
-"""The IDs of the nodes that may have died although Nomad lists them as ready, each with the name of its client."""
+
+class SilentNode(NamedTuple):
+    """A node whose client does not respond, and may be dead."""
+
+    name: str
+    is_given_up: bool = False
+    """Whether Nomad has noticed the silence. Its allocations then count as running only until they are evaluated."""
+
+
+SilentNodes = Mapping[str, SilentNode]
+"""The silent nodes by their IDs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

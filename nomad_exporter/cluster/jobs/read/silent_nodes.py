@@ -34,16 +34,16 @@ class SilentJobs(NamedTuple):
     """The jobs that run on silent nodes."""
 
     clients: tuple[str, ...] = ()
-    """The names of all silent clients, sorted."""
+    """The names of the silent clients that Nomad has not given up, sorted."""
     by_job: Mapping[JobKey, SilentAllocations] | None = None
     """None if the placements were not read."""
 
     def allocations_of(self, job: Job) -> SilentAllocations | None:
         """Return the allocations that a service or a system job has on silent nodes, or may have there."""
-        if not self.clients:
-            return None
         if self.by_job is not None and job.has_details:
             return self.by_job.get(job.key)
+        if not self.clients:
+            return None
         counts = {group.name: group.running or 0 for group in job.groups}
         if job.kind is JobKind.SYSTEM:
             counts = {name: min(running, len(self.clients)) for name, running in counts.items()}
@@ -52,14 +52,14 @@ class SilentJobs(NamedTuple):
 
 def find_silent_jobs(nodes: SilentNodes, placements: Placements | None) -> SilentJobs:
     """Return the jobs on these nodes. ``placements`` is None if they could not be read."""
-    clients = tuple(sorted(nodes.values()))
+    clients = tuple(sorted(node.name for node in nodes.values() if not node.is_given_up))
     if placements is None:
         return SilentJobs(clients)
     names: dict[JobKey, set[str]] = defaultdict(set)
     counts: dict[JobKey, Counter[str]] = defaultdict(Counter)
-    for node_id, name in nodes.items():
+    for node_id, node in nodes.items():
         for placement in placements.by_node.get(node_id, ()):
-            names[placement.job].add(name)
+            names[placement.job].add(node.name)
             counts[placement.job][placement.group] += 1
     by_job = {key: SilentAllocations(tuple(sorted(names[key])), tuple(sorted(counts[key].items()))) for key in names}
     return SilentJobs(clients, by_job)

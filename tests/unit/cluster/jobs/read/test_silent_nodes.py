@@ -5,11 +5,12 @@ import pytest
 from nomad_exporter.cluster.jobs.judge.one_job import judge_job
 from nomad_exporter.cluster.jobs.read.endpoints.placements import MAX_FILTERED_NODES, placements_request
 from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.cluster.jobs.read.options import SilentNode
 from nomad_exporter.cluster.jobs.read.silent_nodes import SMALL_REGION
 from nomad_exporter.nomad.reply import Reply
 from tests.support.job_server import CORE, EVERYTHING, START, JobServer, allocation
 
-C2 = {"id-c2": "c2"}
+C2 = {"id-c2": SilentNode("c2")}
 PLACEMENTS = "Job.Type"
 """A text that only the requests for placements have."""
 
@@ -58,6 +59,13 @@ def test_jobs_are_in_doubt_in_a_namespace_whose_allocations_the_token_cannot_rea
     server.token = {"default": EVERYTHING, "shop": CORE}
 
     assert in_doubt(server.read(silent_nodes=C2)) == {"db", "cart"}
+
+
+def test_node_that_nomad_has_given_up_leaves_only_the_jobs_in_doubt_that_are_seen_on_it(server):
+    place(server, "cart", "c1", namespace="shop")
+    server.token = {"default": EVERYTHING, "shop": CORE}
+
+    assert in_doubt(server.read(silent_nodes={"id-c2": SilentNode("c2", is_given_up=True)})) == {"db"}
 
 
 def test_placements_on_silent_nodes_are_read_before_the_counts(server):
