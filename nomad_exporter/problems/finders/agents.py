@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from nomad_exporter.agents.judge.all_agents import AgentState, JudgedAgent
@@ -40,13 +40,20 @@ _MAY_LOSE_NONE = "No other server may stop."
 _IS_ONLY_SERVER = "The cluster has no other server."
 
 
-def problems_of_agents(situation: Situation) -> Iterator[Problem]:
-    """Yield the problems of the agents in service. Dead agents are only a warning, unless all agents are dead."""
+def problems_of_agents(situation: Situation, earlier: Iterable[Problem] = ()) -> Iterator[Problem]:
+    """Yield the problems of the agents in service. Dead agents are only a warning, unless all agents are dead.
+
+    If no job runs on a silent client any more, its problem keeps the jobs that it has among the ``earlier`` ones.
+    """
     are_all_dead = are_all_agents_dead(situation)
+    earlier_jobs = {problem.about.node_id: problem.about.last_jobs for problem in earlier if problem.about.last_jobs}
     for judged in situation.agents_in_service:
         verdict = judged.first_no
         if verdict:
             problem = _verdict_problem(judged, verdict, situation, are_all_dead=are_all_dead)
+            if problem.kind in (Kind.AGENT_SILENT, Kind.CLIENT_SILENT):
+                last_jobs = _find_running_jobs(problem, situation) or earlier_jobs.get(problem.about.node_id, ())
+                problem = _with_last_jobs(problem, last_jobs)
             yield _as_notice(problem) if _is_vanishing(problem, situation) else problem
 
 
@@ -86,9 +93,6 @@ def _verdict_problem(judged: JudgedAgent, verdict: Verdict, situation: Situation
     own_title = _OUT_OF_REACH if is_out_of_reach else ""
 
     region = situation.region_of(snapshot)
-    about = about_agent(snapshot)
-    if kind in (Kind.AGENT_SILENT, Kind.CLIENT_SILENT):
-        about = about._replace(last_jobs=_find_last_jobs(about.node_id, region, situation))
     return Problem(
         kind=kind,
         own_title=own_title,
@@ -96,9 +100,9 @@ def _verdict_problem(judged: JudgedAgent, verdict: Verdict, situation: Situation
         own_severity=Severity.CRITICAL if are_all_dead else None,
         region=region,
         name=snapshot.agent.name,
-        about=about,
+        about=about_agent(snapshot),
         since=since,
-        message=f"{verdict.message} {about.tell_last_jobs()}".rstrip(),
+        message=verdict.message,
         details=_tell_about_server(verdict, region, situation) if Role.SERVER in snapshot.known_roles else "",
         remedy=verdict.remedy,
         reason=reason,
@@ -107,13 +111,20 @@ def _verdict_problem(judged: JudgedAgent, verdict: Verdict, situation: Situation
     )
 
 
-def _find_last_jobs(node_id: str, region: RegionKey, situation: Situation) -> tuple[JobKey, ...]:
-    """Return the unmuted jobs that the newest read has found on a node, even if that read is out of date."""
-    known = next((entry.last_known for entry in situation.jobs if entry.region == region), None)
+def _find_running_jobs(problem: Problem, situation: Situation) -> tuple[JobKey, ...]:
+    """Return the unmuted jobs that the newest read has found on an agent's node, even if that read is out of date."""
+    known = next((entry.last_known for entry in situation.jobs if entry.region == problem.region), None)
     if known is None:
         return ()
-    keys = known.jobs.by_node.get(node_id, ())
+    keys = known.jobs.by_node.get(problem.about.node_id, ())
     return tuple(sorted(key for key in keys if key in known.by_key and not known.by_key[key].is_muted))
+
+
+def _with_last_jobs(problem: Problem, last_jobs: tuple[JobKey, ...]) -> Problem:
+    if not last_jobs:
+        return problem
+    about = problem.about._replace(last_jobs=last_jobs)
+    return replace(problem, about=about, message=f"{problem.message} {about.tell_last_jobs()}")
 
 
 def _is_vanishing(problem: Problem, situation: Situation) -> bool:

@@ -31,7 +31,8 @@ def find_problems(situation: Situation, earlier: Iterable[Problem] = ()) -> list
     """Return all problems, the worst first. Problems of one severity and kind keep the order of their finder.
 
     The result includes the implied problems, which the record does not list.
-    ``earlier`` is the result of a previous call. The finders reuse parts of it to save work.
+    ``earlier`` is the result of a previous call. The finders reuse parts of it to save work, and take from it
+    the jobs that Nomad has since moved off a silent client.
     """
     problems = list(_ask_finders(situation, earlier))
     return worst_first(connect_causes(with_dependencies(with_failed_polls(problems, situation)), situation))
@@ -40,7 +41,7 @@ def find_problems(situation: Situation, earlier: Iterable[Problem] = ()) -> list
 def _ask_finders(situation: Situation, earlier: Iterable[Problem]) -> Iterator[Problem]:
     yield from problems_of_clusters(situation)
     yield from problems_of_servers(situation)
-    yield from problems_of_agents(situation)
+    yield from problems_of_agents(situation, earlier)
     yield from problems_of_certificates(situation)
     yield from problems_of_access(situation)
     yield from problems_of_nodes(situation)

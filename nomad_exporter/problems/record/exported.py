@@ -29,15 +29,20 @@ def to_exported(problems: Sequence[Problem]) -> list[ExportedProblem]:
     audible = [problem for problem in problems if not problem.about.is_muted]
 
     affected_jobs: dict[ProblemKey, list[Problem]] = defaultdict(list)
+    last_jobs: dict[ProblemKey, str] = {}
     for problem in audible:
         if problem.cause and problem.about.job:
             affected_jobs[problem.root_cause.key].append(problem)
+        if problem.about.last_jobs:
+            # Once the node is lost, its alert takes the place of the alert about the silent client.
+            notified = problem.cause if problem.cause and problem.repeats_its_cause else problem
+            last_jobs[notified.key] = problem.about.tell_last_jobs()
 
     return [
         ExportedProblem(
             problem,
             fault=fault_of(problem),
-            summary=_summarize(problem, affected_jobs.get(problem.key, ())),
+            summary=_summarize(problem, affected_jobs.get(problem.key, ()), last_jobs.get(problem.key, "")),
             remedy=_remedy_for_label(problem),
         )
         for problem in audible
@@ -76,21 +81,21 @@ def _remedy_for_label(problem: Problem) -> Remedy | None:
     return remedy.for_label() if remedy else None
 
 
-def _summarize(problem: Problem, jobs: Sequence[Problem]) -> str:
+def _summarize(problem: Problem, jobs: Sequence[Problem], last_jobs: str) -> str:
     title = title_of(problem)
     sentences = [f"{title}: {problem.details}" if problem.details else f"{title}."]
     if problem.returns >= MAX_RETURNS:
         sentences.append(f"The fault has come back at least {MAX_RETURNS} times.")
     elif problem.returns:
         sentences.append(f"The fault has {tell_returns(problem.returns)}.")
-    if problem.about.last_jobs:
-        sentences.append(problem.about.tell_last_jobs())
     down = [_name(job) for job in jobs if job.kind is Kind.JOB_DOWN]
     if down:
         sentences.append(f"Jobs that are down because of this: {format_list(down, limit=MAX_JOBS)}.")
     impaired = [_name(job) for job in jobs if job.kind is not Kind.JOB_DOWN]
     if impaired:
         sentences.append(f"Jobs that are impaired by this: {format_list(impaired, limit=MAX_JOBS)}.")
+    if last_jobs:
+        sentences.append(last_jobs)
     # The details of a job already name the error of its dependency.
     if problem.cause and problem.about.job and problem.cause.kind not in DEPENDENCIES:
         driver = problem.root_cause.about.driver

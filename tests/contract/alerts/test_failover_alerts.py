@@ -90,6 +90,21 @@ def test_notification_about_the_client_names_the_unmuted_jobs_that_last_ran_ther
     assert summary.endswith("Jobs that last ran there: default/api, default/db, default/log-shipper, default/web.")
 
 
+def test_notification_about_a_lost_client_names_the_jobs_that_nomad_has_moved_elsewhere():
+    with Story(machines(servers=1, clients=2), discovering()) as story:
+        jobs = story.cluster.jobs_of(SERVER)
+        jobs.run(DB)
+        story.start("steady")
+        story.watch_until(2)
+        story.cluster.kill(jobs.job(DB.key).live[0].node_name)
+        story.watch_until(7)
+    [(_, texts)] = story.scrapes().steady.texts(["NomadNodeDown"], 7)
+
+    _, _, last_jobs = texts["summary"].partition("Jobs that last ran there: ")
+    assert "default/db" in last_jobs
+    assert "are down" not in texts["summary"]
+
+
 def test_dead_job_gets_one_alert_when_nomad_has_noticed(outage):
     minutes = {name: ranges for name, ranges in alert_minutes(outage).items() if name.endswith(" db")}
 
