@@ -216,7 +216,7 @@ class Problem:
     @property
     def awaits_heartbeats(self) -> bool:
         """Whether the problem is that a job is unknown until Nomad has noticed whether its silent clients are dead."""
-        return self.about.job is not None and self.about.job.verdict.state is JobState.CLIENT_SILENT
+        return self.about.job is not None and self.about.job.verdict.state is JobState.ON_SILENT_CLIENT
 
     @property
     def arose_on(self) -> str:

@@ -187,7 +187,7 @@ def _fault(read: _Read, judged: JudgedJob) -> Problem:
     if kind is not Kind.JOB_UNREAD:
         return _job_problem(kind, read.region, judged, since, _is_confirmed(read, judged))
     unknown = _job_problem(kind, read.region, judged, since, None)
-    # A silent client has an alert of its own.
+    # If the silent client is dead, the alerts about its loss follow. If it runs, the job has no fault.
     if unknown.awaits_heartbeats or judged.job.key.namespace in read.unreadable_namespaces:
         return replace(unknown, own_wait=NEVER)
     return unknown

@@ -46,4 +46,6 @@ def runbook_of(problem: Problem) -> str:
     """Return the heading of the runbook for a problem, whether or not its alert fires yet."""
     if problem.kind is Kind.AGENT_NOT_READY and not problem.about.is_only_client:
         return RUNBOOK_OF_UNREADY_SERVER.get(problem.reason, OTHER_PROBLEM.name)
+    if problem.awaits_heartbeats:
+        return RUNBOOK_OF_KIND[Kind.CLIENT_SILENT]
     return RUNBOOK_OF_KIND[problem.kind]

@@ -41,7 +41,7 @@ def test_unknown_jobs_raise_no_alert_however_often_the_leader_changes():
             story.watch(4)
 
     scrapes = story.scrapes().steady
-    assert 'state="client_silent"' in scrapes[-1].body
+    assert 'state="on_silent_client"' in scrapes[-1].body
     assert about_jobs(alert_minutes(scrapes)) == {}
 
 

@@ -23,7 +23,7 @@ pytestmark = [
 
 DB = replace(PAYMENTS, key=Key("default", "db"), groups=(Group(count=1),))
 
-SILENT = "client_silent"
+SILENT = "on_silent_client"
 
 
 def start_db(watched):

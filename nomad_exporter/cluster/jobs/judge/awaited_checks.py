@@ -55,7 +55,7 @@ def _await_until(new: JudgedJob, until: float, now: float) -> JudgedJob:
 
 
 def _may_run_nowhere(judged: JudgedJob) -> bool:
-    return judged.verdict.condition in RUNS_NOWHERE or judged.verdict.state is JobState.CLIENT_SILENT
+    return judged.verdict.condition in RUNS_NOWHERE or judged.verdict.state is JobState.ON_SILENT_CLIENT
 
 
 def _running_groups(job: Job) -> set[str]:

@@ -6,22 +6,21 @@ from nomad_exporter.base.text import format_list, printable
 from nomad_exporter.cluster.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.cluster.jobs.judge.services import judge_service
 from nomad_exporter.cluster.jobs.judge.states import JobState
-from nomad_exporter.cluster.jobs.judge.texts import join_fragments
 from nomad_exporter.cluster.jobs.judge.verdict import JobVerdict
 from nomad_exporter.cluster.jobs.read.model import Job, SilentAllocations
 from nomad_exporter.cluster.jobs.read.silent_nodes import without_allocations
 
-_NO_PROOF = "after an election, Nomad lists the allocations of a dead client as running for five minutes"
+_NO_PROOF = "the leader may be too new to notice a dead client"
 
 
 def with_silent_clients(verdict: JobVerdict, job: Job, now: float) -> JobVerdict:
-    """Return the verdict about a job, or the state ``CLIENT_SILENT`` if the job is ok only thanks to silent clients."""
+    """Return the verdict about a job, or ``ON_SILENT_CLIENT`` if the job is ok only thanks to silent clients."""
     silent = job.silent_allocations
     if silent is None or not verdict.ok:
         return verdict
     if judge_service(without_allocations(job, silent), now).ok:
         return verdict
-    diagnosis = Diagnosis(JobState.CLIENT_SILENT, join_fragments(_name_clients(silent), _NO_PROOF))
+    diagnosis = Diagnosis(JobState.ON_SILENT_CLIENT, f"{_name_clients(silent)}, and {_NO_PROOF}")
     return build_verdict(job, diagnosis, f"{verdict.finding} according to Nomad", valid_until=verdict.valid_until)
 
 

@@ -77,7 +77,7 @@ class JobState(StrEnum):
     RUN_HANGS = "run_hangs"
 
     UNREAD = "unread"
-    CLIENT_SILENT = "client_silent"
+    ON_SILENT_CLIENT = "on_silent_client"
 
 
 class Retry(StrEnum):
@@ -289,12 +289,12 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         "The exporter has read only a part of the job's data, and that part shows no fault.",
         "If this lasts, read the exporter's log, and check the load of the servers.",
     ),
-    JobState.CLIENT_SILENT: StateRow(
+    JobState.ON_SILENT_CLIENT: StateRow(
         (Condition.UNKNOWN,),
         "A service or a system job seems ok, but needs its allocations on a client that does not respond. The leader "
         "may be too new to have noticed that this client is dead.",
-        "Check the client's machine (systemctl status nomad). If it is dead, Nomad marks its allocations as lost five "
-        "minutes after the election. If only the exporter cannot reach it, this state ends within six minutes.",
+        "Check the client's machine (systemctl status nomad). A new leader notices a dead client only after five "
+        "minutes. If the client runs, wait until the exporter has seen one leader for six minutes.",
     ),
 }
 """The meaning of every state. The documentation's table of states is generated from it."""

@@ -342,7 +342,7 @@ class Jobs:
     checks: RegionChecks = field(default_factory=RegionChecks)
     """The results of service checks. They are a subject of their own, and are added after the read of jobs."""
     resumed_at: float = 0.0
-    """When the jobs were first read after their last outage, as of the servers. 0 if there was none."""
+    """When the reads last resumed after a pause, such as an outage of the servers. 0 if they never paused."""
     obstacle: Obstacle | None = None
     failure: Failure | None = None
     """The first failure of a request after the list of jobs. The facts of that request are missing."""

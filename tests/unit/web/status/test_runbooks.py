@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.cluster.jobs.read.model import SilentAllocations
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem
 from nomad_exporter.problems.traits import NEVER
@@ -12,8 +13,11 @@ from nomad_exporter.web.status.runbooks import NOTICES, runbook_of
 from tests.support.html_pages import html_of
 from tests.support.node_lists import REGION
 from tests.support.pages import NOW, get, handle, site_of, store_of
+from tests.support.region_jobs import read, service
 
 UNREADY = Problem(kind=Kind.AGENT_NOT_READY, region=REGION, message="", remedy=None)
+
+[ON_SILENT_CLIENT] = read(service(silent_allocations=SilentAllocations(("c2",), (("app", 1),)))).known.not_ok
 
 
 def test_every_kind_has_a_runbook_that_is_served():
@@ -33,6 +37,7 @@ def test_every_kind_has_a_runbook_that_is_served():
         ({"kind": Kind.QUORUM_LOST}, "NomadQuorumLost"),
         ({"kind": Kind.NO_LEADER}, "NomadNoLeader"),
         ({"kind": Kind.NODE_LOST}, "NomadNodeDown"),
+        ({"kind": Kind.JOB_UNREAD, "about": About(job=ON_SILENT_CLIENT)}, "NomadAgentNotLive"),
         ({"reason": VerdictReason.RAFT_APPLY_LAG}, "NomadApplyLag"),
         ({"reason": VerdictReason.NO_LEADER}, "NomadLeaderContactLost"),
         ({"reason": VerdictReason.NO_LEADER, "about": About(is_only_client=True)}, "NomadOtherProblem"),

@@ -179,7 +179,7 @@ def test_results_that_vanish_with_a_silent_client_are_awaited_only_when_the_clie
     on_silent_client = service(group(2, 2), silent_allocations=SilentAllocations(("c2",), (("app", 2),)))
     silent = read(on_silent_client, after=region_with(checks(unknown=2)))
 
-    assert silent.known.by_key[KEY].verdict.state == "client_silent"
+    assert silent.known.by_key[KEY].verdict.state == "on_silent_client"
     assert read(RUNS, after=silent).known.by_key[KEY].verdict.state == "starting"
 
 

@@ -482,29 +482,29 @@ PERIODIC_JOBS = {
 }
 
 ON_C2 = SilentAllocations(("c2",), (("app", 1),))
-NO_PROOF = "after an election, Nomad lists the allocations of a dead client as running for five minutes"
-NEEDS_C2 = f"according to Nomad; the job needs the client c2, which does not respond; {NO_PROOF}"
+NO_PROOF = "the leader may be too new to notice a dead client"
+NEEDS_C2 = f"according to Nomad; the job needs the client c2, which does not respond, and {NO_PROOF}"
 
 ON_SILENT_CLIENTS = {
     "would be down": (
         service(group(1, 1), silent_allocations=ON_C2),
-        f"client_silent unknown: 1 of 1 running {NEEDS_C2}",
+        f"on_silent_client unknown: 1 of 1 running {NEEDS_C2}",
     ),
     "would be degraded": (
         service(group(3, 3), silent_allocations=ON_C2),
-        f"client_silent unknown: 3 of 3 running {NEEDS_C2}",
+        f"on_silent_client unknown: 3 of 3 running {NEEDS_C2}",
     ),
     "has an allocation to spare": (service(group(2, 1), silent_allocations=ON_C2), "running ok: 2 running, 1 wanted"),
     "keeps its fault": (service(group(1, 2), silent_allocations=ON_C2), "partly_running degraded: 1 of 2 running"),
     "runs on another client": (system(group(2), silent_allocations=ON_C2), "running ok: 2 running"),
     "has a group that runs on no other client": (
         system(group(1), group(5, name="other"), silent_allocations=ON_C2),
-        f"client_silent unknown: 6 running {NEEDS_C2}",
+        f"on_silent_client unknown: 6 running {NEEDS_C2}",
     ),
     "may be anywhere": (
         service(group(1, 1), silent_allocations=SilentAllocations(("c2", "c3"), (("app", 1),), is_assumed=True)),
-        "client_silent unknown: 1 of 1 running according to Nomad; the job's allocations could not be listed, so it "
-        f"may need the clients c2, c3, which do not respond; {NO_PROOF}",
+        "on_silent_client unknown: 1 of 1 running according to Nomad; the job's allocations could not be listed, so "
+        f"it may need the clients c2, c3, which do not respond, and {NO_PROOF}",
     ),
 }
 

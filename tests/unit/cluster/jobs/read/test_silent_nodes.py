@@ -32,7 +32,7 @@ def server():
 
 
 def in_doubt(jobs):
-    return {key.id for key, job in jobs.by_key.items() if judge_job(job, START).state == "client_silent"}
+    return {key.id for key, job in jobs.by_key.items() if judge_job(job, START).state == "on_silent_client"}
 
 
 def test_doubt_begins_and_ends_although_no_job_changes(server):
