@@ -135,6 +135,25 @@ def test_client_that_falls_silent_under_an_old_leader_changes_no_state_even_if_a
 
 
 @pytest.mark.ci
+def test_restored_snapshot_voids_the_proof_of_heartbeats_for_six_minutes():
+    with WatchedCluster() as watched:
+        client = start_db(watched)
+        exporter = watched.start_exporter()
+        watched.watch(1)
+        watched.cluster.block_http(client.full_name)
+        watched.watch(7)
+        assert states(exporter)["db"] == "running"
+
+        world = watched.cluster.world
+        restored = {key: replace(node, modify_index=1) for key, node in world.nodes[client.region].items()}
+        world.put_nodes(client.region, restored)
+        watched.watch(0.75)
+        assert states_of_db(watched, exporter, 5) == {SILENT}
+        watched.watch(1.5)
+        assert states(exporter)["db"] == "running"
+
+
+@pytest.mark.ci
 def test_crash_loop_that_began_in_an_outage_is_confirmed_a_minute_after_the_first_read():
     with WatchedCluster(machines(servers=1, clients=2)) as watched:
         exporter = watched.start_exporter()

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.nodes.read.history import HistorySearch
 from nomad_exporter.cluster.nodes.read.node import NODE_STATUSES, Node
 from nomad_exporter.cluster.nodes.read.succession import successors_with_same_name
@@ -46,6 +47,8 @@ class Nodes:
     names: NodeNames = OWN_NAMES
     history: HistorySearch = field(default_factory=HistorySearch)
     """What happened to the nodes before the exporter first listed them."""
+    restored_at: Instant | None = None
+    """When a list last showed that a snapshot had been restored."""
 
     @cached_property
     def by_id(self) -> Mapping[str, Node]:

@@ -100,7 +100,18 @@ def read_node_list(session: Session, previous: Nodes | None) -> Nodes | Failure:
     # Invalid fields are counted during decoding. If the last list had any, decode every node again to count them.
     known = previous.by_id if previous and not previous.invalid_fields else _NO_NODES
     request = replace(NODE_LIST, decode=partial(decode, known=known))
-    return _read_pages(session, request, previous=previous, seconds_per_page=PAGE_SECONDS)
+    nodes = _read_pages(session, request, previous=previous, seconds_per_page=PAGE_SECONDS)
+    if isinstance(nodes, Failure) or previous is None or nodes is previous:
+        return nodes
+    return replace(nodes, restored_at=session.began if _has_gone_back(previous, nodes) else previous.restored_at)
+
+
+def _has_gone_back(previous: Nodes, nodes: Nodes) -> bool:
+    """Return whether a node is in an earlier state than before. The index of the list soon rises again."""
+    if nodes.listed is previous.listed:
+        return False
+    before = previous.by_id
+    return any(0 < node.modify_index < before.get(node.id, node).modify_index for node in nodes.listed)
 
 
 def read_matching_nodes(expression: str, session: Session) -> Nodes | Failure:
