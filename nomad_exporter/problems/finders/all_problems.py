@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 from nomad_exporter.problems.finders.access import problems_of_access
 from nomad_exporter.problems.finders.agents import problems_of_agents
@@ -27,7 +27,7 @@ from nomad_exporter.problems.traits import Severity
 _SEVERITY_RANKS = {severity: rank for rank, severity in enumerate(Severity)}
 
 
-def find_problems(situation: Situation, earlier: Iterable[Problem] = ()) -> list[Problem]:
+def find_problems(situation: Situation, earlier: Sequence[Problem] = ()) -> list[Problem]:
     """Return all problems, the worst first. Problems of one severity and kind keep the order of their finder.
 
     The result includes the implied problems, which the record does not list.
@@ -38,7 +38,7 @@ def find_problems(situation: Situation, earlier: Iterable[Problem] = ()) -> list
     return worst_first(connect_causes(with_dependencies(with_failed_polls(problems, situation)), situation))
 
 
-def _ask_finders(situation: Situation, earlier: Iterable[Problem]) -> Iterator[Problem]:
+def _ask_finders(situation: Situation, earlier: Sequence[Problem]) -> Iterator[Problem]:
     yield from problems_of_clusters(situation)
     yield from problems_of_servers(situation)
     yield from problems_of_agents(situation, earlier)
