@@ -13,6 +13,8 @@ from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.base.clock import Instant
 from nomad_sim.api.acl import JOB_COUNTING, JOB_READING, MONITORING, Acl, in_namespace
 from nomad_sim.faults import inject_job_fault
+from nomad_sim.model.jobs.catalogue import PAYMENTS
+from nomad_sim.model.jobs.specs import Group, Key
 from tests.simulation.configuration import NARROW_ALLOW, load_file
 from tests.simulation.datacenter import Datacenter
 from tests.simulation.exporter import respond, simulated_runtime
@@ -24,6 +26,9 @@ from tests.simulation.transport import Answer
 from tests.support.rule_tests import shipped_rules
 from tests.support.scraping import Page, parse_page
 from tests.support.sim_requests import MONITOR
+
+DB = replace(PAYMENTS, key=Key("default", "db"), groups=(Group(count=1),))
+"""A service with a single allocation."""
 
 COUNTS_TOKEN = "00000000-0000-4000-8000-000000000005"
 """A token that may read agents, nodes, the list of jobs and their counts."""

@@ -1,12 +1,10 @@
 """The alerts about jobs and clients during an outage of the servers, and in the minutes after an election."""
 
-from dataclasses import replace
-
 import pytest
 
 from nomad_sim.job_faults import behave
-from nomad_sim.model.jobs.catalogue import PAYMENTS
-from nomad_sim.model.jobs.specs import Behavior, Group, Key
+from nomad_sim.model.jobs.specs import Behavior
+from tests.simulation.jobs import DB
 from tests.simulation.stories import SERVER, Once, Story, alert_minutes, deviations, restart
 from tests.simulation.watched import discovering, machines
 
@@ -15,8 +13,6 @@ pytestmark = [
     pytest.mark.ci,
     pytest.mark.no_cover,  # Coverage does not follow greenlets.
 ]
-
-DB = replace(PAYMENTS, key=Key("default", "db"), groups=(Group(count=1),))
 
 
 def new_story():

@@ -1,14 +1,12 @@
 """The rule and the queries of availability in docs/reference/metrics.md, through an outage of the servers."""
 
 import json
-from dataclasses import replace
 
 import pytest
 import yaml
 
-from nomad_sim.model.jobs.catalogue import PAYMENTS
-from nomad_sim.model.jobs.specs import Group, Key
 from tests.simulation.faults import hanging_leader
+from tests.simulation.jobs import DB
 from tests.simulation.stories import SERVER, Story, pair
 from tests.simulation.watched import discovering, machines
 from tests.support.queries import CLUSTER_AVAILABILITY, JOB_AVAILABILITY, OWN_RULE
@@ -18,8 +16,6 @@ pytestmark = [
     pytest.mark.ci,
     pytest.mark.no_cover,  # Coverage does not follow greenlets.
 ]
-
-DB = replace(PAYMENTS, key=Key("default", "db"), groups=(Group(count=1),))
 
 HOUR = 60
 OUTAGE = 3

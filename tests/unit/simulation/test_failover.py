@@ -7,10 +7,9 @@ import pytest
 
 from nomad_sim.faults import inject_job_fault
 from nomad_sim.model.cluster import Cluster
-from nomad_sim.model.jobs.catalogue import LOG_SHIPPER, PAYMENTS
-from nomad_sim.model.jobs.specs import Group, Key
+from nomad_sim.model.jobs.catalogue import LOG_SHIPPER
 from tests.simulation.exporter import respond
-from tests.simulation.jobs import COUNTS_TOKEN, ClusterWithJobs
+from tests.simulation.jobs import COUNTS_TOKEN, DB, ClusterWithJobs
 from tests.simulation.machines import address_of
 from tests.simulation.watched import WatchedCluster, discovering, listing, machines
 from tests.support.clusters import followers, leader
@@ -20,8 +19,6 @@ pytestmark = [
     pytest.mark.slow,  # Up to half an hour of simulated time.
     pytest.mark.no_cover,  # Coverage does not follow greenlets.
 ]
-
-DB = replace(PAYMENTS, key=Key("default", "db"), groups=(Group(count=1),))
 
 SILENT = "on_silent_client"
 
