@@ -472,12 +472,19 @@ def unknown_checks():
 
 @pytest.mark.full
 @pytest.mark.parametrize(
-    ("name", "held_until", "told_by"), [("one exporter", 28, 21), ("restart between two scrapes", 17, 23)]
+    ("name", "held_until", "repair_seen", "told_by"),
+    [
+        ("one exporter", 28, 10, 21),
+        # The exporter of minute 7 doubts the frozen clients for six minutes, and so the repaired job on them.
+        ("restart between two scrapes", 17, 13, 23),
+    ],
 )
-def test_unknown_checks_are_told_and_keep_only_the_alert_about_checks(unknown_checks, name, held_until, told_by):
+def test_unknown_checks_are_told_and_keep_only_the_alert_about_checks(
+    unknown_checks, name, held_until, repair_seen, told_by
+):
     expected = {
         "NomadJobDown web": Once(3, held_until),
-        "NomadJobDown payments": Once(3, 10),
+        "NomadJobDown payments": Once(3, repair_seen),
         "NomadJobsIncomplete": Once(told_by, 28),
     }
 
