@@ -87,7 +87,7 @@ class JobsAPI:
             return b"[%b]" % b",".join(self._list_items[job.key] for job in self._listed_jobs(query))
         lists = {
             "/v1/deployments": self._deployments,
-            "/v1/allocations": self._unstable_allocations,
+            "/v1/allocations": self._listed_allocations,
             "/v1/evaluations": self._evaluations,
         }
         if path in lists:
@@ -123,13 +123,24 @@ class JobsAPI:
             return [job_bodies.deployment(self._jobs[key]) for key in self._services[:1]]
         return []  # All deployments have succeeded.
 
-    def _unstable_allocations(self, query: Query) -> list[object]:
+    def _listed_allocations(self, query: Query) -> list[object]:
         if "prefix" in query:
             return []
-        if "Restarts" not in query["filter"]:
-            raise LookupError(f"unknown filter {query['filter']}")
+        if "Restarts" in query["filter"]:
+            return self._unstable_allocations()
+        if query["filter"].startswith('DesiredStatus == "run" and ClientStatus == "running" and Job.Type'):
+            return self._placements()
+        raise LookupError(f"unknown filter {query['filter']}")
+
+    def _unstable_allocations(self) -> list[object]:
         looping = [job for job in self._jobs.values() if job.loop]
         return [allocation for job in looping for allocation in allocations(job, has_tasks=False)]
+
+    def _placements(self) -> list[object]:
+        """Return the running allocations of the services and system jobs."""
+        lasting = [job for job in self._jobs.values() if job.type in ("service", "system")]
+        placed = [allocation for job in lasting for allocation in allocations(job, has_tasks=False)]
+        return [allocation for allocation in placed if allocation["ClientStatus"] == "running"]
 
     def _with_checks(self, _path: str, _query: Query) -> bytes:
         """Return the list of the jobs or of the allocations that have checks."""

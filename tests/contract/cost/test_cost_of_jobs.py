@@ -19,6 +19,7 @@ from nomad_exporter.cluster.jobs.checks.source import read_checks
 from nomad_exporter.cluster.jobs.judge.states import BROKEN, JobState
 from nomad_exporter.cluster.jobs.read.check_results import Provider, RegionChecks
 from nomad_exporter.cluster.jobs.read.endpoints.dispatched import RUNS_LIMIT
+from nomad_exporter.cluster.jobs.read.endpoints.placements import placements_request
 from nomad_exporter.cluster.jobs.read.fact_kinds import SCALE_REFRESHES
 from nomad_exporter.cluster.jobs.read.model import JobKey, Jobs
 from nomad_exporter.cluster.jobs.read.session import MAX_SINGLE_REQUESTS
@@ -202,6 +203,20 @@ def test_each_change_costs_one_request_beside_the_four_lists(changes):
     region.read(changes)
 
     assert len(region.bodies) == at_rest + INDEXES + changes
+
+
+@pytest.mark.parametrize(("size", "lists"), [(SMALL, 1), (LARGE, 0)])
+def test_only_a_small_region_is_asked_where_its_jobs_run_and_only_after_a_change(size, lists):
+    region = Region(size)
+    region.options = replace(region.options, silent_nodes={})
+
+    region.read(changes=1)
+    after_change = region.paths
+    region.read()
+
+    placements = f"{placements_request().path}&stale"
+    assert [paths.count(placements) for paths in (after_change, region.paths)] == [lists, 0]
+    assert bool(region.entry.listing.judgement.jobs.by_node) == bool(lists)
 
 
 def read_during_crashes(region, number, task=Task.MAIN):
