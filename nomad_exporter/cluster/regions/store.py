@@ -98,7 +98,8 @@ class RegionStore(Generic[R]):
         """Annotate and judge an answer once more. Its age stays as it is. The caller holds the lock."""
         answer = listing.answer
         newer = self._entries.get((listing.region, subject.annotates_from)) if subject.annotates_from else None
-        # A judgement has the date of its answer. A fault in much newer facts would seem to have lasted since then.
+        # Do not add new facts to an outdated answer. The judgement gets the date of that answer, so a fault that has
+        # only just begun would look old.
         if newer is None or listing.is_fresh(newer.listing.answered):
             answer = subject.annotate(listing.region, answer)
         self._put(listing.region, subject, answer, listing.requested, listing.answered, listing.server, listing.skew)

@@ -43,7 +43,8 @@ _IS_ONLY_SERVER = "The cluster has no other server."
 def problems_of_agents(situation: Situation, earlier: Iterable[Problem] = ()) -> Iterator[Problem]:
     """Yield the problems of the agents in service. Dead agents are only a warning, unless all agents are dead.
 
-    If no job runs on a silent client any more, its problem keeps the jobs that it has among the ``earlier`` ones.
+    The problem of a silent client names the jobs that run there. Once Nomad has moved all of them away, their names
+    are taken from the ``earlier`` problems.
     """
     are_all_dead = are_all_agents_dead(situation)
     earlier_jobs = {problem.about.node_id: problem.about.last_jobs for problem in earlier if problem.about.last_jobs}

@@ -53,7 +53,10 @@ def find_unproven_nodes(region: RegionKey, agents: Store[Any], regions: RegionSt
 def can_find_unproven_nodes(
     region: RegionKey, agents: Store[Any], regions: RegionStore[Any], *, has_large_fleet: bool
 ) -> bool:
-    """Return whether each agent has been polled once, and the nodes have been asked for if only they identify an agent.
+    """Return whether enough is known to tell which nodes are silent.
+
+    Each agent must have been polled once. If an agent has never answered, only the list of nodes can identify it, so
+    the request for that list must have ended, too.
 
     The first polls of a large fleet take minutes, so its discovered clients are not waited for.
     """

@@ -20,7 +20,7 @@ DEFAULT_REFRESH = "15"
 """The default of ``?refresh``, in seconds."""
 
 BRIEF_SECONDS = 2
-"""The longest time for which a page stays that only waits for the next record of problems."""
+"""How soon a page is refreshed if it shows a fault that the list of problems does not have yet."""
 
 _REFRESH_CHOICES = {"off": "off", "5": "5 s", "15": "15 s", "60": "60 s"}
 """The values of ``?refresh`` that the page offers, each with the text of its link."""

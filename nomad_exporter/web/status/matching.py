@@ -36,7 +36,10 @@ def split_words(text: str) -> Sequence[str]:
 
 
 def matching_jobs(jobs: Sequence[ShownJob], words: Sequence[str]) -> Sequence[ShownJob]:
-    """Return the jobs that match all ``words``. A word is a part of an ID or a name, or the whole of a fact."""
+    """Return the jobs that match all ``words``.
+
+    A word matches a part of a job's ID or name. It must match the whole name of a cluster, a region or a node pool.
+    """
     return _matching(jobs, words, _names_of_job, _facts_of_job)
 
 

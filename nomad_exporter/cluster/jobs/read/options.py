@@ -45,7 +45,7 @@ class JobOptions:
     read_eligible_nodes: Callable[[], EligibleNodes | None] | None = None
     """Reads the ``eligible_nodes`` anew, if a verdict cannot wait for their next list. Returns None after a failure."""
     silent_nodes: SilentNodes | None = None
-    """None if the caller polls no clients. It is then not read on which nodes the jobs run."""
+    """None if the caller polls no clients. The read then does not ask where the jobs run."""
     faulty_namespaces: frozenset[str] = frozenset()
     """The namespaces in which a job has a fault that was seen with ``read-job``."""
     follows_outage: bool = False

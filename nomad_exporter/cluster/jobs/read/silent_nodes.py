@@ -24,7 +24,10 @@ from nomad_exporter.cluster.jobs.read.session import JobSession
 from nomad_exporter.nomad.failures import Failure
 
 SMALL_REGION = 2000
-"""Up to how many running allocations all placements are read after each change. Each has about 870 bytes."""
+"""A region is small if it has at most this many running allocations.
+
+All its placements are then read after each change, at about 870 bytes for each allocation.
+"""
 
 _TIME_SHARE = 1 / 3
 """The share of a read's time that the placements on silent nodes may take, so that the jobs can still be read."""

@@ -23,7 +23,7 @@ from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
 
 MAX_FILTERED_NODES = 400
-"""For how many nodes a filter fits into a URL of 8 kB, which is the limit of many gateways."""
+"""The most nodes that a filter names. More would not fit into a URL of 8 kB, which is the limit of many gateways."""
 
 _ID_PREFIX_LENGTH = 8
 
