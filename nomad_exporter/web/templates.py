@@ -13,6 +13,7 @@ from nomad_exporter import __version__
 from nomad_exporter.agents.judge.reasons import OUTAGE_RECOVERY_GUIDE
 from nomad_exporter.base.text import printable
 from nomad_exporter.http_server.http import HTML, HTTPError, Request, Response
+from nomad_exporter.web.selection import first_value
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -36,7 +37,7 @@ def render_error(error: HTTPError, request: Request) -> Response:
         root="../" * (request.path.count("/") - 1),
         heading="This page does not exist" if error.status_code == 404 else "This page cannot be shown",
         detail=error.detail,
-        words=request.query_params.get("q", [""])[0],
+        words=first_value(request, "q"),
     )
     return Response(error.status_code, page.body, HTML, {**page.headers, **error.headers, "Vary": "Accept"})
 
