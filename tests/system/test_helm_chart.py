@@ -8,6 +8,7 @@ import shlex
 import shutil
 import subprocess
 import tarfile
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -26,6 +27,7 @@ from tests.support.helm import (
     Manifest,
     budget,
     helm,
+    is_dashboard,
     manifests,
     pods,
     render,
@@ -359,6 +361,61 @@ def test_policy_budget_and_monitor_select_the_exporter() -> None:
         <= found["Service"]["metadata"]["labels"].items()
     )
     assert "PodDisruptionBudget" not in render(FLEET)
+
+
+def repeated_keys(node: yaml.Node) -> Iterator[str]:
+    """Yield each key that a mapping has twice. Loading the YAML would hide such a key."""
+    if isinstance(node, yaml.MappingNode):
+        keys = [key.value for key, _ in node.value]
+        yield from {key for key in keys if keys.count(key) > 1}
+        for _, value in node.value:
+            yield from repeated_keys(value)
+    elif isinstance(node, yaml.SequenceNode):
+        for item in node.value:
+            yield from repeated_keys(item)
+
+
+def with_labels_everywhere(monitor: str, common: dict[str, str], own: dict[str, str]) -> dict[str, Any]:
+    """Return values with every kind of object, in which each value for the labels of an object is ``own``."""
+    return {
+        **EVERYTHING,
+        **INGRESS_OF_README,
+        "commonLabels": common,
+        "podLabels": own,
+        "dashboards": {"enabled": True, "labels": own},
+        "serviceMonitor": {"enabled": False},
+        **{key: {"enabled": True, "additionalLabels": own} for key in (monitor, "scrapeConfig", "prometheusRule")},
+    }
+
+
+@pytest.mark.parametrize("monitor", ["serviceMonitor", "podMonitor"])
+def test_no_mapping_has_a_key_twice(monitor: str) -> None:
+    # Flux and Kustomize refuse such a mapping. These values repeat keys that the templates also set.
+    labels = dict.fromkeys([*render(FLEET)["Service"]["metadata"]["labels"], "team"], "a")
+    values = with_labels_everywhere(monitor, labels, labels)
+    values[monitor]["endpoint"] = {"port": "proxy", "honorLabels": False}
+    values["scrapeConfig"]["spec"] = {"relabelings": [{"targetLabel": "a"}]}
+    values["topologySpreadConstraints"] = [{"maxSkew": 1, "labelSelector": {}}]
+
+    rendered = template("helm4", values)
+
+    assert rendered.returncode == 0, rendered.stderr
+    documents = yaml.compose_all(rendered.stdout, yaml.CSafeLoader)
+    assert [key for document in documents for key in repeated_keys(document)] == []
+
+
+def test_labels_of_the_selector_win_and_then_those_of_the_object() -> None:
+    selector = render(FLEET)["Service"]["spec"]["selector"]
+    common = {**dict.fromkeys(selector, "common"), "app.kubernetes.io/managed-by": "flux", "team": "common"}
+    own = {**dict.fromkeys(selector, "own"), "team": ""}
+
+    found = manifests(template("helm4", with_labels_everywhere("podMonitor", common, own), "--skip-tests").stdout)
+
+    [pod] = [manifest["spec"]["template"] for manifest in found if manifest["kind"] == "Deployment"]
+    for each in (pod, *found):
+        has_own_labels = each is pod or is_dashboard(each) or each["apiVersion"].startswith("monitoring.coreos.com/")
+        expected = {**selector, "app.kubernetes.io/managed-by": "flux", "team": "" if has_own_labels else "common"}
+        assert expected.items() <= each["metadata"]["labels"].items()
 
 
 @pytest.mark.parametrize(("values", "count"), [({}, 1), ({"replicaCount": None}, 1), ({"replicaCount": 0}, 0)])

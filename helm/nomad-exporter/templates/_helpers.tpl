@@ -25,14 +25,22 @@ app.kubernetes.io/name: {{ .Chart.Name | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
+{{/*
+The labels of an object or a Pod; call with a list of the root and its own labels.
+They are merged, because Flux and Kustomize refuse a mapping that has a key twice. A later source wins.
+The selector's labels come last, so that no value can separate the Pods from their Deployment and Service.
+*/}}
 {{- define "nomad-exporter.labels" -}}
-{{ include "nomad-exporter.selectorLabels" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service | quote }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | quote }}
-{{- with .Values.commonLabels }}
-{{ toYaml . }}
+{{- $root := index . 0 }}
+{{- $labels := dict "app.kubernetes.io/version" $root.Chart.AppVersion "app.kubernetes.io/managed-by" $root.Release.Service }}
+{{- $_ := set $labels "helm.sh/chart" (printf "%s-%s" $root.Chart.Name $root.Chart.Version | replace "+" "_") }}
+{{- $selector := include "nomad-exporter.selectorLabels" $root | fromYaml }}
+{{- range $source := list $root.Values.commonLabels (index . 1) $selector }}
+  {{- range $name, $value := $source }}
+    {{- $_ := set $labels $name $value }}
+  {{- end }}
 {{- end }}
+{{- toYaml $labels }}
 {{- end }}
 
 {{/* Metadata of an object; call with a list of the root, a suffix of the name, and more labels. */}}
@@ -41,10 +49,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 name: {{ printf "%s%s" (include "nomad-exporter.fullname" $root) (index . 1) | quote }}
 namespace: {{ $root.Release.Namespace | quote }}
 labels:
-  {{- include "nomad-exporter.labels" $root | nindent 2 }}
-  {{- with index . 2 }}
-  {{- toYaml . | nindent 2 }}
-  {{- end }}
+  {{- include "nomad-exporter.labels" (list $root (index . 2)) | nindent 2 }}
 {{- end }}
 
 {{/*

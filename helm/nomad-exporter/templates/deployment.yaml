@@ -12,10 +12,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "nomad-exporter.labels" . | nindent 8 }}
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- include "nomad-exporter.labels" (list . .Values.podLabels) | nindent 8 }}
       {{- /* No checksum of the configuration: the exporter reloads it. */}}
       {{- with .Values.podAnnotations }}
       annotations:

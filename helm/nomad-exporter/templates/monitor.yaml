@@ -7,6 +7,9 @@
 {{- if .enabled }}
 {{- $endpoint := deepCopy (.endpoint | default dict) }}
 {{- include "nomad-exporter.setActions" $endpoint }}
+{{- if not (hasKey $endpoint "port") }}
+  {{- $_ := set $endpoint "port" "http" }}
+{{- end }}
 {{- /* Otherwise a label of the target, such as role, would replace ours, by which rules and dashboards select. */}}
 {{- if not (hasKey $endpoint "honorLabels") }}
   {{- $_ := set $endpoint "honorLabels" true }}
@@ -27,8 +30,7 @@ spec:
     matchLabels:
       {{- include "nomad-exporter.selectorLabels" $ | nindent 6 }}
   {{ index $monitor 1 }}:
-    - port: http
-      {{- toYaml $endpoint | nindent 6 }}
+    {{- list $endpoint | toYaml | nindent 4 }}
 {{- end }}
 {{- end }}
 {{- end -}}

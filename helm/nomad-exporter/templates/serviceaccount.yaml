@@ -5,7 +5,7 @@ metadata:
   name: {{ include "nomad-exporter.serviceAccountName" . | quote }}
   namespace: {{ .Release.Namespace | quote }}
   labels:
-    {{- include "nomad-exporter.labels" . | nindent 4 }}
+    {{- include "nomad-exporter.labels" (list . nil) | nindent 4 }}
   {{- with .Values.serviceAccount.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
