@@ -66,7 +66,7 @@ def report_problems(record: Record, is_selected: IsSelected, least: Severity) ->
     if confirmed:
         answer = _no(CheckState.CRITICAL, ProblemsReason.CONFIRMED, confirmed, "")
     elif in_doubt:
-        answer = _no(CheckState.UNKNOWN, ProblemsReason.UNKNOWN, in_doubt, "The exporter cannot tell yet. ")
+        answer = _no(CheckState.UNKNOWN, ProblemsReason.UNKNOWN, in_doubt, "The exporter cannot tell. ")
     else:
         answer = _yes(audible, list(filter(is_selected, record.problems)), least)
 
