@@ -149,6 +149,8 @@ class Poller:
     """Returns the transport to an agent, or None if a reload has removed or changed the agent."""
     tokens: Tokens
     """Knows how long the exporter's tokens are valid, and whether they may do too much."""
+    do_clients_lack: Callable[[Agent, str, Secret], bool] = lambda *_: False
+    """Returns whether the discovered clients of a region still lack the token that an agent has accepted."""
     clock: Clock
     seconds: float
     """The timeout of one poll."""
@@ -242,6 +244,8 @@ class Poller:
         token = wire.token
         if not isinstance(answer, AgentSelf) or token is None or answer.acl_enabled is False:
             return reading
+        if answer.acl_enabled and not self.do_clients_lack(agent, answer.region, token):
+            self.tokens.log_use(RegionKey(agent.cluster, answer.region), "agent", token)
         validity = self.tokens.find(agent.cluster, token, wire.get, self._seconds_left(reading))
         excess = None
         if answer.acl_enabled and (agent.is_client or Role.CLIENT in answer.roles):

@@ -43,7 +43,7 @@ from nomad_exporter.config.model import Config
 from nomad_exporter.config.reload import reject_unsafe_reload
 from nomad_exporter.http_server.server import CallSoon
 from nomad_exporter.http_server.systemd import ALIVE, READY, STOPPING, Notify, reloading
-from nomad_exporter.nomad.agent import Agent, RegionKey
+from nomad_exporter.nomad.agent import Agent, RegionKey, Secret
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
@@ -349,6 +349,7 @@ class Exporter:
             store=self._agents,
             find_wire=self._fleet.find_transport,
             tokens=self._tokens,
+            do_clients_lack=self._do_clients_lack,
             clock=self._clock,
             seconds=config.poll.timeout,
             sources=_agent_sources(config),
@@ -360,6 +361,11 @@ class Exporter:
             on_membership_change=self._hasten_discovery,
             on_region_change=self._update_region,
         )
+
+    def _do_clients_lack(self, agent: Agent, region: str, token: Secret) -> bool:
+        # The site is built last, so the clients of its discoveries are already polled with their tokens.
+        discoveries = [discovery for discovery in self.site.discoveries if discovery.cluster == agent.cluster]
+        return any(discovery.do_clients_lack(agent, region, token) for discovery in discoveries)
 
     def _build_site(self, config: Config) -> Site:
         return Site(

@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from functools import partial
 from math import inf
-from typing import Generic, TypeVar
+from typing import Generic, Literal, TypeVar
 
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock
-from nomad_exporter.nomad.agent import Secret
+from nomad_exporter.nomad.agent import RegionKey, Secret
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.token_excess import EXCESS_TEXTS, Excess, request_excess
 from nomad_exporter.nomad.token_validity import Validity, is_identity, read_identity, request_validity
 
 T = TypeVar("T")
+
+TokenKind = Literal["agent", "jobs"]
 
 MAX_SECONDS = 1.0
 """The maximum timeout of a request. A client that reaches no server would respond only after five seconds."""
@@ -34,9 +36,6 @@ NO_EXCESS_SECONDS = 24 * 3600.0
 MAX_TOKENS = 10_000
 """The maximum number of cached tokens. Beyond that number, the oldest token is dropped."""
 
-_Key = tuple[str, Secret]
-"""The name of a cluster, and a token."""
-
 _log = logs.get_logger(__name__)
 
 
@@ -46,8 +45,7 @@ class Tokens:
     def __init__(self, clock: Clock) -> None:
         self._validities = _Cache[Validity](clock, keep_seconds=lambda _: inf, retry_seconds=RETRY_SECONDS)
         self._excesses = _Cache[Excess](clock, keep_seconds=_seconds_to_keep, retry_seconds=EXCESS_SECONDS)
-        self._lock = threading.Lock()
-        self._logged: set[tuple[str, Excess]] = set()
+        self._logged = _Cache[None](clock, keep_seconds=lambda _: inf, retry_seconds=inf)
 
     def find(self, cluster: str, token: Secret, send: Send, seconds: float) -> Validity | None:
         """Return the validity of a token, or None if the token does not expire or its validity is not known.
@@ -68,16 +66,24 @@ class Tokens:
         request = partial(request_excess, token, version, send, min(seconds / 2, MAX_SECONDS))
         excess = self._excesses.get((cluster, token), request)
         if excess:
-            self._log_once(cluster, excess)
+            self._logged.get((cluster, excess), partial(_log_excess, cluster, excess))
         return excess
 
-    def _log_once(self, cluster: str, excess: Excess) -> None:
-        with self._lock:
-            if (cluster, excess) in self._logged:
-                return
-            self._logged.add((cluster, excess))
-        text = EXCESS_TEXTS[excess]
-        _log.warning(text.finding, nomad_cluster=cluster, risk=text.risk, remedy=text.remedy)
+    def log_use(self, region: RegionKey, kind: TokenKind, token: Secret) -> None:
+        """Log once that Nomad has accepted a token in a region, and that all agents there that need it receive it.
+
+        The steps of a rotation wait for this line before they delete the old token.
+        """
+        self._logged.get((region, kind, token), partial(_log_use, region, kind))
+
+
+def _log_excess(cluster: str, excess: Excess) -> None:
+    text = EXCESS_TEXTS[excess]
+    _log.warning(text.finding, nomad_cluster=cluster, risk=text.risk, remedy=text.remedy)
+
+
+def _log_use(region: RegionKey, kind: TokenKind) -> None:
+    _log.info("token is in use", kind=kind, nomad_cluster=region.cluster, nomad_region=region.name)
 
 
 def _seconds_to_keep(excess: Excess | None) -> float:
@@ -103,9 +109,9 @@ class _Cache(Generic[T]):
         self._keep_seconds = keep_seconds
         self._retry_seconds = retry_seconds
         self._lock = threading.Lock()
-        self._entries: dict[_Key, _Entry[T]] = {}
+        self._entries: dict[Hashable, _Entry[T]] = {}
 
-    def get(self, key: _Key, request: Callable[[], T | Failure | None]) -> T | None:
+    def get(self, key: Hashable, request: Callable[[], T | Failure | None]) -> T | None:
         """Return the cached answer, or else that of ``request``. After a failure, keep the old answer until a retry."""
         now = self._clock().monotonic
         with self._lock:
@@ -121,7 +127,7 @@ class _Cache(Generic[T]):
             self._put(key, _Entry(answer, expires=now + self._keep_seconds(answer)))
         return answer
 
-    def _put(self, key: _Key, entry: _Entry[T]) -> None:
+    def _put(self, key: Hashable, entry: _Entry[T]) -> None:
         self._entries[key] = entry
         if len(self._entries) > MAX_TOKENS:
             oldest = next(iter(self._entries))

@@ -54,7 +54,9 @@ class ExporterClock:
 class Watcher:
     """A running exporter, as its pages show it."""
 
-    def __init__(self, exporter: Exporter, clock: ExporterClock, answers: Sequence[Answer]) -> None:
+    def __init__(self, exporter: Exporter, clock: ExporterClock, answers: Sequence[Answer], folder: Path) -> None:
+        self.folder = folder
+        """Has the files ``token`` and ``jobs-token``."""
         self.answers = answers
         """All that the agents have answered to this exporter so far."""
         self._exporter = exporter
@@ -97,7 +99,8 @@ class ClusterWithJobs:
     ) -> Watcher:
         """Start an exporter that discovers the cluster. ``poll`` has settings of the section of that name."""
         folder = Path(mkdtemp(dir=self._folder))
-        defaults = {"token": token}
+        (folder / "token").write_text(token)
+        defaults = {"token_file": str(folder / "token")}
         if jobs_token:
             (folder / "jobs-token").write_text(jobs_token)
             defaults["jobs_token_file"] = str(folder / "jobs-token")
@@ -109,7 +112,7 @@ class ClusterWithJobs:
         clock = ExporterClock(self._loop, clock_ahead)
         exporter = Exporter(config, lambda: config, runtime=replace(runtime, clock=clock))
         exporter.start()
-        return Watcher(exporter, clock, answers)
+        return Watcher(exporter, clock, answers, folder)
 
     def start_prometheus(self) -> SimulatedPrometheus:
         """Start a Prometheus with all shipped rules."""

@@ -11,9 +11,9 @@ from nomad_exporter.cluster.discovery.clones import FormerAddress
 from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent, Roster
 from nomad_exporter.cluster.discovery.inventory import Clients, Inventory
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
-from nomad_exporter.cluster.discovery.trust import Grant, Refusal, Seed, admit_at_seed
+from nomad_exporter.cluster.discovery.trust import Grant, Refusal, Seed, admit_at_seed, has_token_of_clients
 from nomad_exporter.cluster.nodes.read.model import OWN_NAMES, NodeNames
-from nomad_exporter.nomad.agent import UNKNOWN_REGION, Address, Agent, name_in_region
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, Address, Agent, Secret, name_in_region
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import Role
 
@@ -147,6 +147,16 @@ class Discovery:
         """Return why the first seed of one of the ``regions_without_seed`` failed in the newest round."""
         first_seed = self.seeds_of(region)[0]
         return self.failed_seeds[first_seed.address]
+
+    def do_clients_lack(self, agent: Agent, region: str, token: Secret) -> bool:
+        """Return whether the clients of a region need the ``token`` that ``agent`` has accepted, and do not get it."""
+        if self.regions.get(region, Region()).client_grant in (token, None):
+            return False
+        if infos := self.seeds_of(region):
+            return has_token_of_clients(agent, infos[0].seed)
+        # A seed that has never answered may still lead to this region.
+        silent_seeds = [seed for seed in self.seeds if seed.agent.address not in self.seed_infos]
+        return any(has_token_of_clients(agent, seed) for seed in silent_seeds)
 
     def agent_name(self, name: str, region: str) -> str:
         """Return the label ``agent`` for a name on a roster. It includes the region if the cluster has several."""

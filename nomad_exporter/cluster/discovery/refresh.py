@@ -19,6 +19,7 @@ from nomad_exporter.cluster.discovery.round import MAX_SERVERS, Ask, DiscoveryEr
 from nomad_exporter.cluster.discovery.seed_addresses import SeedAddressSearch
 from nomad_exporter.cluster.discovery.seeds import SeedInfo, server_identifiers
 from nomad_exporter.cluster.discovery.server_search import ServerSearch
+from nomad_exporter.cluster.discovery.trust import has_token_of_clients
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.regions.listing import confirmed_id
 from nomad_exporter.nomad.agent import Agent, Secret
@@ -136,7 +137,7 @@ def _read_inventory(
     )
     servers = search.run(report.gossip)
     client_token = region.inventory.client_token
-    if report.token and _is_for_clients(report.agent, seeds[0]):
+    if report.token and has_token_of_clients(report.agent, seeds[0].seed):
         agents = _agents_for_test(report.agent, seeds, servers)
         client_token = review_token(client_token, report.token, agents, context.with_half_the_time())
     inventory = replace(report.inventory, servers=servers, client_token=client_token)
@@ -197,13 +198,6 @@ def _best_report(
     if failures:
         raise DiscoveryError(failures[0])
     raise DiscoveryError(_NO_SERVERS)
-
-
-def _is_for_clients(agent: Agent, seed: SeedInfo) -> bool:
-    """Return whether clients are wanted, and ``agent`` receives the seed's token. A listed server may have its own."""
-    if seed.seed.servers_only:
-        return False
-    return agent.is_discovered or agent.credentials == seed.seed.agent.credentials
 
 
 def _agents_for_test(reporter: Agent, seeds: Sequence[SeedInfo], servers: Servers) -> list[Agent]:

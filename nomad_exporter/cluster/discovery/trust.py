@@ -95,6 +95,13 @@ def needs_allow(seed: Seed, address: Address) -> bool:
     return seed.agent.credentials.has_token and not is_verified
 
 
+def has_token_of_clients(agent: Agent, seed: Seed) -> bool:
+    """Return whether clients are wanted, and ``agent`` receives the seed's token. A listed server may have its own."""
+    if seed.servers_only:
+        return False
+    return agent.is_discovered or agent.credentials == seed.agent.credentials
+
+
 def admit(
     seed: Seed, advertised: Address, region: str, role: Role, address: Address | None, grant: Grant
 ) -> Agent | Refusal:

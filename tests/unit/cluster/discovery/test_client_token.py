@@ -246,3 +246,18 @@ def test_check_says_nothing_good_about_clients_that_it_may_not_ask(watch, monkey
     reports = [line for line in capsys.readouterr().out.splitlines() if not line.startswith(" ")]
     assert [" ".join(line.split()[:2]) for line in reports] == states
     assert CLIENT not in watcher.tokens
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("has_own_token", "servers_only", "is_lacking"), [(False, False, True), (True, False, False), (False, True, False)]
+)
+def test_token_of_a_listed_server_waits_only_for_clients_that_need_it(
+    watch, file, has_own_token, servers_only, is_lacking
+):
+    credentials = Credentials(RENEWED) if has_own_token else Credentials(token_file=file)
+    server = Agent("s2", Address("http", "127.0.1.2", 4646), credentials=credentials)
+    watcher = watch(HARMLESS, servers_only=servers_only)
+
+    assert watcher.discovery.do_clients_lack(server, "global", RENEWED) is is_lacking
+    assert watcher.run().discovery.do_clients_lack(server, "global", RENEWED) is is_lacking
