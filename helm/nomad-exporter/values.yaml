@@ -32,17 +32,30 @@ serviceMonitor:
   additionalLabels: {}
   # Time between two scrapes, such as `30s`. If it is empty, Prometheus uses its own default.
   interval: ""
-  # Additional fields of the ServiceMonitor's endpoint, such as `scrapeTimeout` and `metricRelabelings`.
+  # Timeout of a scrape, such as `10s`. If it is longer than the interval, the operator ignores the monitor.
+  scrapeTimeout: ""
+  # Relabelings of the target, in the operator's format, such as `[{targetLabel: team, replacement: platform}]`.
+  relabelings: []
+  # Relabelings of the scraped series. An alert cannot fire if you drop a metric or a label that its rule reads.
+  metricRelabelings: []
+  # Namespace of the monitor. If it is empty, the monitor is in the release's namespace.
+  # The operator reads the Secrets and ConfigMaps that `endpoint` names from the monitor's namespace, so create them there.
+  # A Prometheus with `ignoreNamespaceSelectors` finds no exporter through a monitor in another namespace.
+  namespace: ""
+  # Additional fields of the monitor's endpoint, such as `scheme` and `basicAuth`.
+  # `interval` and `scrapeTimeout` above take precedence. Relabelings in this value run after those above.
   endpoint: {}
 
+# A PodMonitor instead of the ServiceMonitor, with the same keys. The chart refuses to create both.
+# Its namespace is part of the label `job`, so a later change of `namespace` raises `NomadExporterDown` for a day.
 podMonitor:
-  # Create a PodMonitor instead of a ServiceMonitor. The chart refuses to create both.
   enabled: false
-  # Labels by which the operator selects the PodMonitor.
   additionalLabels: {}
-  # Time between two scrapes, such as `30s`. If it is empty, Prometheus uses its own default.
   interval: ""
-  # Additional fields of the PodMonitor's endpoint.
+  scrapeTimeout: ""
+  relabelings: []
+  metricRelabelings: []
+  namespace: ""
   endpoint: {}
 
 # Annotations of the Pods.
@@ -101,6 +114,11 @@ image:
   # When to pull the image.
   pullPolicy: IfNotPresent
 
+global:
+  # Registry of the exporter's image, such as `mirror.example.org`. It replaces the registry in `image.repository`.
+  # The images of `extraContainers` and `initContainers` stay as you write them.
+  imageRegistry: ""
+
 # Secrets with the credentials of the registry, such as `[{name: registry}]`.
 imagePullSecrets: []
 
@@ -118,6 +136,9 @@ extraVolumeMounts: []
 
 # Additional containers in the exporter's Pod, such as an authenticating proxy.
 extraContainers: []
+
+# Init containers, in the format of a Pod's `initContainers`. They also run in the Pod of `helm test`.
+initContainers: []
 
 # CPU and memory of the exporter's container.
 # The defaults fit a small cluster. For 300 clients and 1,000 jobs, request 150m and 192Mi.
@@ -164,6 +185,12 @@ serviceAccount:
 # Each exporter polls every agent.
 replicaCount: null
 
+# PodDisruptionBudget of the exporters. By default, two or more exporters have a budget with `maxUnavailable: 1`.
+# Set `minAvailable`, `maxUnavailable` or `unhealthyPodEvictionPolicy` to get your own budget, even for one exporter.
+# `enabled: true` always creates a budget, and `enabled: false` never does.
+# A budget that allows no eviction, such as `minAvailable: 1` for one exporter, blocks the drain of its Kubernetes node.
+podDisruptionBudget: {}
+
 # Constraints that spread the Pods over Kubernetes nodes or zones. The chart adds the `labelSelector`.
 topologySpreadConstraints: []
 
@@ -209,6 +236,18 @@ networkPolicy:
   # If Prometheus or the ingress controller runs in another namespace, add it here.
   from: [{podSelector: {}}]
 
+# Additional entries of the Pods' `/etc/hosts`, such as `[{ip: 10.0.0.1, hostnames: [nomad.example.org]}]`.
+hostAliases: []
+
+# Additional DNS settings of the Pods, with the keys `nameservers`, `searches` and `options`.
+dnsConfig: {}
+
+# Other objects
+
+# Additional Kubernetes objects, each as a mapping or as a string of YAML. The chart adds no labels to them.
+# Helm renders each as a template, so you can use `{{ .Release.Name }}`. Write a literal `{{` as {{ `{{` }}.
+extraManifests: []
+
 # Names and labels
 
 # Replacement for `nomad-exporter` in the names of the Kubernetes objects. It changes no label or selector.
@@ -218,6 +257,8 @@ nameOverride: ""
 fullnameOverride: ""
 
 # Additional labels of every object except the Pod of `helm test`.
+# An object's own labels, such as `podLabels` and `additionalLabels`, take precedence.
+# No value changes `app.kubernetes.io/name` or `app.kubernetes.io/instance`, because the selectors use these labels.
 commonLabels: {}
 
 # Additional labels of the exporter's Pods.

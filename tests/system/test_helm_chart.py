@@ -42,7 +42,26 @@ pytestmark = pytest.mark.slow
 AGENTS = [{"name": "server-1", "address": "https://10.0.0.1:4646"}, {"address": "https://10.0.0.2:4646"}]
 FLEET: dict[str, Any] = {"config": {"agents": AGENTS}}
 
+POD_FIELDS: dict[str, Any] = {
+    "hostAliases": [{"ip": "10.0.0.1", "hostnames": ["nomad.example.org"]}],
+    "dnsConfig": {"searches": ["example.org"], "options": [{"name": "ndots", "value": "2"}]},
+    "initContainers": [{"name": "token", "image": "token:1", "args": ["a && b > c"]}],
+}
+
+MONITOR_FIELDS: dict[str, Any] = {
+    "namespace": "monitoring",
+    "scrapeTimeout": "5s",
+    "relabelings": [{"targetLabel": "team", "replacement": "a"}],
+    "metricRelabelings": [{"sourceLabels": ["__name__"], "regex": "python_.*", "action": "drop"}],
+}
+
+EXTRA_MANIFESTS: list[Any] = [
+    {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "{{ .Release.Name }}-a"}},
+    "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {{ .Release.Name }}-b\ndata:\n  a: |\n    {{ `{{` }} b }}\n",
+]
+
 EVERYTHING: dict[str, Any] = {
+    **POD_FIELDS,
     "global": {"storageClass": "fast"},
     "enabled": True,
     "config": {
@@ -96,6 +115,13 @@ MATRIX: dict[str, dict[str, Any]] = {
     "everything": EVERYTHING,
     "configuration in a Secret": {"configSecret": "nomad-exporter"},
     "PodMonitor": {**FLEET, "podMonitor": {"enabled": True, "endpoint": {"scrapeTimeout": "5s"}}},
+    "usual values of other charts": {
+        **FLEET,
+        "global": {"imageRegistry": "mirror.example.org"},
+        "serviceMonitor": {"enabled": True, **MONITOR_FIELDS},
+        "podDisruptionBudget": {"minAvailable": "50%"},
+        "extraManifests": EXTRA_MANIFESTS,
+    },
     "other name": {**FLEET, "fullnameOverride": "monitor"},
     "Ingress of the README": {**FLEET, **INGRESS_OF_README},
     "telemetry of the README": {**FLEET, **SCRAPE_OF_README},
@@ -248,6 +274,8 @@ def test_paths_follow_the_web_settings(arguments: list[str], env: list[Any], pre
         ({"extraEnv": variables(listen_address="unix:/a:1 127.0.0.1:2 8080")}, 8080),
         ({"extraArgs": ["--web.listen-address=:8080", "--web.listen-address=:9441"]}, 9441),
         ({"extraArgs": ["--web.listen-address=:8080"], "extraContainers": [{"name": "proxy"}]}, 9441),
+        ({"extraArgs": ["--web.listen-address=:8080"], "initContainers": [{"restartPolicy": "Always"}]}, 9441),
+        ({"extraArgs": ["--web.listen-address=:8080"], "initContainers": [{"name": "token"}]}, 8080),
     ],
 )
 def test_port_follows_the_listen_address_but_bypasses_no_proxy(values: dict[str, Any], port: int) -> None:
@@ -361,6 +389,97 @@ def test_policy_budget_and_monitor_select_the_exporter() -> None:
         <= found["Service"]["metadata"]["labels"].items()
     )
     assert "PodDisruptionBudget" not in render(FLEET)
+
+
+@pytest.mark.parametrize(
+    ("replicas", "values", "fields"),
+    [
+        (2, {}, {"maxUnavailable": 1}),
+        (2, {"enabled": False, "maxUnavailable": 1}, None),
+        (2, {"minAvailable": "50%", "maxUnavailable": ""}, {"minAvailable": "50%"}),
+        (1, {"enabled": True, "minAvailable": None}, {"maxUnavailable": 1}),
+        (1, {"maxUnavailable": 0}, {"maxUnavailable": 0}),
+    ],
+)
+def test_disruption_budget_follows_its_values(replicas: int, values: dict[str, Any], fields: Manifest | None) -> None:
+    found = render({**FLEET, "replicaCount": replicas, "podDisruptionBudget": values})
+
+    if fields is None:
+        assert "PodDisruptionBudget" not in found
+    else:
+        defaults = {"selector": found["Deployment"]["spec"]["selector"], "unhealthyPodEvictionPolicy": "AlwaysAllow"}
+        assert found["PodDisruptionBudget"]["spec"] == {**defaults, **fields}
+
+
+def test_both_pods_get_the_hosts_the_dns_settings_and_the_init_containers() -> None:
+    found = render({**FLEET, **POD_FIELDS})
+
+    assert [{key: pod[key] for key in POD_FIELDS} for pod in pods([*found.values()])] == [POD_FIELDS] * 2
+
+
+@pytest.mark.parametrize(
+    ("registry", "repository", "expected"),
+    [
+        ("mirror.example.org", "nomad-exporter", "mirror.example.org/nomad-exporter"),
+        ("mirror.example.org/", "team/exporter", "mirror.example.org/team/exporter"),
+        ("mirror.example.org/cache", "registry.example.org/team/exporter", "mirror.example.org/cache/team/exporter"),
+        ("mirror.example.org", "registry:5000/exporter", "mirror.example.org/exporter"),
+        ("mirror.example.org/cache", "mirror.example.org/cache/exporter", "mirror.example.org/cache/exporter"),
+    ],
+)
+def test_global_registry_replaces_that_of_the_image(registry: str, repository: str, expected: str) -> None:
+    found = render({**FLEET, "global": {"imageRegistry": registry}, "image": {"repository": repository, "tag": "1"}})
+
+    assert [pod["containers"][0]["image"] for pod in pods([*found.values()])] == [f"{expected}:1"] * 2
+
+
+def test_extra_manifests_are_templates() -> None:
+    values = {**FLEET, "extraManifests": EXTRA_MANIFESTS}
+
+    rendered = template("helm4", values, "--show-only=templates/extra-manifests.yaml", release="prod")
+
+    found = {manifest["metadata"]["name"]: manifest.get("data") for manifest in manifests(rendered.stdout)}
+    assert found == {"prod-a": None, "prod-b": {"a": "{{ b }}\n"}}
+
+
+@pytest.mark.parametrize(("key", "kind"), [("serviceMonitor", "ServiceMonitor"), ("podMonitor", "PodMonitor")])
+def test_monitor_in_another_namespace_selects_that_of_the_release(key: str, kind: str) -> None:
+    found = render({**FLEET, key: {"enabled": True, "namespace": "monitoring"}})
+
+    assert found[kind]["metadata"]["namespace"] == "monitoring"
+    assert found[kind]["spec"]["namespaceSelector"] == {"matchNames": [found["Service"]["metadata"]["namespace"]]}
+
+
+def test_fields_of_a_monitor_drop_no_relabeling_of_its_endpoint() -> None:
+    step = {"targetLabel": "job", "replacement": "nomad-exporter", "action": "replace"}
+    monitor = {"enabled": True, **MONITOR_FIELDS, "endpoint": {"scrapeTimeout": "9s", "relabelings": [step]}}
+
+    [endpoint] = render({**FLEET, "podMonitor": monitor})["PodMonitor"]["spec"]["podMetricsEndpoints"]
+
+    assert endpoint["relabelings"] == [{"targetLabel": "team", "replacement": "a", "action": "replace"}, step]
+    assert endpoint["metricRelabelings"] == MONITOR_FIELDS["metricRelabelings"]
+    assert endpoint["scrapeTimeout"] == "5s"
+
+
+@each_helm
+def test_usual_values_of_other_charts_may_be_absent_or_null(program: str, tmp_path: Path) -> None:
+    # With --reuse-values, Helm takes the defaults of the installed chart, which may lack these keys.
+    keys = [*POD_FIELDS, "global", "podDisruptionBudget", "extraManifests"]
+    chart = shutil.copytree(CHART, tmp_path / CHART.name)
+    defaults = yaml.safe_load((chart / "values.yaml").read_text())
+    for key in keys:
+        del defaults[key]
+    for key in MONITOR_FIELDS:
+        del defaults["serviceMonitor"][key]
+    (chart / "values.yaml").write_text(yaml.safe_dump(defaults))
+    absent = {**FLEET, "replicaCount": 2, "serviceMonitor": {"enabled": True}}
+    null = {**absent, **dict.fromkeys(keys), "serviceMonitor": {"enabled": True, **dict.fromkeys(MONITOR_FIELDS)}}
+
+    expected = template(program, absent).stdout
+
+    assert expected != ""
+    for folder, values in ((chart, absent), (chart, null), (CHART, null)):
+        assert helm(program, "template", "nomad-exporter", folder, values=values).stdout == expected
 
 
 def repeated_keys(node: yaml.Node) -> Iterator[str]:
@@ -740,6 +859,15 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     "Ingress without a host": ({**FLEET, "ingress": {"enabled": True}}, r"ingress.hosts must have at least one"),
     "template as a host": ({"ingress": {"hosts": [{"host": "{{ .a }}"}]}}, r"ingress.hosts.0.host"),
     "no region": ({**FLEET, "scrapeConfig": {"enabled": True, "regions": []}}, r"scrapeConfig.regions"),
+    "wrong key of a monitor": ({"serviceMonitor": {"relabellings": []}}, r"\brelabellings\b"),
+    "wrong key of a relabeling": ({"podMonitor": {"relabelings": [{"target_label": "a"}]}}, r"\btarget_label\b"),
+    "wrong key of a host": ({"hostAliases": [{"ip": "10.0.0.1", "hostNames": ["a"]}]}, r"\bhostNames\b"),
+    "wrong key of the DNS settings": ({"dnsConfig": {"search": ["a"]}}, r"\bsearch\b"),
+    "wrong key of the budget": ({"podDisruptionBudget": {"minAvaliable": 1}}, r"\bminAvaliable\b"),
+    "two limits of the budget": (
+        {**FLEET, "podDisruptionBudget": {"minAvailable": 1, "maxUnavailable": 0}},
+        r"either minAvailable or maxUnavailable \(got both\)",
+    ),
     "two monitors": (
         {**FLEET, "serviceMonitor": {"enabled": True}, "podMonitor": {"enabled": True}},
         r"enable serviceMonitor or podMonitor, not both",
@@ -824,7 +952,10 @@ def test_notes_follow_the_web_settings(more: list[str], is_warned: bool) -> None
     assert ("the default probes fail" in notes) is is_warned
 
 
-@pytest.mark.parametrize(("values", "is_warned"), [(FLEET, True), (EVERYTHING, False)])
+@pytest.mark.parametrize(
+    ("values", "is_warned"),
+    [(FLEET, True), (EVERYTHING, False), ({**FLEET, "global": {"imageRegistry": "mirror.example.org"}}, False)],
+)
 def test_notes_warn_of_an_image_without_a_registry(values: dict[str, Any], is_warned: bool) -> None:
     notes = helm("helm4", "install", "prod", CHART, "--dry-run=client", values=values).stdout
 

@@ -68,10 +68,18 @@ The operator's CRDs would fill in that default, and Argo CD with server-side app
 
 {{- define "nomad-exporter.image" -}}
 {{- $image := .Values.image }}
+{{- $repository := $image.repository }}
+{{- $registry := (.Values.global | default dict).imageRegistry | default "" | trimSuffix "/" }}
+{{- /* A registry may have a path, which a repository that already begins with it must not get twice. */}}
+{{- if and $registry (not (hasPrefix (print $registry "/") $repository)) }}
+  {{- /* As for container runtimes, the first part is a registry if it has a dot or a port, or is localhost. */}}
+  {{- $path := regexReplaceAll `^([^/]*[.:][^/]*|localhost)/` $repository "" }}
+  {{- $repository = printf "%s/%s" $registry $path }}
+{{- end }}
 {{- if $image.digest }}
-  {{- printf "%s@%s" $image.repository $image.digest }}
+  {{- printf "%s@%s" $repository $image.digest }}
 {{- else }}
-  {{- printf "%s:%s" $image.repository ($image.tag | default .Chart.AppVersion) }}
+  {{- printf "%s:%s" $repository ($image.tag | default .Chart.AppVersion) }}
 {{- end }}
 {{- end }}
 
@@ -109,7 +117,8 @@ securityContext:
 imagePullSecrets:
   {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- range $key := list "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
+{{- /* The test also needs the init containers, because they may write the credentials into a volume. */}}
+{{- range $key := list "nodeSelector" "tolerations" "affinity" "priorityClassName" "hostAliases" "dnsConfig" "initContainers" }}
 {{- with index $.Values $key }}
 {{ $key }}: {{ toJson . }}
 {{- end }}

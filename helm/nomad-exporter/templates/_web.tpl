@@ -25,7 +25,13 @@ externalUrl: the URL of links for people, or nothing. Like the prefix, it has no
 {{- $ports := include "nomad-exporter.webPorts" (list . "listen-address") | fromJsonArray }}
 {{- $port := "9441" }}
 {{- /* Another container may be an authenticating proxy at port 9441, which the Service must not bypass. */}}
-{{- if and $ports (not (has $port $ports)) (not .Values.extraContainers) }}
+{{- $hasSidecar := not (empty .Values.extraContainers) }}
+{{- range .Values.initContainers }}
+  {{- if eq (get . "restartPolicy") "Always" }}
+    {{- $hasSidecar = true }}
+  {{- end }}
+{{- end }}
+{{- if and $ports (not (has $port $ports)) (not $hasSidecar) }}
   {{- $port = first $ports }}
 {{- end }}
 {{- $probePort := include "nomad-exporter.webPorts" (list . "probe-listen-address") | fromJsonArray | first | default "" }}

@@ -6,6 +6,12 @@
 {{- with index $monitor 0 }}
 {{- if .enabled }}
 {{- $endpoint := deepCopy (.endpoint | default dict) }}
+{{- /* The endpoint's steps stay and come last, because examples/helm gives two releases the same label job there. */}}
+{{- range $key, $steps := pick . "relabelings" "metricRelabelings" }}
+  {{- if $steps }}
+    {{- $_ := set $endpoint $key (concat (deepCopy $steps) (get $endpoint $key | default list)) }}
+  {{- end }}
+{{- end }}
 {{- include "nomad-exporter.setActions" $endpoint }}
 {{- if not (hasKey $endpoint "port") }}
   {{- $_ := set $endpoint "port" "http" }}
@@ -18,14 +24,24 @@
 {{- if ne $metricsPath "/metrics" }}
   {{- $_ := set $endpoint "path" ($endpoint.path | default $metricsPath) }}
 {{- end }}
-{{- with .interval }}
-  {{- $_ := set $endpoint "interval" . }}
+{{- range $key, $duration := pick . "interval" "scrapeTimeout" }}
+  {{- if $duration }}
+    {{- $_ := set $endpoint $key $duration }}
+  {{- end }}
 {{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: {{ $kind }}
 metadata:
-  {{- include "nomad-exporter.metadata" (list $ "" .additionalLabels) | nindent 2 }}
+  name: {{ include "nomad-exporter.fullname" $ | quote }}
+  namespace: {{ .namespace | default $.Release.Namespace | quote }}
+  labels:
+    {{- include "nomad-exporter.labels" (list $ .additionalLabels) | nindent 4 }}
 spec:
+  {{- /* By default, a monitor looks for targets only in its own namespace. */}}
+  {{- if .namespace }}
+  namespaceSelector:
+    matchNames: [{{ $.Release.Namespace | quote }}]
+  {{- end }}
   selector:
     matchLabels:
       {{- include "nomad-exporter.selectorLabels" $ | nindent 6 }}

@@ -76,7 +76,7 @@ def test_every_value_is_documented_and_in_the_schema() -> None:
     documented = set(documented_values())
 
     assert list(undocumented(VALUES, documented)) == []
-    assert set(SCHEMA["properties"]) == {*VALUES, "global", "enabled"}
+    assert set(SCHEMA["properties"]) == {*VALUES, "enabled"}
 
 
 def test_readme_links_to_no_file_outside_the_package() -> None:
