@@ -47,7 +47,7 @@ serviceMonitor:
   endpoint: {}
 
 # A PodMonitor instead of the ServiceMonitor, with the same keys. The chart refuses to create both.
-# Its namespace is part of the label `job`, so a later change of `namespace` raises `NomadExporterDown` for a day.
+# A PodMonitor's namespace is part of the label `job`, so a later change of `namespace` raises `NomadExporterDown` for a day.
 podMonitor:
   enabled: false
   additionalLabels: {}
@@ -64,8 +64,7 @@ podAnnotations: {}
 
 scrapeConfig:
   # Create ScrapeConfigs, so that Prometheus scrapes Nomad's own telemetry from every agent.
-  # First switch that telemetry on, or every agent has `up == 0`.
-  # The chart also creates a Secret with an empty token, which replaces the token of a scrape class.
+  # First read "Nomad's own telemetry" in the README.
   enabled: false
   # Labels by which the operator selects the ScrapeConfigs.
   additionalLabels: {}
@@ -245,7 +244,7 @@ dnsConfig: {}
 # Other objects
 
 # Additional Kubernetes objects, each as a mapping or as a string of YAML. The chart adds no labels to them.
-# Helm renders each as a template, so you can use `{{ .Release.Name }}`. Write a literal `{{` as {{ `{{` }}.
+# Helm renders each as a template, so you can use `{{ .Release.Name }}`. To get a literal {{, write {{ `{{` }}.
 extraManifests: []
 
 # Names and labels
