@@ -119,6 +119,8 @@ class History:
     outdated_until: Instant | None = None
     """Set when the agent returns. The answer to a poll of ``self`` that begins before this instant is outdated."""
     gossip: Gossip = Gossip()
+    has_had_telemetry: bool | None = None
+    """Whether any answer has said that the agent serves its telemetry. None if the agent does not say."""
 
     def after_failure(self, failure: Failure, at: Instant) -> History:
         """Return the history after a failed poll that ended at this instant."""

@@ -85,6 +85,8 @@ class AgentSelf:
     tls_rpc: bool | None = None
     tls_verify_https_client: bool | None = None
     tls_verify_server_hostname: bool | None = None
+    has_telemetry: bool | None = None
+    """Whether the agent serves its own telemetry to Prometheus."""
     bootstrap_expect: int | None = None
     member: Member | None = None
     rpc_error: RpcError | None = None

@@ -15,7 +15,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.cluster.discovery.cluster import Discovery
 from nomad_exporter.cluster.discovery.gaps import find_gap
-from nomad_exporter.cluster.discovery.targets import target_address, target_group, target_role
+from nomad_exporter.cluster.discovery.targets import select_scraped, target_address, target_group, target_role
 from nomad_exporter.http_server.http import JSON, HTTPError, Request, Response
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.nomad.models import Role
@@ -24,7 +24,7 @@ from nomad_exporter.web.site import Site
 
 
 def service_discovery(site: Site, request: Request, _: Instant) -> Response:
-    """Return a target for each agent. ``?cluster`` and ``?role`` select agents.
+    """Return a target for each agent of the regions with telemetry. ``?cluster`` and ``?role`` select agents.
 
     Raises HTTPError with 503 while the agents are not known, or if the list is empty for lack of knowledge.
     """
@@ -35,7 +35,8 @@ def service_discovery(site: Site, request: Request, _: Instant) -> Response:
     _require_complete(site, discoveries, roles)
 
     snapshots = [entry.snapshot for entry in site.store.entries()]
-    agents = [snapshot for snapshot in snapshots if not clusters or snapshot.agent.cluster in clusters]
+    monitored = [snapshot for snapshot in snapshots if not clusters or snapshot.agent.cluster in clusters]
+    agents = select_scraped(monitored)
     groups = []
     for snapshot in agents:
         address = target_address(snapshot)
@@ -46,6 +47,8 @@ def service_discovery(site: Site, request: Request, _: Instant) -> Response:
         return Response(200, f"[\n{lines}\n]\n".encode(), JSON)
 
     doubts = [*_doubts_about_agents(agents, roles, site.store.shared_names)]
+    if not monitored:
+        doubts.append("no agent is monitored")
     for discovery in discoveries:
         doubts += _doubts_about_discovery(discovery, roles)
     if doubts:
@@ -77,8 +80,6 @@ def _require_complete(site: Site, discoveries: Sequence[Discovery], roles: Colle
 
 def _doubts_about_agents(agents: Sequence[Snapshot], roles: Collection[Role], shared: Collection[str]) -> Iterator[str]:
     """Yield why monitored agents may belong in a list that is empty. ``shared`` are the names of several agents."""
-    if not agents:
-        yield "no agent is monitored"
     without_role = []
     without_address = []
     for snapshot in agents:

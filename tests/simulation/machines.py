@@ -36,12 +36,14 @@ def new_id(text: str) -> str:
 
 def server_setup(name: str, host: str, expect: int, has_acl: bool, region: str = "global") -> Setup:
     """Return the setup of a server that knows no other server yet."""
-    return Setup(name, new_id(f"server {name} {host}"), host, region=region, bootstrap_expect=expect, acl=has_acl)
+    raft_id = new_id(f"server {name} {host}")
+    return Setup(name, raft_id, host, region=region, bootstrap_expect=expect, acl=has_acl, prometheus_metrics=True)
 
 
 def client_setup(name: str, host: str, has_acl: bool, region: str = "global") -> Setup:
     """Return the setup of a client that knows no server yet."""
-    return Setup(name, new_id(f"client {name} {host}"), host, server=False, client=True, region=region, acl=has_acl)
+    node_id = new_id(f"client {name} {host}")
+    return Setup(name, node_id, host, server=False, client=True, region=region, acl=has_acl, prometheus_metrics=True)
 
 
 def namesake_setup(server: Setup) -> Setup:

@@ -40,7 +40,7 @@ def machines(servers: int = 3, clients: int = 3, **changes: Any) -> list[Setup]:
     """Return the servers s1, s2 and so on, and the clients c1, c2 and so on. ``changes`` are fields of all setups."""
     setups = [server_setup(f"s{n}", f"{OWN_NETWORK}.{n}", servers, False) for n in range(1, servers + 1)]
     setups += [client_setup(f"c{n}", f"{OWN_NETWORK}.{10 + n}", False) for n in range(1, clients + 1)]
-    return [replace(setup, prometheus_metrics=True, **changes) for setup in setups]
+    return [replace(setup, **changes) for setup in setups]
 
 
 def discovering(*, has_jobs: bool = True, **seed: object) -> Document:

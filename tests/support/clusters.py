@@ -80,6 +80,7 @@ def server_setups(count: int = 3, version: Version = NEWEST, region: str = "glob
             version=version,
             bootstrap_expect=count,
             retry_join=tuple(f"{other}:4648" for other in hosts),
+            prometheus_metrics=True,
         )
         for number, host in enumerate(hosts, 1)
     ]
@@ -98,6 +99,7 @@ def client_setups(count: int, servers: list[Setup]) -> list[Setup]:
             region=first.region,
             version=first.version,
             servers=tuple(server.rpc_address for server in servers),
+            prometheus_metrics=True,
         )
         for number in range(1, count + 1)
     ]

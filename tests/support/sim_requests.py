@@ -106,9 +106,10 @@ def api_with_acl(version: Version = NEWEST, servers: int = 3, clients: int = 1) 
 
 
 def api_of_one_agent(version: Version = NEWEST) -> NomadApi:
-    """Return one agent that is server and client, ``s1.global``."""
+    """Return one agent that is server and client, ``s1.global``, without telemetry."""
     (setup,) = server_setups(1, version)
-    return NomadApi(elected_cluster(replace(setup, client=True, servers=(setup.rpc_address,))))
+    agent = replace(setup, client=True, servers=(setup.rpc_address,), prometheus_metrics=False)
+    return NomadApi(elected_cluster(agent))
 
 
 def api_of_two_regions(version: Version = NEWEST) -> NomadApi:

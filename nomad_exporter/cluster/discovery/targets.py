@@ -2,16 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.nomad.agent import Address, Agent, advertised_address
+from nomad_exporter.nomad.agent import Address, Agent, RegionKey, advertised_address
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF
 
 _EMPTY_ANSWER = AgentSelf(frozenset())
 """Stands in for the answer of an agent that has not answered yet."""
+
+
+def select_scraped(snapshots: Sequence[Snapshot]) -> list[Snapshot]:
+    """Return the agents without those of the regions in which the telemetry is off, as it is by default.
+
+    Their scrapes would fail, and many users have a rule that pages for ``up == 0``. As soon as one agent of a region
+    has had telemetry, its lack is a fault, which ``NomadTelemetryMissing`` finds by the failing scrapes.
+    """
+    on = {_region_of(snapshot) for snapshot in snapshots if snapshot.history.has_had_telemetry}
+    off = {_region_of(snapshot) for snapshot in snapshots if snapshot.history.has_had_telemetry is False}
+    left_out = off - on
+    return [snapshot for snapshot in snapshots if _region_of(snapshot) not in left_out]
+
+
+def _region_of(snapshot: Snapshot) -> RegionKey:
+    return RegionKey(snapshot.agent.cluster, snapshot.known_region)
 
 
 def target_address(snapshot: Snapshot) -> Address | None:

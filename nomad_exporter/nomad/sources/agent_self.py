@@ -68,6 +68,10 @@ class _TlsConfig(msgspec.Struct):
     verify_name: bool | None = msgspec.field(default=None, name="VerifyServerHostname")
 
 
+class _Telemetry(msgspec.Struct, rename="pascal"):
+    prometheus_metrics: bool | None = None
+
+
 class _Version(msgspec.Struct, rename="pascal"):
     version: msgspec.Raw = msgspec.Raw()
     version_prerelease: msgspec.Raw = msgspec.Raw()
@@ -83,6 +87,7 @@ class _Config(msgspec.Struct, rename="pascal"):
     server: msgspec.Raw = msgspec.Raw()
     client: msgspec.Raw = msgspec.Raw()
     advertise_addrs: msgspec.Raw = msgspec.Raw()
+    telemetry: msgspec.Raw = msgspec.Raw()
     acl: msgspec.Raw = msgspec.field(default=msgspec.Raw(), name="ACL")
     tls: msgspec.Raw = msgspec.field(default=msgspec.Raw(), name="TLSConfig")
 
@@ -93,6 +98,7 @@ _SERVER_CONFIG = Decoder(_Server)
 _CLIENT_CONFIG = Decoder(_Client)
 _ADVERTISED = Decoder(_Advertised)
 _TLS_CONFIG = Decoder(_TlsConfig)
+_TELEMETRY = Decoder(_Telemetry)
 _VERSION = Decoder(_Version)
 _CONFIG = Decoder(_Config)
 
@@ -109,6 +115,7 @@ def decode(reply: Reply) -> AgentSelf:
     tls = decoder.read(config.tls, _TLS_CONFIG, "config.TLSConfig") or _TlsConfig()
     client = decoder.read(config.client, _CLIENT_CONFIG, "config.Client") or _Client()
     advertised = decoder.read(config.advertise_addrs, _ADVERTISED, "config.AdvertiseAddrs") or _Advertised()
+    telemetry = decoder.read(config.telemetry, _TELEMETRY, "config.Telemetry") or _Telemetry()
     member = decode_member(content.member, decoder, "member")
     unknown, omitted_count = _select_unknown(texts)
     return AgentSelf(
@@ -125,6 +132,7 @@ def decode(reply: Reply) -> AgentSelf:
         tls_rpc=tls.rpc,
         tls_verify_https_client=tls.verify,
         tls_verify_server_hostname=tls.verify_name,
+        has_telemetry=telemetry.prometheus_metrics,
         bootstrap_expect=_decode_bootstrap_expect(config, member, decoder),
         member=member,
         numbers=_decode_numbers(texts, decoder),

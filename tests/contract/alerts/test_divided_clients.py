@@ -34,7 +34,7 @@ CLIENTS = ("c0", "c1", "c2", "c8", "c9", "ca")
 def client(name: str) -> Setup:
     digit = name[-1]
     setup = client_setup(name, f"{OWN_NETWORK}.{10 + int(digit, 16)}", False)
-    return replace(setup, id=digit + setup.id[1:], prometheus_metrics=True)
+    return replace(setup, id=digit + setup.id[1:])
 
 
 @pytest.fixture

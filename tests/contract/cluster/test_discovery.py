@@ -51,7 +51,7 @@ def stranger():
 def served(files, stranger):
     """Serve a server and a client, each at its own host with the port of the stranger."""
     [server] = server_setups(1, net=33)
-    usual = {"http": stranger.getsockname()[1], "prometheus_metrics": True, "acl": True}
+    usual = {"http": stranger.getsockname()[1], "acl": True}
     roles = {"server": server, "client": client_setups(1, [server])[0]}
     setups = [replace(setup, tls=files.tls(role, "global", True), **usual) for role, setup in roles.items()]
     with running_loop() as loop:

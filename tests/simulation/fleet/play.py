@@ -179,4 +179,4 @@ class _Fleet:
         return self._complete(replace(setup, node_pool=POOL))
 
     def _complete(self, setup: Setup) -> Setup:
-        return introduced(replace(setup, prometheus_metrics=True), self._servers)
+        return introduced(setup, self._servers)

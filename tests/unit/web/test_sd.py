@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 
 import pytest
@@ -11,7 +12,7 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
-from tests.support.clusters import calm_cluster
+from tests.support.clusters import calm_cluster, client_setups, elected_cluster, server_setups
 from tests.support.discovery import Watcher, seed
 from tests.support.pages import NOW, failed, fleet, get, handle, site_of
 
@@ -44,6 +45,31 @@ def lose_leader(watcher):
     watcher.cluster.kill("s2.global")
     watcher.cluster.kill("s3.global")
     return watcher.run(2)
+
+
+def watch_without_telemetry():
+    servers = server_setups()
+    setups = [replace(setup, prometheus_metrics=False) for setup in (*servers, *client_setups(1, servers))]
+    return Watcher(cluster=elected_cluster(*setups)).run()
+
+
+def restart_client(watcher, has_telemetry):
+    setup = replace(watcher.cluster.world.agents["c1"].setup, prometheus_metrics=has_telemetry)
+    watcher.cluster.kill("c1")
+    watcher.cluster.start("c1", setup)
+    return [group["labels"]["__meta_nomad_agent"] for group in json.loads(watcher.run().get("/sd").body)]
+
+
+def test_region_without_telemetry_has_an_empty_list():
+    assert answer(watch_without_telemetry().get("/sd")) == EMPTY
+
+
+@pytest.mark.ci
+def test_all_agents_are_listed_once_one_has_had_telemetry_so_that_its_lack_is_noticed():
+    watcher = watch_without_telemetry()
+
+    assert restart_client(watcher, has_telemetry=True) == ["s1", "s2", "s3", "c1"]
+    assert restart_client(watcher, has_telemetry=False) == ["s1", "s2", "s3", "c1"]
 
 
 def test_region_without_clients_has_an_empty_list_of_clients():

@@ -7,6 +7,7 @@ import re
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 from nomad_exporter.agents.metrics.render import render_agent
 from nomad_exporter.agents.store import Store
@@ -137,6 +138,7 @@ def test_listed_agent_is_a_target_once_it_was_polled_even_in_vain():
 @pytest.mark.parametrize("agent", INDIRECT, ids=["loopback", "socket", "proxy"])
 def test_address_that_only_the_exporter_can_use_gives_way_to_the_advertised_one(agent):
     answer = recorded(SELF, "2.0.5/healthy/s1-follower")
+    answer = structs.replace(answer, outcome=replace(answer.outcome, has_telemetry=True))
 
     assert json.loads(ask("/sd", agent, failed(HEALTH), answer).body)[0]["targets"] == [answer.outcome.http_address]
     assert ask("/sd", agent, failed(HEALTH), failed(SELF)).status_code == 503

@@ -14,7 +14,7 @@ from tests.support.telemetry import NOT_RECORDED, parse, recorded_labels
 @pytest.fixture
 def cluster():
     servers = server_setups()
-    found = elected_cluster(*(replace(each, prometheus_metrics=True) for each in servers + client_setups(1, servers)))
+    found = elected_cluster(*servers, *client_setups(1, servers))
     pass_time(found, 30)
     for job in (TOO_BIG, CRASHES):
         found.jobs_of("c1").run(job)
