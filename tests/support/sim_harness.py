@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
+from ipaddress import IPv4Address
 from typing import Any
 
 from nomad_sim.api.acl import MANAGEMENT, MONITORING, Acl
@@ -31,6 +33,9 @@ INSTANT_PACE = 1e12
 
 HOST = "127.0.0.1:14640"
 
+AGENTS_HOST = str(IPv4Address("127.128.0.0") + os.getpid())
+"""An address that only this process uses, so that no other worker takes a port between its choice and its use."""
+
 
 @dataclass(frozen=True)
 class Reply:
@@ -51,7 +56,7 @@ class SimHarness:
         self.now = 0.0
         self.output: list[str] = []
         self.monitored: list[list[str]] = []
-        options = Options(**{"clients": 1, "port": 0, "pace": INSTANT_PACE, **chosen})
+        options = Options(**{"clients": 1, "host": AGENTS_HOST, "port": 0, "pace": INSTANT_PACE, **chosen})
         tokens = {MONITOR: MONITORING, MANAGER: MANAGEMENT} if options.acl else {}
         cluster = Cluster(setups(resolve_ports(options), files), Timing(), 1, 0.0)
         self.api = NomadApi(cluster, Acl(tokens))

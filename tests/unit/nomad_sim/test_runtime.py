@@ -24,7 +24,7 @@ from nomad_sim.setup import Setup
 from nomad_sim.sockets import Address, ListenError, listen
 from nomad_sim.versions import VERSIONS
 from tests.support.clusters import followers, leader, status, suffrage
-from tests.support.sim_harness import SimHarness, run_with_harness
+from tests.support.sim_harness import AGENTS_HOST, SimHarness, run_with_harness
 from tests.support.sim_requests import MANAGER, MONITOR, UNKNOWN_TOKEN
 
 pytestmark = pytest.mark.slow  # Real sockets.
@@ -179,7 +179,7 @@ def test_revoked_token_is_refused_until_restored() -> None:
 
 @pytest.fixture(scope="module")
 def files(tmp_path_factory: pytest.TempPathFactory) -> CertificateFiles:
-    return make_certificates(tmp_path_factory.mktemp("tls"), ["127.0.0.1"], ["global"], datetime.now(UTC))
+    return make_certificates(tmp_path_factory.mktemp("tls"), [AGENTS_HOST], ["global"], datetime.now(UTC))
 
 
 def test_certificate_expires_and_is_renewed(files: CertificateFiles) -> None:
