@@ -245,7 +245,8 @@ class Poller:
         if not isinstance(answer, AgentSelf) or token is None or answer.acl_enabled is False:
             return reading
         if answer.acl_enabled and not self.do_clients_lack(agent, answer.region, token):
-            self.tokens.log_use(RegionKey(agent.cluster, answer.region), "agent", token)
+            region = RegionKey(agent.cluster, answer.region)
+            self.tokens.log_use(region, "agent", token, wire.get, self._seconds_left(reading))
         validity = self.tokens.find(agent.cluster, token, wire.get, self._seconds_left(reading))
         excess = None
         if answer.acl_enabled and (agent.is_client or Role.CLIENT in answer.roles):

@@ -1,4 +1,4 @@
-"""When an ACL token expires, and whether it is a management token.
+"""When an ACL token expires, whether it is a management token, and its accessor ID.
 
 A workload identity contains the time of its expiry. For other tokens, the servers are asked.
 """
@@ -6,6 +6,7 @@ A workload identity contains the time of its expiry. For other tokens, the serve
 from __future__ import annotations
 
 import base64
+import re
 from datetime import datetime
 from typing import Annotated, NamedTuple
 
@@ -47,10 +48,12 @@ class _Token(msgspec.Struct, rename="pascal"):
     create_time: _Time
     expiration_time: _Time | None = None
     type: str = ""
+    accessor_id: str = msgspec.field(default="", name="AccessorID")
 
 
 _CLAIMS = Decoder(_Claims)
 _TOKEN = Decoder(_Token)
+_UUID = re.compile(r"[0-9a-f-]{36}")
 
 
 def is_identity(token: Secret) -> bool:
@@ -87,6 +90,17 @@ def request_is_management(send: Send, seconds: float) -> bool | Failure:
     if token is None:
         return Failure(FailureReason.STATUS, "no description of the token")
     return token.type == "management"
+
+
+def request_accessor_id(token: Secret, send: Send, seconds: float) -> str | None:
+    """Request the ID by which operators list and delete the ``token`` that ``send`` sends. None if it is not known."""
+    description = _request_token(send, seconds)
+    if not isinstance(description, _Token):
+        return None
+    # The ID is logged, so a lying agent must not be able to put the secret in its place.
+    if not _UUID.fullmatch(description.accessor_id) or description.accessor_id == token.reveal():
+        return None
+    return description.accessor_id
 
 
 def _request_token(send: Send, seconds: float) -> _Token | Failure | None:

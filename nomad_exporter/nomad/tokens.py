@@ -15,7 +15,13 @@ from nomad_exporter.nomad.agent import RegionKey, Secret
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.token_excess import EXCESS_TEXTS, Excess, request_excess
-from nomad_exporter.nomad.token_validity import Validity, is_identity, read_identity, request_validity
+from nomad_exporter.nomad.token_validity import (
+    Validity,
+    is_identity,
+    read_identity,
+    request_accessor_id,
+    request_validity,
+)
 
 T = TypeVar("T")
 
@@ -69,12 +75,14 @@ class Tokens:
             self._logged.get((cluster, excess), partial(_log_excess, cluster, excess))
         return excess
 
-    def log_use(self, region: RegionKey, kind: TokenKind, token: Secret) -> None:
+    def log_use(self, region: RegionKey, kind: TokenKind, token: Secret, send: Send, seconds: float) -> None:
         """Log once that Nomad has accepted a token in a region, and that all agents there that need it receive it.
 
-        The steps of a rotation wait for this line before they delete the old token.
+        The steps of a rotation wait for this line before they delete the old token. The first call for a token asks
+        for its accessor ID, with the timeout ``seconds``.
         """
-        self._logged.get((region, kind, token), partial(_log_use, region, kind))
+        log = partial(_log_use, region, kind, token, send, min(seconds, MAX_SECONDS))
+        self._logged.get((region, kind, token), log)
 
 
 def _log_excess(cluster: str, excess: Excess) -> None:
@@ -82,8 +90,11 @@ def _log_excess(cluster: str, excess: Excess) -> None:
     _log.warning(text.finding, nomad_cluster=cluster, risk=text.risk, remedy=text.remedy)
 
 
-def _log_use(region: RegionKey, kind: TokenKind) -> None:
-    _log.info("token is in use", kind=kind, nomad_cluster=region.cluster, nomad_region=region.name)
+def _log_use(region: RegionKey, kind: TokenKind, token: Secret, send: Send, seconds: float) -> None:
+    accessor_id = request_accessor_id(token, send, seconds) or "unknown"
+    _log.info(
+        "token is in use", kind=kind, accessor_id=accessor_id, nomad_cluster=region.cluster, nomad_region=region.name
+    )
 
 
 def _seconds_to_keep(excess: Excess | None) -> float:

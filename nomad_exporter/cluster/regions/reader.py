@@ -155,7 +155,8 @@ class RegionReader:
         if not self._is_still_server_of(region, server.agent):
             return None
         if subject.has_jobs_token and wire.jobs_token and server.acl_enabled:
-            self.tokens.log_use(region, "jobs", wire.jobs_token)
+            send = partial(wire.get, with_jobs_token=True)
+            self.tokens.log_use(region, "jobs", wire.jobs_token, send, subject.timeout)
         asked = describe_server(server, has_closed_connection=reading.was_closed)
         entry = self.regions.record(region, reading, asked, skew)
         if entry is None:

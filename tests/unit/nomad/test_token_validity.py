@@ -10,7 +10,14 @@ import pytest
 from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import Reply
-from nomad_exporter.nomad.token_validity import PATH, Validity, is_identity, read_identity, request_validity
+from nomad_exporter.nomad.token_validity import (
+    PATH,
+    Validity,
+    is_identity,
+    read_identity,
+    request_accessor_id,
+    request_validity,
+)
 from tests.support.answers import REFUSED, FakeWire
 
 UUID = Secret("4f4a2b50-0000-4000-8000-000000000000")
@@ -73,3 +80,14 @@ def test_servers_know_the_end_of_any_other_token(reply: Reply, seconds: float | 
 
 def test_no_response_is_a_failure() -> None:
     assert request_validity(FakeWire({PATH: REFUSED}).get, 1.0) == REFUSED
+
+
+ACCESSOR_ID = "aaaaaaaa-0000-4000-8000-000000000001"
+SECRET_ID = "bbbbbbbb-0000-4000-8000-000000000002"
+
+
+@pytest.mark.parametrize(("sent", "expected"), [(ACCESSOR_ID, ACCESSOR_ID), (SECRET_ID, None), (f" {SECRET_ID}", None)])
+def test_accessor_id_is_never_the_secret(sent, expected):
+    reply = Reply(200, json.dumps({"CreateTime": CREATED, "AccessorID": sent}).encode())
+
+    assert request_accessor_id(Secret(SECRET_ID), FakeWire({PATH: reply}).get, 1.0) == expected
