@@ -11,7 +11,8 @@ config:
   poll: {jobs: false}
 
 # The rules merge only exporters with the same label job. By default, each release would have its own.
-# If your values have relabelings, copy them into this file, because Helm replaces a list instead of merging it.
+# If your values have relabelings below `endpoint`, copy them into this file.
+# Helm replaces a list instead of merging it.
 serviceMonitor: &one-scrape-job
   endpoint:
     relabelings: [{targetLabel: job, replacement: nomad-exporter}]
