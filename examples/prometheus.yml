@@ -14,7 +14,7 @@ scrape_configs:
     static_configs:
       - targets: ["localhost:9441"]
 
-  # Nomad's own telemetry, from every agent. Until you switch it on, every agent has up == 0.
+  # Nomad's own telemetry, from every agent. Until you switch it on, this job has no targets.
   # docs/reference/prometheus.md has the agents' settings, and the scrape jobs for TLS.
   # Add no ACL token: Nomad serves its telemetry without one, and Prometheus would send the token to every target.
   - job_name: nomad-agents

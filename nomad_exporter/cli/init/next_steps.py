@@ -1,6 +1,5 @@
 """The steps that ``init`` prints. Explanations are shell comments, and paths are quoted for a shell.
 
-The steps for services have the commands of docs/guide/getting-started.md and docs/guide/alerts.md.
 The numbered steps run the programs by hand, and continue the section about that in docs/guide/install.md.
 """
 
@@ -34,8 +33,6 @@ _INTRODUCTION = """\
 
 _FIRST_STEP = 3
 
-_DEBIAN_DIRECTORY = Path("/etc/prometheus")
-
 _BROKEN_JOB = """\
 job "exporter-test" {
   datacenters = ["nowhere"]
@@ -62,61 +59,16 @@ def format_steps_after_update(directory: Path, outcomes: Mapping[Path, FileOutco
 
 
 def format_steps_for_services(directory: Path, alertmanager_file: Path) -> str:
-    """Return the steps for a user whose Prometheus and Alertmanager run as services."""
+    """Return the next step for a user whose Prometheus and Alertmanager run as services. The guide has the commands."""
     directory = directory.absolute()
-    paragraphs = [
-        ["# Next steps, if your Prometheus and Alertmanager do not read this directory yet."],
-        _merge_configuration(directory, alertmanager_file),
+    lines = [
+        '# If you are following "Getting started", go on there.',
+        "# If you have configured Prometheus and Alertmanager before, add our parts to your files:",
+        f"# - Merge {directory / files.PROMETHEUS_CONFIG} into your prometheus.yml.",
+        f"# - Merge {directory / files.ALERTMANAGER_CONFIG} into {alertmanager_file}.",
+        '# Both files have the steps at their top. Then follow "Reload and test" in "Getting started".',
     ]
-    if alertmanager_file == _DEBIAN_DIRECTORY / files.ALERTMANAGER_CONFIG.name:
-        paragraphs.append(_replace_configuration(directory))
-    paragraphs.append(_reload_and_test(directory, alertmanager_file))
-    return "\n\n".join("\n".join(lines) for lines in paragraphs) + "\n"
-
-
-def _merge_configuration(directory: Path, alertmanager_file: Path) -> Iterator[str]:
-    yield "# If you have configured these programs before, add our parts to your files."
-    yield f"# In your prometheus.yml, add {directory / files.RULE_FILES} to rule_files."
-    yield f"# Also add the scrape job nomad of {directory / files.PROMETHEUS_CONFIG}."
-    yield from _warn_of_scrape_jobs(directory)
-    yield f"# Merge {directory / files.ALERTMANAGER_CONFIG} into {alertmanager_file} by the steps at its top."
-
-
-def _warn_of_scrape_jobs(directory: Path) -> Iterator[str]:
-    yield "# Add the agents' scrape jobs only when Nomad's telemetry is on, or your rule about up == 0 may page you."
-    yield f"# The telemetry is off by default. To switch it on, see {directory / files.TELEMETRY}."
-
-
-def _replace_configuration(directory: Path) -> Iterator[str]:
-    """Yield the commands that replace the configuration of a newly installed Prometheus and Alertmanager.
-
-    The commands are comments, so that pasting all steps does not replace a configuration that is in use.
-    """
-    renewed = f"{_quote(directory)}/*/*.rules.yml {_quote(directory)}/*/*.tmpl"
-    edited = f"{_quote(directory / files.PROMETHEUS_CONFIG)} {_quote(directory / files.ALERTMANAGER_CONFIG)}"
-    yield "# If you have only just installed both programs, replace their configuration instead:"
-    yield f"#   sudo ln -sf {renewed} {_DEBIAN_DIRECTORY}/"
-    yield f"#   sudo install --backup=numbered --mode=640 --group=prometheus -t {_DEBIAN_DIRECTORY} {edited}"
-    yield """#   echo 'ARGS="--cluster.listen-address="' | sudo tee -a /etc/default/prometheus-alertmanager"""
-    yield "#   sudo systemctl restart prometheus prometheus-alertmanager"
-
-
-def _reload_and_test(directory: Path, alertmanager_file: Path) -> Iterator[str]:
-    yield f"# Fill in the receivers in {alertmanager_file}, or nobody is notified. Then check the files:"
-    yield f"sudo nomad-exporter init {_quote(directory)} --update"
-    yield f"sudo promtool check config {_DEBIAN_DIRECTORY / files.PROMETHEUS_CONFIG.name}"
-    yield f"sudo amtool check-config {_quote(alertmanager_file)}"
-    yield "# Reload both programs, and send a test alert to whoever is on call:"
-    yield "sudo systemctl reload prometheus prometheus-alertmanager"
-    yield _SEND_TEST_ALERT
-    yield "# Wait for the notification, which takes about 20 seconds."
-    yield from _check_prometheus()
-
-
-def _check_prometheus() -> Iterator[str]:
-    yield "# The first command must list our three rule files, and the second must show => 1:"
-    yield _LIST_RULE_FILES
-    yield _QUERY_EXPORTER
+    return "\n".join(lines) + "\n"
 
 
 def format_next_steps(
@@ -249,12 +201,14 @@ def _start_prometheus(directory: Path) -> Iterator[str]:
     config = directory / files.PROMETHEUS_CONFIG
     start = f"prometheus --config.file={_quote(config)} --storage.tsdb.path={_quote(config.with_name('data'))}"
     yield f"# If you already run Prometheus, merge {_quote(config)} into your file by the steps at its top."
-    yield from _warn_of_scrape_jobs(directory)
     yield "# If you run no Prometheus yet, start it with the whole file:"
     yield f"promtool check config {_quote(config)}"
     yield _in_background(start, "prometheus.log")
     yield "sleep 30"
-    yield from _check_prometheus()
+    yield "# The first command must list our three rule files, and the second must show => 1:"
+    yield _LIST_RULE_FILES
+    yield _QUERY_EXPORTER
+    yield f"# The CPU and memory of tasks need Nomad's telemetry. To switch it on, see {directory / files.TELEMETRY}."
 
 
 def _start_alertmanager(directory: Path) -> Iterator[str]:

@@ -27,12 +27,12 @@ _TARGET_LABELS = {
 
 _ABOUT_FILE = """\
 Written by nomad-exporter init. Relative paths start at the directory of this file.
-If you already run Prometheus, copy the scrape job nomad into your own file.
+If you already run Prometheus, copy the scrape jobs into your own file.
 Then add THIS_DIRECTORY/*.rules.yml to your rule_files."""
 
 _ABOUT_SCRAPE_JOBS = """\
 The first scrape job is the exporter. The others get Nomad's own telemetry from the agents that the exporter lists.
-That telemetry is off by default. Copy these jobs only when it is on, or your rule about up == 0 may page you.
+That telemetry is off by default. These jobs have no targets until you switch it on.
 Keep the labels agent, nomad_cluster and nomad_region, because the rules and the dashboards need them.
 Add no ACL token. Nomad serves its telemetry without a token, and Prometheus would send it to every target."""
 

@@ -43,7 +43,7 @@ from tools.rules import FILES
 WITH_ACLS = Reply(403, b"Permission denied")
 WITHOUT_ACLS = Reply(200, b'{"config": {"ACL": {"Enabled": false}}, "stats": {"nomad": {}}}')
 GUIDE = Path(__file__).parents[4] / "docs/guide"
-DEBIAN_FILE = "--alertmanager-file=/etc/prometheus/alertmanager.yml"
+GETTING_STARTED = (GUIDE / "getting-started.md").read_text()
 IN_BACKGROUND = [">", "exporter.log", "2>&1", "&"]
 
 
@@ -91,11 +91,6 @@ def documented_commands(page, heading):
     [section] = re.findall(rf"^## {heading}\n(.*?)^## ", (GUIDE / page).read_text(), re.MULTILINE | re.DOTALL)
     script = "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL))
     return split_commands(script.replace("\\\n", ""))
-
-
-def as_if_installed(output):
-    """Return the printed steps as they read for the directory that the guide uses."""
-    return output.out[output.out.index("# Next steps") :].replace(str(Path.cwd()), "/etc/nomad-exporter")
 
 
 # Scrape jobs.
@@ -722,29 +717,14 @@ def test_steps_by_hand_continue_the_guide_and_have_its_checks(init, nomad, monke
     ]
 
 
-@pytest.mark.parametrize(
-    ("page", "heading"), [("getting-started.md", "6. Reload and test"), ("alerts.md", "Reload and test")]
-)
-def test_printed_steps_for_running_services_are_those_of_the_guide(init, page, heading):
-    printed = as_if_installed(init(DEBIAN_FILE))
+def test_steps_for_running_services_name_the_files_and_leave_the_commands_to_the_guide(init):
+    output = init("--alertmanager-file=running.yml").out
+    steps = output[output.index("\n# ") :]
+    page, section = re.findall(r'"(.+?)"', steps)[:2]
 
-    assert split_commands(printed) == documented_commands(page, heading)
-
-
-def test_commands_that_replace_a_configuration_are_comments_and_those_of_the_guide(init):
-    _, *documented = documented_commands("getting-started.md", "4. Configure Prometheus and Alertmanager")
-
-    commented = re.findall(r"^#   (.*\n)", as_if_installed(init(DEBIAN_FILE)), re.MULTILINE)
-
-    assert split_commands("".join(commented)) == documented
-    assert "/etc/prometheus/\n" not in init("--alertmanager-file=elsewhere.yml").out
-
-
-@pytest.mark.parametrize(("flags", "load"), [([], "prometheus --config.file"), ([DEBIAN_FILE], "systemctl reload")])
-def test_steps_warn_of_the_agents_scrape_jobs_before_prometheus_loads_them(init, flags, load):
-    output = init(*PLAIN_SEED, *flags).out
-
-    assert output.index("only when Nomad's telemetry is on") < output.index(load)
+    assert split_commands(steps) == []
+    assert f"Merge {ALERTMANAGER.absolute()} into running.yml" in steps
+    assert re.search(rf"\A# {page}\n.*^## \d\. {section}$", GETTING_STARTED, re.DOTALL | re.MULTILINE)
 
 
 def test_steps_name_no_page_of_the_manual_because_pip_installs_none(init):
