@@ -19,7 +19,7 @@ from tools.rules import SHARED_BY_JOBS, load_alerts, load_job_alerts
 
 DOCS = CONFIG.parents[1] / "docs"
 GUIDE = (DOCS / "guide/alerts.md").read_text()
-REFERENCE = (CONFIG.parent / "README.md").read_text()
+REFERENCE = (DOCS / "reference/prometheus.md").read_text()
 CLUSTER = {"nomad_cluster": "prod", "nomad_region": "eu"}
 OURS = 'alert_source="nomad-exporter"'
 
@@ -27,7 +27,7 @@ OURS = 'alert_source="nomad-exporter"'
 @pytest.fixture(scope="module")
 def config(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return our configuration with the documented route for the team shop, at the place that its comment shows."""
-    [documented] = re.findall(r"```yaml\n(- matchers.*?)```", GUIDE, re.DOTALL)
+    [documented] = re.findall(r"```yaml\n(- matchers: \[meta_team.*?)```", GUIDE, re.DOTALL)
     text = CONFIG.read_text()
     for line in documented.splitlines():
         assert text.count(f"# {line}\n") == 1
@@ -342,7 +342,6 @@ def test_routes_and_inhibit_rules_match_only_our_alerts() -> None:
     ("page", "command"),
     [
         ("guide/getting-started.md", "alert add"),
-        ("guide/alerts.md", "alert add"),
         ("reference/prometheus.md", "--config.file=alertmanager.yml"),
     ],
 )
@@ -421,5 +420,6 @@ def test_amtool_accepts_the_files() -> None:
 
 def test_configuration_and_manual_name_only_existing_alerts() -> None:
     named = set(re.findall(r"Nomad[A-Z]\w+", CONFIG.read_text() + GUIDE + REFERENCE))
+    named.remove("NomadTestCritical")  # The reader loads this rule to test a notification.
 
     assert named <= {alert["alert"] for alert in load_alerts()}

@@ -36,8 +36,7 @@ CHART = DOCS.parent / "helm/nomad-exporter"
 PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "reference/configuration.md": {"settings": settings, "paths": paths},
     "reference/discovery.md": {"long intervals": long_intervals},
-    "reference/performance.md": {"limits": limits},
-    "development/benchmarks.md": {"internal limits": internal_limits},
+    "reference/performance.md": {"limits": limits, "internal limits": internal_limits},
     "reference/metrics.md": {"core metrics": core_metrics, "essential metrics": essential_metrics, "metrics": metrics},
     "reference/problems.md": {"waits": waits, "kinds": problem_kinds},
     "reference/jobs.md": {"states": job_states, "causes": job_causes},

@@ -1,4 +1,4 @@
-"""The fixed limits of the exporter, for the manual's pages about sizing and about the benchmarks."""
+"""The fixed limits of the exporter, for the manual's page about sizing."""
 
 from __future__ import annotations
 

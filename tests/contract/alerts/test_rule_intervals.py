@@ -33,7 +33,7 @@ QUORUM_LOST: Firing = {(ALERT, "critical"): 1}
 EVALUATION_INTERVALS = (15, 30, 60)
 
 DEADLINES = {15: 60, 30: 75, 60: 135}
-"""For each scrape interval, the seconds from the last good scrape to the alert, as prometheus/README.md states them."""
+"""For each scrape interval, the seconds from the last good scrape to the alert, as the manual states them."""
 
 INCIDENT = 360
 """The Unix time at which servers die."""

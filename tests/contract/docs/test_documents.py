@@ -44,13 +44,13 @@ from tools.docs.generate import CHART, DOCS, PARTS, regenerate, served_runbooks
 
 ROOT = DOCS.parent
 DOCUMENTS = [ROOT / f"{name}.md" for name in ("README", "CONTRIBUTING", "SECURITY", "CHANGELOG")] + sorted(
-    [*DOCS.rglob("*.md"), CHART / "README.md", ROOT / "grafana/README.md", ROOT / "prometheus/README.md"]
+    [*DOCS.rglob("*.md"), CHART / "README.md", ROOT / "grafana/README.md"]
 )
 TEXTS = {path.relative_to(ROOT).as_posix(): path.read_text() for path in DOCUMENTS if path.exists()}
 ARCHITECTURE = TEXTS["docs/development/architecture.md"]
 FIRST_SCREEN_LINES = 20
 
-NAMED_BY_RELEASES = ("../prometheus/README.md", "runbooks.md", "troubleshooting.md")
+NAMED_BY_RELEASES = ("runbooks.md", "troubleshooting.md")
 """The pages that installed rules and messages refer to, relative to ``docs/``."""
 
 NFPM = (ROOT / "deploy/packages/nfpm.yaml").read_text()
@@ -168,7 +168,7 @@ def test_settings_exist(document: str) -> None:
     assert flags <= options(), "no such flag"
 
 
-@pytest.mark.parametrize("name", ["reference/health", "guide/probes", "reference/demo", "reference/init"])
+@pytest.mark.parametrize("name", ["reference/health", "guide/probes"])
 def test_options_of_commands_exist(name: str) -> None:
     text = re.sub(r"`kubectl [^`]*`", "", TEXTS[f"docs/{name}.md"])
     flags = set(re.findall(r"(?<![\w-])--[a-z]+(?:[.-][a-z]+)*", text))

@@ -115,7 +115,7 @@ def test_advice_for_equal_severities_keeps_both_rules(read):
 
 def test_example_of_the_manual_switches_its_alert_off(read):
     example = re.search(
-        r"## Change the alerts\n.*?```yaml\n(.*?)```", (ROOT / "docs/reference/init.md").read_text(), re.DOTALL
+        r"## Change the alerts\n.*?```yaml\n(.*?)```", (ROOT / "docs/guide/alerts.md").read_text(), re.DOTALL
     )
     texts = [file.read_text() for file in FILES]
     changes = read(example[1], list_severities(texts))
