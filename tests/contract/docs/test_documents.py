@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import subprocess
+import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -44,7 +45,7 @@ from tools.docs.generate import CHART, DOCS, PARTS, regenerate, served_runbooks
 
 ROOT = DOCS.parent
 DOCUMENTS = [ROOT / f"{name}.md" for name in ("README", "CONTRIBUTING", "SECURITY", "CHANGELOG")] + sorted(
-    [*DOCS.rglob("*.md"), CHART / "README.md", ROOT / "grafana/README.md"]
+    [*DOCS.rglob("*.md"), CHART / "README.md", ROOT / "grafana/README.md", ROOT / "tools/bench/README.md"]
 )
 TEXTS = {path.relative_to(ROOT).as_posix(): path.read_text() for path in DOCUMENTS if path.exists()}
 ARCHITECTURE = TEXTS["docs/development/architecture.md"]
@@ -168,12 +169,28 @@ def test_settings_exist(document: str) -> None:
     assert flags <= options(), "no such flag"
 
 
-@pytest.mark.parametrize("name", ["reference/health", "guide/probes"])
+ABOUT_COMMANDS = {
+    "health": TEXTS["docs/reference/health.md"],
+    "probes": TEXTS["docs/guide/probes.md"],
+    "init": TEXTS["docs/guide/alerts.md"].partition("\n## Change the alerts\n")[2],
+    "demo": TEXTS["CONTRIBUTING.md"].partition("\n## The demo\n")[2].partition("\n## ")[0],
+}
+
+
+@pytest.mark.parametrize("name", ABOUT_COMMANDS)
 def test_options_of_commands_exist(name: str) -> None:
-    text = re.sub(r"`kubectl [^`]*`", "", TEXTS[f"docs/{name}.md"])
+    text = re.sub(r"`kubectl [^`]*`", "", ABOUT_COMMANDS[name])
     flags = set(re.findall(r"(?<![\w-])--[a-z]+(?:[.-][a-z]+)*", text))
 
+    assert flags
     assert flags <= options()
+
+
+@pytest.mark.parametrize("document", ["README.md", "docs/reference/prometheus.md"])
+def test_shown_rule_is_a_shipped_one(document):
+    [rule] = [block for block in blocks(document, "yaml") if "nomad:alerts:due" in block]
+
+    assert textwrap.indent(rule, " " * 6) in (ROOT / "prometheus/nomad.rules.yml").read_text()
 
 
 def test_service_for_consul_has_a_name_that_nomad_does_not_register() -> None:
