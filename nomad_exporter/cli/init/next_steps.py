@@ -66,7 +66,7 @@ def format_steps_for_services(directory: Path, alertmanager_file: Path) -> str:
         "# If you have configured Prometheus and Alertmanager before, add our parts to your files:",
         f"# - Merge {directory / files.PROMETHEUS_CONFIG} into your prometheus.yml.",
         f"# - Merge {directory / files.ALERTMANAGER_CONFIG} into {alertmanager_file}.",
-        '# Both files have the steps at their top. Then follow "Reload and test" in "Getting started".',
+        '# The page "Alerts" of the manual has the steps, under "Load the alerts".',
     ]
     return "\n".join(lines) + "\n"
 

@@ -33,6 +33,7 @@ Then add THIS_DIRECTORY/*.rules.yml to your rule_files."""
 _ABOUT_SCRAPE_JOBS = """\
 The first scrape job is the exporter. The others get Nomad's own telemetry from the agents that the exporter lists.
 That telemetry is off by default. These jobs have no targets until you switch it on.
+If only some agents of a region have it, the others get up == 0.
 Keep the labels agent, nomad_cluster and nomad_region, because the rules and the dashboards need them.
 Add no ACL token. Nomad serves its telemetry without a token, and Prometheus would send it to every target."""
 

@@ -43,7 +43,6 @@ from tools.rules import FILES
 WITH_ACLS = Reply(403, b"Permission denied")
 WITHOUT_ACLS = Reply(200, b'{"config": {"ACL": {"Enabled": false}}, "stats": {"nomad": {}}}')
 GUIDE = Path(__file__).parents[4] / "docs/guide"
-GETTING_STARTED = (GUIDE / "getting-started.md").read_text()
 IN_BACKGROUND = [">", "exporter.log", "2>&1", "&"]
 
 
@@ -720,11 +719,11 @@ def test_steps_by_hand_continue_the_guide_and_have_its_checks(init, nomad, monke
 def test_steps_for_running_services_name_the_files_and_leave_the_commands_to_the_guide(init):
     output = init("--alertmanager-file=running.yml").out
     steps = output[output.index("\n# ") :]
-    page, section = re.findall(r'"(.+?)"', steps)[:2]
+    headings = re.findall(r"^#+ (.+)", "".join(page.read_text() for page in GUIDE.glob("*.md")), re.MULTILINE)
 
     assert split_commands(steps) == []
     assert f"Merge {ALERTMANAGER.absolute()} into running.yml" in steps
-    assert re.search(rf"\A# {page}\n.*^## \d\. {section}$", GETTING_STARTED, re.DOTALL | re.MULTILINE)
+    assert set(re.findall(r'"(.+?)"', steps)) == {"Getting started", "Alerts", "Load the alerts"} <= set(headings)
 
 
 def test_steps_name_no_page_of_the_manual_because_pip_installs_none(init):
