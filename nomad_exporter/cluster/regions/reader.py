@@ -154,9 +154,6 @@ class RegionReader:
             return reading
         if not self._is_still_server_of(region, server.agent):
             return None
-        if subject.has_jobs_token and wire.jobs_token and server.acl_enabled:
-            send = partial(wire.get, with_jobs_token=True)
-            self.tokens.log_use(region, "jobs", wire.jobs_token, send, subject.timeout)
         asked = describe_server(server, has_closed_connection=reading.was_closed)
         entry = self.regions.record(region, reading, asked, skew)
         if entry is None:
@@ -171,6 +168,9 @@ class RegionReader:
         others = [other.agent for other in self.agents.servers_of(region) if other.agent != server.agent]
         self.agents.clear(source, others)
         self.on_listing(entry.listing)
+        if subject.has_jobs_token and wire.jobs_token and server.acl_enabled:
+            send = partial(wire.get, with_jobs_token=True)
+            self.tokens.log_use(region, "jobs", wire.jobs_token, send, subject.timeout)
         return reading
 
     def _may_be_starting(self, server: Snapshot, last: Listing[Any, Any] | None, reading: Reading[Any]) -> bool:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import logging
 from functools import partial
 
 import pytest
 
 from nomad_exporter.nomad import tokens as tokens_module
-from nomad_exporter.nomad.agent import Secret
+from nomad_exporter.nomad.agent import RegionKey, Secret
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import Reply
 from nomad_exporter.nomad.token_excess import EXCESS_TEXTS, JOBS_PATH, Excess
@@ -115,3 +116,15 @@ def test_excess_is_logged_once_for_each_cluster(caplog: pytest.LogCaptureFixture
         clock.advance(EXCESS_SECONDS)
 
     assert caplog.messages == [EXCESS_TEXTS[Excess.LIST_JOBS].finding] * 2
+
+
+def test_line_about_a_token_in_use_names_its_accessor_id(caplog):
+    caplog.set_level(logging.INFO)
+    accessor_id = "aaaaaaaa-0000-4000-8000-000000000001"
+    body = f'{{"CreateTime": "2026-12-21T00:00:00Z", "AccessorID": "{accessor_id}"}}'
+    tokens = Tokens(FakeClock())
+
+    tokens.log_use(RegionKey("prod", "east"), "agent", ONE, FakeWire({PATH: Reply(200, body.encode())}).get, 4.0)
+    tokens.log_use(RegionKey("prod", "east"), "agent", OTHER, FakeWire({PATH: REFUSED}).get, 4.0)
+
+    assert [record.fields["accessor_id"] for record in caplog.records] == [accessor_id, "unknown"]
