@@ -107,7 +107,7 @@ def _merge(kept: Section, shipped: Section) -> Section:
 def _find_similar(routes: Iterable[Section], wanted: Section) -> Section:
     """Return the route whose matchers are almost those of ``wanted``, as in an earlier release, or an empty section."""
     by_matchers = {_join_matchers(route): route for route in routes}
-    similar = difflib.get_close_matches(_join_matchers(wanted), by_matchers, n=1, cutoff=0.8)
+    similar = difflib.get_close_matches(_join_matchers(wanted), by_matchers, n=1, cutoff=0.6)
     return by_matchers[similar[0]] if similar else {}
 
 

@@ -5,6 +5,7 @@ The dashboards and two of the three rule files are left out. They have 31,000 li
 Do not edit the other files.
 """
 
+import re
 import shutil
 from pathlib import Path
 
@@ -71,3 +72,17 @@ def test_renewed_files_have_every_saved_setting(init):
     assert waits["NomadDeploymentFailed", "critical"] == "10m"
     assert "NomadAclOff" not in {alert["alert"] for alert in alerts}
     assert "https://wiki.example.org/nomad-runbooks" in Path("setup/grafana/dashboards/nomad-fleet.json").read_text()
+
+
+@pytest.mark.usefixtures("before")
+def test_printed_change_of_the_routes_keeps_the_routes_of_teams_and_renamed_receivers(init):
+    file = Path("setup/alertmanager/alertmanager.yml")
+    with_team = re.sub(r"# (- matchers: \[meta_team|  receiver: shop)", r"\1", file.read_text())
+    file.write_text(with_team.replace("pager", "on-call"))
+
+    about_routes = init("--update").err.partition("to inhibit_rules")[0]
+
+    assert [" ".join(line.split()) for line in about_routes.splitlines() if line.startswith(("+", "-"))] == [
+        '- - matchers: [nomad_job!="", alertname!~"NomadAllocationsQueued|NomadAllocationsUnknown"]',
+        '+ - matchers: [nomad_job!="", alertname!="NomadAllocationsQueued"]',
+    ]
