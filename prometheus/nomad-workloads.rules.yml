@@ -355,8 +355,8 @@ groups:
         labels: {severity: warning, alert_source: nomad-exporter}
         annotations:
           summary: >-
-            Running agents of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} with the role {{ $labels.role }}
-            whose telemetry is missing or incomplete: {{ $value }}.
+            The telemetry is missing or incomplete for {{ $value }} of the running agents with the role
+            {{ $labels.role }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
           description: >-
             Alerts that need their telemetry cannot fire. First look: each agent's target in Prometheus, under Status.
             If the target is up, look at the agent's `telemetry` block. A client needs `publish_node_metrics = true`,
