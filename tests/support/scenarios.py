@@ -160,7 +160,9 @@ def find_seed(build: str, name: str) -> int:
 
 def _play(build: str, name: str, seed: int) -> NomadApi:
     scenario = Scenario(build, name)
-    api = NomadApi(Cluster(scenario.setups(), Timing(), seed, START_TIME), Acl(_ACL))
+    # The recorded agents had no telemetry.
+    setups = [replace(setup, prometheus_metrics=False) for setup in scenario.setups()]
+    api = NomadApi(Cluster(setups, Timing(), seed, START_TIME), Acl(_ACL))
     _SCENARIOS[name](scenario, api)
     return api
 
