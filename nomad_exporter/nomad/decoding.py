@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from functools import lru_cache
 from hashlib import sha256
@@ -21,6 +22,9 @@ TEXT = Decoder(str)
 INTEGER = Decoder(int)
 BOOLEAN = Decoder(bool)
 OBJECT = BoundedDecoder(Decoder(dict[str, msgspec.Raw]), SMALL_BODY_ENTRIES)
+
+UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+"""The form of the IDs that Nomad generates, such as a node ID."""
 
 TEXT_LIMIT = 300
 """Maximum length of a text, in bytes of UTF-8. The longest host name with a port has 259 bytes."""

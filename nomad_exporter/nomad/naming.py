@@ -7,7 +7,6 @@ address has no host to name the agent after.
 
 from __future__ import annotations
 
-import re
 from contextlib import closing
 
 import msgspec
@@ -18,7 +17,7 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
-from nomad_exporter.nomad.decoding import ERRORS, LenientDecoder
+from nomad_exporter.nomad.decoding import ERRORS, UUID, LenientDecoder
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.reply import Reply, Send
@@ -28,8 +27,6 @@ from nomad_exporter.nomad.sources import SELF
 
 TIMEOUT_SECONDS = 2.0
 """Timeout of ``node_name``, for all its requests together."""
-
-_NODE_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
 class _Body(msgspec.Struct, rename="pascal"):
@@ -45,7 +42,7 @@ def request_name(node_id: str, send: Send, seconds: float) -> str:
     Returns an empty text if the ID is no UUID, and if there is no usable response within ``seconds``.
     """
     # The ID comes from the agent and becomes part of a path, so it must be checked.
-    if not _NODE_ID.fullmatch(node_id):
+    if not UUID.fullmatch(node_id):
         return ""
     # The client forwards the request to a server. With ?stale, that server needs no leader.
     reply = send(f"/v1/node/{node_id}?stale", seconds, MIB)

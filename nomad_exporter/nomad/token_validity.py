@@ -6,7 +6,6 @@ A workload identity contains the time of its expiry. For other tokens, the serve
 from __future__ import annotations
 
 import base64
-import re
 from datetime import datetime
 from typing import Annotated, NamedTuple
 
@@ -14,7 +13,7 @@ import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.nomad.agent import Secret
-from nomad_exporter.nomad.decoding import ERRORS
+from nomad_exporter.nomad.decoding import ERRORS, UUID
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.sizes import KIB
@@ -53,7 +52,6 @@ class _Token(msgspec.Struct, rename="pascal"):
 
 _CLAIMS = Decoder(_Claims)
 _TOKEN = Decoder(_Token)
-_UUID = re.compile(r"[0-9a-f-]{36}")
 
 
 def is_identity(token: Secret) -> bool:
@@ -98,7 +96,7 @@ def request_accessor_id(token: Secret, send: Send, seconds: float) -> str | None
     if not isinstance(description, _Token):
         return None
     # The ID is logged, so a lying agent must not be able to put the secret in its place.
-    if not _UUID.fullmatch(description.accessor_id) or description.accessor_id == token.reveal():
+    if not UUID.fullmatch(description.accessor_id) or description.accessor_id == token.reveal():
         return None
     return description.accessor_id
 
