@@ -150,7 +150,7 @@ class Discovery:
 
     def do_clients_lack(self, agent: Agent, region: str, token: Secret) -> bool:
         """Return whether the clients of a region need the ``token`` that ``agent`` has accepted, and do not get it."""
-        if self.regions.get(region, Region()).client_grant in (token, None):
+        if region in self.regions and self.regions[region].client_grant in (token, None):
             return False
         if infos := self.seeds_of(region):
             return has_token_of_clients(agent, infos[0].seed)
