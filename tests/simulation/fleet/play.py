@@ -108,7 +108,8 @@ class _Fleet:
     def __init__(self, plan: Plan, folder: Path, settings: Mapping[str, object]) -> None:
         self._events = deque(plan.events)
         self._servers = [server_setup(f"s{number}", f"{OWN_NETWORK}.{number}", 3, False) for number in (1, 2, 3)]
-        setups = [*map(self._complete, self._servers), *map(self._client, range(plan.size))]
+        servers = [introduced(server, self._servers) for server in self._servers]
+        setups = [*servers, *map(self._client, range(plan.size))]
         self._cluster = Cluster(setups, replace(TIMING, node_gc_threshold=plan.node_gc_threshold), 0, 0.0)
         self._cluster.advance(FORMING_MINUTES * MINUTE)
         self.datacenter = Datacenter(History(), self._cluster)
@@ -176,7 +177,4 @@ class _Fleet:
 
     def _client(self, number: int) -> Setup:
         setup = client_setup(f"spot-{number}", str(FIRST_CLIENT + number), False)
-        return self._complete(replace(setup, node_pool=POOL))
-
-    def _complete(self, setup: Setup) -> Setup:
-        return introduced(setup, self._servers)
+        return introduced(replace(setup, node_pool=POOL), self._servers)
