@@ -15,10 +15,11 @@ _EMPTY_ANSWER = AgentSelf(frozenset())
 
 
 def select_scraped(snapshots: Sequence[Snapshot]) -> list[Snapshot]:
-    """Return the agents without those of the regions in which the telemetry is off, as it is by default.
+    """Return the agents that Prometheus should scrape. Leave out each region in which the telemetry is off.
 
-    Their scrapes would fail, and many users have a rule that pages for ``up == 0``. As soon as one agent of a region
-    has had telemetry, its lack is a fault, which ``NomadTelemetryMissing`` finds by the failing scrapes.
+    The telemetry is off by default. Every scrape in such a region would fail, and many users are paged for ``up == 0``.
+    If any agent of a region has had telemetry, return all agents of that region. ``NomadTelemetryMissing`` needs
+    their failing scrapes to find the agents that lack the telemetry.
     """
     on = {_region_of(snapshot) for snapshot in snapshots if snapshot.history.has_had_telemetry}
     off = {_region_of(snapshot) for snapshot in snapshots if snapshot.history.has_had_telemetry is False}
