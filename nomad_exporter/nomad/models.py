@@ -88,6 +88,10 @@ class AgentSelf:
     has_telemetry: bool | None = None
     """Whether the agent serves its own telemetry to Prometheus."""
     bootstrap_expect: int | None = None
+    heartbeat_grace: float = 0.0
+    """A server's setting in seconds. As in Nomad, 0 stands for the default, here and in the next two fields."""
+    min_heartbeat_ttl: float = 0.0
+    failover_heartbeat_ttl: float = 0.0
     member: Member | None = None
     rpc_error: RpcError | None = None
     """Why a client without heartbeats cannot forward a request, if the poller has asked the client."""

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from typing import Annotated
 
 import msgspec
 from msgspec.json import Decoder
@@ -50,6 +51,9 @@ class _Enabled(msgspec.Struct, rename="pascal"):
 
 class _Server(msgspec.Struct, rename="pascal"):
     bootstrap_expect: msgspec.Raw = msgspec.Raw()
+    heartbeat_grace: msgspec.Raw = msgspec.Raw()
+    min_heartbeat_ttl: msgspec.Raw = msgspec.field(default=msgspec.Raw(), name="MinHeartbeatTTL")
+    failover_heartbeat_ttl: msgspec.Raw = msgspec.field(default=msgspec.Raw(), name="FailoverHeartbeatTTL")
 
 
 class _Client(msgspec.Struct, rename="pascal"):
@@ -101,6 +105,8 @@ _TLS_CONFIG = Decoder(_TlsConfig)
 _TELEMETRY = Decoder(_Telemetry)
 _VERSION = Decoder(_Version)
 _CONFIG = Decoder(_Config)
+_NANOSECONDS: Decoder[float] = Decoder(Annotated[float, msgspec.Meta(le=2.0**63)])
+"""A duration of Go, which is an integer of 64 bits."""
 
 
 def decode(reply: Reply) -> AgentSelf:
@@ -113,6 +119,7 @@ def decode(reply: Reply) -> AgentSelf:
         raise ValueError("no stats of a server or a client")
     config = decoder.read(content.config, _CONFIG, "config") or _Config()
     tls = decoder.read(config.tls, _TLS_CONFIG, "config.TLSConfig") or _TlsConfig()
+    server = decoder.read(config.server, _SERVER_CONFIG, "config.Server") or _Server()
     client = decoder.read(config.client, _CLIENT_CONFIG, "config.Client") or _Client()
     advertised = decoder.read(config.advertise_addrs, _ADVERTISED, "config.AdvertiseAddrs") or _Advertised()
     telemetry = decoder.read(config.telemetry, _TELEMETRY, "config.Telemetry") or _Telemetry()
@@ -133,7 +140,10 @@ def decode(reply: Reply) -> AgentSelf:
         tls_verify_https_client=tls.verify,
         tls_verify_server_hostname=tls.verify_name,
         has_telemetry=telemetry.prometheus_metrics,
-        bootstrap_expect=_decode_bootstrap_expect(config, member, decoder),
+        bootstrap_expect=_decode_bootstrap_expect(server, member, decoder),
+        heartbeat_grace=_decode_seconds(server.heartbeat_grace, "HeartbeatGrace", decoder),
+        min_heartbeat_ttl=_decode_seconds(server.min_heartbeat_ttl, "MinHeartbeatTTL", decoder),
+        failover_heartbeat_ttl=_decode_seconds(server.failover_heartbeat_ttl, "FailoverHeartbeatTTL", decoder),
         member=member,
         numbers=_decode_numbers(texts, decoder),
         texts=_select_plain_texts(texts),
@@ -247,13 +257,26 @@ def _decode_acl_enabled(config: _Config, decoder: LenientDecoder) -> bool | None
     return acl.enabled
 
 
-def _decode_bootstrap_expect(config: _Config, member: Member | None, decoder: LenientDecoder) -> int | None:
+def _decode_bootstrap_expect(server: _Server, member: Member | None, decoder: LenientDecoder) -> int | None:
     """Return ``bootstrap_expect`` from the configuration. If it is not set there, use the member's tag."""
-    server = decoder.read(config.server, _SERVER_CONFIG, "config.Server") or _Server()
     expect = decoder.read(server.bootstrap_expect, INTEGER, "config.Server.BootstrapExpect")
     if expect:
         return expect
     return member.bootstrap_expect if member else None
+
+
+def _decode_seconds(raw: msgspec.Raw, key: str, decoder: LenientDecoder) -> float:
+    """Return a duration of the section ``Server`` in seconds, or 0 if it is not set, invalid or negative."""
+    field = f"config.Server.{key}"
+    if not bytes(raw).startswith(b'"'):
+        nanoseconds = decoder.read(raw, _NANOSECONDS, field) or 0.0
+        return max(0.0, nanoseconds / 1e9)
+    # Nomad 0.5 sends the text of its configuration file, such as "1h".
+    try:
+        return max(0.0, stats.read(StatKind.DURATION, decoder.text(raw, field) or "0"))
+    except ValueError:
+        decoder.mark_invalid(field)
+        return 0.0
 
 
 SELF = AgentSource(

@@ -2,9 +2,10 @@
 
 import pytest
 
-from nomad_exporter.agents.failover import FAILOVER_SECONDS
+from nomad_exporter.agents.failover import FAILOVER_SECONDS, seconds_to_notice
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
+from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF
 from tests.support.answers import START, agent
 from tests.support.fleets import raft, self_answer
@@ -42,3 +43,23 @@ def complete_at(answers):
 )
 def test_only_a_leader_that_has_worked_for_longer_than_the_failover_counts(answers, expected):
     assert complete_at(answers) == expected
+
+
+@pytest.mark.parametrize(
+    ("settings", "client_ttl", "expected"),
+    [
+        pytest.param([], 0, 360, id="no answers"),
+        pytest.param([{}], 15, 360, id="defaults"),
+        pytest.param([{}], 200, 460, id="defaults in a large fleet"),
+        pytest.param([{"heartbeat_grace": 1, "failover_heartbeat_ttl": 30}], 0, 360, id="short settings"),
+        pytest.param([{"heartbeat_grace": 120}], 0, 360, id="grace is not added to the failover"),
+        pytest.param([{"heartbeat_grace": 3600}], 0, 3680, id="grace is added to the TTL"),
+        pytest.param([{"heartbeat_grace": 240}], 100, 500, id="grace in a large fleet"),
+        pytest.param([{"min_heartbeat_ttl": 600}], 0, 1260, id="long TTL"),
+        pytest.param([{}, {"failover_heartbeat_ttl": 900}, {"heartbeat_grace": 600}], 0, 960, id="servers differ"),
+    ],
+)
+def test_longest_wait_of_any_server_counts(settings, client_ttl, expected):
+    servers = [AgentSelf(frozenset({Role.SERVER}), **each) for each in settings]
+
+    assert seconds_to_notice(servers, client_ttl) == expected

@@ -242,7 +242,7 @@ def test_version_is_decoded_from_object_or_text(config: dict[str, Any], version:
     assert answer.invalid_fields == ()
 
 
-# bootstrap_expect.
+# The settings of a server.
 
 
 @pytest.mark.parametrize(
@@ -260,6 +260,34 @@ def test_bootstrap_expect_is_decoded(server: Any, tags: dict[str, str], expected
     member = {"Name": "s1.global", "Status": "alive", "Tags": tags}
 
     assert decoded(config={"Server": server}, member=member).bootstrap_expect == expected
+
+
+@pytest.mark.parametrize(
+    ("key", "name"),
+    [
+        ("HeartbeatGrace", "heartbeat_grace"),
+        ("MinHeartbeatTTL", "min_heartbeat_ttl"),
+        ("FailoverHeartbeatTTL", "failover_heartbeat_ttl"),
+    ],
+)
+@pytest.mark.parametrize(
+    ("value", "seconds", "is_valid"),
+    [
+        pytest.param(3_600_000_000_000, 3600, True, id="nanoseconds"),
+        pytest.param(0, 0, True, id="default"),
+        pytest.param(-5_000_000_000, 0, True, id="negative"),
+        pytest.param("1h30m", 5400, True, id="text of Nomad 0.5"),
+        pytest.param("", 0, True, id="default of Nomad 0.5"),
+        pytest.param("long", 0, False, id="other text"),
+        pytest.param(10**30, 0, False, id="more than 64 bits"),
+        pytest.param([1], 0, False, id="list"),
+    ],
+)
+def test_heartbeat_settings_are_decoded(key: str, name: str, value: Any, seconds: float, is_valid: bool) -> None:
+    answer = decoded(config={"Server": {key: value}})
+
+    assert getattr(answer, name) == seconds
+    assert answer.invalid_fields == (() if is_valid else (f"config.Server.{key}",))
 
 
 def test_many_known_servers_are_counted() -> None:
