@@ -250,9 +250,7 @@ class Poller:
         validity = self.tokens.find(agent.cluster, token, wire.get, self._seconds_left(reading))
         excess = None
         if answer.acl_enabled and (agent.is_client or Role.CLIENT in answer.roles):
-            excess = self.tokens.find_excess(
-                agent.cluster, token, answer.version, wire.get, self._seconds_left(reading)
-            )
+            excess = self.tokens.find_excess(agent.cluster, token, wire.get, self._seconds_left(reading))
         return structs.replace(reading, token=validity, token_excess=excess)
 
     def _seconds_left(self, reading: Reading[Any]) -> float:

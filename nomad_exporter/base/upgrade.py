@@ -9,7 +9,6 @@ class UpgradeStep(Enum):
     """The title of a step. As a text, it is a noun phrase that says where to find the step."""
 
     PROBES = "Select an agent in each probe"
-    TOKENS = "Give the exporter its two tokens"
     NOMAD_CHECKS = "Give --poll.nomad-checks a jobs token"
     NOMAD_JOB = "Write the Nomad job again"
     REGION = "Add --region to check deployment"

@@ -1,4 +1,4 @@
-"""When an ACL token expires, whether it is a management token, and its accessor ID.
+"""When an ACL token expires, and its accessor ID.
 
 A workload identity contains the time of its expiry. For other tokens, the servers are asked.
 """
@@ -46,7 +46,6 @@ _Time = Annotated[datetime, msgspec.Meta(tz=True)]
 class _Token(msgspec.Struct, rename="pascal"):
     create_time: _Time
     expiration_time: _Time | None = None
-    type: str = ""
     accessor_id: str = msgspec.field(default="", name="AccessorID")
 
 
@@ -78,16 +77,6 @@ def request_validity(send: Send, seconds: float) -> Validity | Failure | None:
     if token is None or token.expiration_time is None:
         return None
     return Validity(token.create_time.timestamp(), token.expiration_time.timestamp())
-
-
-def request_is_management(send: Send, seconds: float) -> bool | Failure:
-    """Request whether the token that ``send`` sends is a management token. An unknown token is a failure."""
-    token = _request_token(send, seconds)
-    if isinstance(token, Failure):
-        return token
-    if token is None:
-        return Failure(FailureReason.STATUS, "no description of the token")
-    return token.type == "management"
 
 
 def request_accessor_id(token: Secret, send: Send, seconds: float) -> str | None:

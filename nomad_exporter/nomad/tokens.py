@@ -14,7 +14,8 @@ from nomad_exporter.base.clock import Clock
 from nomad_exporter.nomad.agent import RegionKey, Secret
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Send
-from nomad_exporter.nomad.token_excess import EXCESS_TEXTS, Excess, request_excess
+from nomad_exporter.nomad.session import Session
+from nomad_exporter.nomad.token_excess import Excess, read_excess
 from nomad_exporter.nomad.token_validity import (
     Validity,
     is_identity,
@@ -37,7 +38,7 @@ EXCESS_SECONDS = 60.0
 """The time until a token with an excess is checked again, so that the warning ends soon after the policy is fixed."""
 
 NO_EXCESS_SECONDS = 24 * 3600.0
-"""The time until a token without an excess is checked again. It is long, as the agent logs a denial as an error."""
+"""The time until a token without an excess is checked again. It is long, as an identity's test logs an error."""
 
 MAX_TOKENS = 10_000
 """The maximum number of cached tokens. Beyond that number, the oldest token is dropped."""
@@ -49,6 +50,7 @@ class Tokens:
     """The validity and the excess of each token in each cluster. Safe for threads."""
 
     def __init__(self, clock: Clock) -> None:
+        self._clock = clock
         self._validities = _Cache[Validity](clock, keep_seconds=lambda _: inf, retry_seconds=RETRY_SECONDS)
         self._excesses = _Cache[Excess](clock, keep_seconds=_seconds_to_keep, retry_seconds=EXCESS_SECONDS)
         self._logged = _Cache[None](clock, keep_seconds=lambda _: inf, retry_seconds=inf)
@@ -63,14 +65,15 @@ class Tokens:
             return read_identity(token)
         return self._validities.get((cluster, token), partial(request_validity, send, min(seconds, MAX_SECONDS)))
 
-    def find_excess(self, cluster: str, token: Secret, version: str, send: Send, seconds: float) -> Excess | None:
-        """Return the excess of a token that ``send`` sends to a client of this ``version``, or None if none is known.
+    def find_excess(self, cluster: str, token: Secret, send: Send, seconds: float) -> Excess | None:
+        """Return the excess of a token that ``send`` sends to a client, or None if none is known.
 
-        If the cached answer has expired, ask the client, which takes at most ``seconds``. Log each kind of excess once
-        for each cluster, even if the token is renewed.
+        If the cached answer has expired, ask the client, which takes at most ``seconds``. Log each excess once for
+        each cluster, even if the token is renewed.
         """
-        request = partial(request_excess, token, version, send, min(seconds / 2, MAX_SECONDS))
-        excess = self._excesses.get((cluster, token), request)
+        session = Session(send, self._clock, seconds)
+        session.request_timeout = MAX_SECONDS
+        excess = self._excesses.get((cluster, token), partial(read_excess, token, session))
         if excess:
             self._logged.get((cluster, excess), partial(_log_excess, cluster, excess))
         return excess
@@ -86,8 +89,8 @@ class Tokens:
 
 
 def _log_excess(cluster: str, excess: Excess) -> None:
-    text = EXCESS_TEXTS[excess]
-    _log.warning(text.finding, nomad_cluster=cluster, risk=text.risk, remedy=text.remedy)
+    fields = {"detail": f"the token {excess.finding}", "risk": excess.risk, "remedy": excess.remedy}
+    _log.warning("the token that clients receive may do too much", nomad_cluster=cluster, **fields)
 
 
 def _log_use(region: RegionKey, kind: TokenKind, token: Secret, send: Send, seconds: float) -> None:

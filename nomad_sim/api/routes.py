@@ -120,6 +120,7 @@ ROUTES: Mapping[str, tuple[Route, ...]] = {
 }
 
 ROUTES_BY_PREFIX: Mapping[str, tuple[Route, ...]] = {
+    token.POLICY_PREFIX: (Route(_with_acl(token.read_own_policy)),),
     region.NODE_PREFIX: (Route(_with_world(region.read_node), capability=NODE_READ),),
     jobs.JOB_PREFIX: (Route(_with_acl(jobs.read_job)),),
     jobs.ALLOCATION_PREFIX: (Route(_with_acl(jobs.read_allocation)),),

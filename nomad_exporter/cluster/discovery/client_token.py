@@ -14,7 +14,8 @@ from nomad_exporter.cluster.discovery.round import RoundContext
 from nomad_exporter.cluster.discovery.trust import Grant, Refusal
 from nomad_exporter.nomad.agent import Agent, Secret
 from nomad_exporter.nomad.failures import Failure
-from nomad_exporter.nomad.token_excess import request_excess
+from nomad_exporter.nomad.session import Session
+from nomad_exporter.nomad.token_excess import Excess, read_excess
 from nomad_exporter.nomad.tokens import NO_EXCESS_SECONDS
 
 
@@ -26,6 +27,8 @@ class ClientToken(NamedTuple):
     """When the token of the ``grant`` has passed the test. Any other result is tested again in each round."""
     failure: Failure | None = None
     """Why the newest test has proved nothing. The ``grant`` is then that of an earlier round."""
+    excess: Excess | None = None
+    """Why the token has not passed."""
 
 
 def review_token(previous: ClientToken, token: Secret, agents: Sequence[Agent], context: RoundContext) -> ClientToken:
@@ -51,11 +54,12 @@ def _test(token: Secret, agent: Agent, context: RoundContext) -> ClientToken | F
     if answer.acl_enabled is False:
         return ClientToken(None)  # The clients need no token, and this one may manage another cluster.
     seconds_left = context.deadline.since(context.clock())
-    seconds_per_request = min(context.timeout, seconds_left / 4)
     with context.connect(pinned) as wire:
-        excess = request_excess(token, answer.version, wire.get, seconds_per_request)
+        session = Session(wire.get, context.clock, seconds_left / 2)
+        session.request_timeout = context.timeout
+        excess = read_excess(token, session)
     if isinstance(excess, Failure):
         return excess
     if excess:
-        return ClientToken(Refusal.TOKEN_EXCESS)
+        return ClientToken(Refusal.TOKEN_EXCESS, excess=excess)
     return ClientToken(token, context.clock())

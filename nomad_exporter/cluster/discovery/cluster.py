@@ -11,7 +11,14 @@ from nomad_exporter.cluster.discovery.clones import FormerAddress
 from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent, Roster
 from nomad_exporter.cluster.discovery.inventory import Clients, Inventory
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
-from nomad_exporter.cluster.discovery.trust import Grant, Refusal, Seed, admit_at_seed, has_token_of_clients
+from nomad_exporter.cluster.discovery.trust import (
+    Grant,
+    Refusal,
+    Seed,
+    admit_at_seed,
+    has_token_of_clients,
+    refusal_remedy,
+)
 from nomad_exporter.cluster.nodes.read.model import OWN_NAMES, NodeNames
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Address, Agent, Secret, name_in_region
 from nomad_exporter.nomad.failures import Failure
@@ -50,6 +57,14 @@ class Region:
     def client_grant(self) -> Grant:
         """The token that the clients receive, or why they are not contacted."""
         return self.inventory.client_token.grant
+
+    def remedy_for(self, refusal: Refusal, address: Address | None) -> str:
+        """Return what the refusal of an agent of this region means, and what the operator can do about it."""
+        remedy = refusal_remedy(refusal, address)
+        excess = self.inventory.client_token.excess
+        if refusal is Refusal.TOKEN_EXCESS and excess:
+            return f"The exporter's token {excess.finding}. {remedy}"
+        return remedy
 
     @property
     def clones(self) -> list[FormerAddress]:
@@ -104,13 +119,13 @@ class Discovery:
     @property
     def refused_agents(self) -> list[tuple[DiscoveredAgent, Refusal]]:
         """The agents that are not contacted, each under its label ``agent`` and with the reason."""
-        refused = []
-        for region_name, region in self.regions.items():
-            for agent, admission in region.admissions.items():
-                if isinstance(admission, Refusal):
-                    name = self.agent_name(agent.name, region_name)
-                    refused.append((agent._replace(name=name), admission))
-        return refused
+        return [refused for region in self.regions for refused in self.refused_in(region)]
+
+    def refused_in(self, region: str) -> Iterator[tuple[DiscoveredAgent, Refusal]]:
+        """Yield the ``refused_agents`` of one region."""
+        for agent, admission in self.regions[region].admissions.items():
+            if isinstance(admission, Refusal):
+                yield agent._replace(name=self.agent_name(agent.name, region)), admission
 
     @property
     def failure(self) -> Failure | None:

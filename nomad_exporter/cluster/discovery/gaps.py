@@ -166,8 +166,9 @@ def find_refusals(discovery: Discovery) -> Iterator[Gap]:
 def group_refused_agents(discovery: Discovery) -> Mapping[tuple[Refusal, str], Sequence[DiscoveredAgent]]:
     """Return the agents that are not contacted, by the reason and its remedy."""
     groups = defaultdict(list)
-    for agent, refusal in discovery.refused_agents:
-        groups[refusal, refusal_remedy(refusal, agent.address)].append(agent)
+    for name, region in discovery.regions.items():
+        for agent, refusal in discovery.refused_in(name):
+            groups[refusal, region.remedy_for(refusal, agent.address)].append(agent)
     # Thousands of agents can share one remedy, so it is reworded once for each group.
     origins = discovery.seeds[0].agent.origins
     return {(refusal, in_users_words(remedy, origins)): agents for (refusal, remedy), agents in groups.items()}

@@ -205,7 +205,7 @@ def _agents_for_test(reporter: Agent, seeds: Sequence[SeedInfo], servers: Server
     addresses = [server.address for server in servers.by_name.values() if server.member.status == "alive"]
     admissions = [seeds[0].admit(Role.SERVER, address) for address in addresses if address != reporter.address]
     others = [agent for agent in admissions if isinstance(agent, Agent)][:MAX_SERVERS]
-    # The test of a good token ends in a denial, after which a client turns to another server that may be dead.
+    # The test of a good identity ends in a denial, after which a client turns to another server that may be dead.
     is_client = any(seed.address == reporter.address and seed.answer.member is None for seed in seeds)
     if is_client:
         return [*others, reporter]

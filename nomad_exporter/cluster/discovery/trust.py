@@ -14,7 +14,6 @@ from dataclasses import KW_ONLY, dataclass, replace
 from enum import StrEnum
 from ipaddress import IPv4Network, IPv6Network
 
-from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.nomad.agent import Address, Agent, Secret
 from nomad_exporter.nomad.mistakes import LIST_THE_AGENT, RUN_INIT
 from nomad_exporter.nomad.models import Role
@@ -63,14 +62,14 @@ _REFUSAL_REMEDIES: Mapping[Refusal, str] = {
         "reaches the agent there, add the addresses of all agents to --nomad.discover-allow (allow in --config.file)."
     ),
     Refusal.TOKEN_EXCESS: (
-        "The exporter's token is a management token or may list jobs, so discovered clients do not receive it. Put a "
-        "token that only reads agents and nodes into --nomad.token-file (token_file in --config.file). Jobs use a "
-        f"second token, in --nomad.jobs-token-file (jobs_token_file in --config.file). {RUN_INIT} "
-        f"If an earlier release has used this token, clients know it, so follow {UpgradeStep.TOKENS}."
+        "Discovered clients receive only a token that does no more than read agents and nodes. Put such a token into "
+        "--nomad.token-file (token_file in --config.file). Jobs use a second token, in --nomad.jobs-token-file "
+        f"(jobs_token_file in --config.file). {RUN_INIT} If clients have ever received the old token, replace it "
+        "everywhere, and delete it."
     ),
     Refusal.TOKEN_UNTESTED: (
         "Clients receive the token only after a test of its rights, and Nomad has not answered that test. If this "
-        "lasts, check that no proxy in front of the servers blocks /v1/acl/token/self or /v1/jobs."
+        "lasts, check that no proxy in front of the servers blocks /v1/acl/, or /v1/jobs for a workload identity."
     ),
 }
 

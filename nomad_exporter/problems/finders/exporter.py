@@ -11,7 +11,6 @@ from nomad_exporter.cluster.discovery.gaps import find_failures, find_refusals, 
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS
-from nomad_exporter.nomad.token_excess import EXCESS_TEXTS
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
@@ -28,7 +27,7 @@ _CORRECT_CONFIGURATION = Remedy(
 
 
 def problems_of_exporter(situation: Situation) -> Iterator[Problem]:
-    """Yield the problems of each discovery, of each kind of excess of a cluster's tokens, and of a failed reload."""
+    """Yield the problems of each discovery, of each excess of a cluster's tokens, and of a failed reload."""
     for discovery in situation.discoveries:
         for problem in _problems_of_discovery(discovery):
             yield replace(problem, own_wait=_find_wait(discovery, situation))
@@ -36,9 +35,8 @@ def problems_of_exporter(situation: Situation) -> Iterator[Problem]:
     snapshots = [judged.snapshot for judged in situation.agents]
     excesses = dict.fromkeys((each.agent.cluster, each.token_excess) for each in snapshots if each.token_excess)
     for cluster, excess in excesses:
-        words = EXCESS_TEXTS[excess]
-        message = f"In the cluster {cluster}, {words.finding}. {words.risk}"
-        yield _problem(Kind.TOKEN_EXCESS, cluster, message, Remedy(words.remedy))
+        message = f"In the cluster {cluster}, the token that clients receive {excess.finding}. {excess.risk}"
+        yield _problem(Kind.TOKEN_EXCESS, cluster, message, Remedy(excess.remedy))
 
     if situation.ignored_discovery:
         origin = situation.ignored_discovery

@@ -22,7 +22,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source, enabled_sources
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from nomad_exporter.nomad.token_excess import JOBS_PATH, Excess
+from nomad_exporter.nomad.token_excess import MANAGEMENT, Excess
 from nomad_exporter.nomad.token_validity import PATH as TOKEN_PATH
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.output.events.event import Event
@@ -480,10 +480,10 @@ def harness_with_token(agent: Replies, *, has_acls: bool = True) -> tuple[Harnes
     """Return a harness whose agent accepts a token that may list jobs, and the replies of that agent."""
     agent_self = json.loads(agent[SELF.path].body)
     agent_self["config"]["ACL"]["Enabled"] = has_acls
+    description = {"CreateTime": "2026-12-21T00:00:00Z", "SecretID": "usual", "Type": "management", "Policies": None}
     replies = agent | {
         SELF.path: Reply(200, json.dumps(agent_self).encode()),
-        JOBS_PATH: Reply(200, b"[]"),
-        TOKEN_PATH: Reply(200, b'{"CreateTime": "2026-12-21T00:00:00Z", "Type": "client"}'),
+        TOKEN_PATH: Reply(200, json.dumps(description).encode()),
     }
     harness = Harness(replies)
     harness.wire.token = Secret("usual")
@@ -492,7 +492,7 @@ def harness_with_token(agent: Replies, *, has_acls: bool = True) -> tuple[Harnes
 
 @pytest.mark.parametrize(
     ("agent", "has_acls", "excess"),
-    [(CLIENT, True, Excess.LIST_JOBS), (CLIENT, False, None), (SERVER, True, None)],
+    [(CLIENT, True, MANAGEMENT), (CLIENT, False, None), (SERVER, True, None)],
     ids=["client", "client without ACLs", "server"],
 )
 def test_only_a_client_with_acls_is_asked_for_the_excess(agent: Replies, has_acls: bool, excess: Excess | None) -> None:
@@ -501,7 +501,6 @@ def test_only_a_client_with_acls_is_asked_for_the_excess(agent: Replies, has_acl
     harness.poller.poll(AGENT, SELF)
 
     assert harness.snapshot.token_excess is excess
-    assert (JOBS_PATH in harness.wire.paths) == (excess is not None)
 
 
 def test_client_that_is_down_does_not_keep_an_excess() -> None:

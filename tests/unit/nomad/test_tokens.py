@@ -11,13 +11,15 @@ from nomad_exporter.nomad import tokens as tokens_module
 from nomad_exporter.nomad.agent import RegionKey, Secret
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import Reply
-from nomad_exporter.nomad.token_excess import EXCESS_TEXTS, JOBS_PATH, Excess
+from nomad_exporter.nomad.token_excess import JOBS_PATH, LIST_JOBS, Excess
 from nomad_exporter.nomad.token_validity import PATH
 from nomad_exporter.nomad.tokens import EXCESS_SECONDS, NO_EXCESS_SECONDS, RETRY_SECONDS, Tokens
 from tests.support.answers import REFUSED, FakeClock, FakeWire
 
 ONE, OTHER = Secret("one"), Secret("other")
 EXPIRING = Reply(200, b'{"CreateTime": "2026-12-21T00:00:00Z", "ExpirationTime": "2026-12-21T01:00:00Z"}')
+IDENTITY = Secret("e30.e30.first")
+RENEWED_IDENTITY = Secret("e30.e30.second")
 LISTED = Reply(200, b"[]")
 DENIED = Reply(403, b"Permission denied")
 
@@ -73,19 +75,19 @@ def test_oldest_tokens_are_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("first", "seconds", "second", "excesses"),
     [
-        pytest.param(LISTED, EXCESS_SECONDS, DENIED, [Excess.LIST_JOBS, None], id="policy is fixed"),
-        pytest.param(DENIED, NO_EXCESS_SECONDS, LISTED, [None, Excess.LIST_JOBS], id="policy is widened"),
-        pytest.param(LISTED, EXCESS_SECONDS, REFUSED, [Excess.LIST_JOBS] * 2, id="failure keeps the finding"),
-        pytest.param(REFUSED, EXCESS_SECONDS, LISTED, [None, Excess.LIST_JOBS], id="failure is no finding"),
+        pytest.param(LISTED, EXCESS_SECONDS, DENIED, [LIST_JOBS, None], id="policy is fixed"),
+        pytest.param(DENIED, NO_EXCESS_SECONDS, LISTED, [None, LIST_JOBS], id="policy is widened"),
+        pytest.param(LISTED, EXCESS_SECONDS, REFUSED, [LIST_JOBS] * 2, id="failure keeps the finding"),
+        pytest.param(REFUSED, EXCESS_SECONDS, LISTED, [None, LIST_JOBS], id="failure is no finding"),
     ],
 )
 def test_excess_is_checked_again(
     first: Reply | Failure, seconds: float, second: Reply | Failure, excesses: list[Excess | None]
 ) -> None:
-    replies = {JOBS_PATH: first, PATH: EXPIRING}
+    replies = {JOBS_PATH: first}
     clock = FakeClock()
     wire = FakeWire(replies)
-    find = partial(Tokens(clock).find_excess, "east", ONE, "2.0.5", wire.get, 4.0)
+    find = partial(Tokens(clock).find_excess, "east", IDENTITY, wire.get, 4.0)
     assert find() is excesses[0]
 
     replies[JOBS_PATH] = second
@@ -97,25 +99,25 @@ def test_excess_is_checked_again(
 
 
 def test_new_token_is_checked_at_once_within_the_time_that_is_left() -> None:
-    replies = {JOBS_PATH: LISTED, PATH: EXPIRING}
+    replies = {JOBS_PATH: LISTED}
     wire = FakeWire(replies)
     tokens = Tokens(FakeClock())
-    assert tokens.find_excess("east", ONE, "2.0.5", wire.get, 0.5)
+    assert tokens.find_excess("east", IDENTITY, wire.get, 0.5)
     assert sum(seconds for _, seconds in wire.requests) == 0.5
 
     replies[JOBS_PATH] = DENIED
-    assert tokens.find_excess("east", OTHER, "2.0.5", wire.get, 0.5) is None
+    assert tokens.find_excess("east", RENEWED_IDENTITY, wire.get, 0.5) is None
 
 
 def test_excess_is_logged_once_for_each_cluster(caplog: pytest.LogCaptureFixture) -> None:
     clock = FakeClock()
-    wire = FakeWire({JOBS_PATH: LISTED, PATH: EXPIRING})
+    wire = FakeWire({JOBS_PATH: LISTED})
     tokens = Tokens(clock)
-    for cluster, token in [("east", ONE), ("east", ONE), ("east", OTHER), ("west", ONE)]:
-        tokens.find_excess(cluster, token, "2.0.5", wire.get, 4.0)
+    for cluster, token in [("east", IDENTITY), ("east", IDENTITY), ("east", RENEWED_IDENTITY), ("west", IDENTITY)]:
+        tokens.find_excess(cluster, token, wire.get, 4.0)
         clock.advance(EXCESS_SECONDS)
 
-    assert caplog.messages == [EXCESS_TEXTS[Excess.LIST_JOBS].finding] * 2
+    assert [record.fields["detail"] for record in caplog.records] == ["the token may list jobs"] * 2
 
 
 def test_line_about_a_token_in_use_names_its_accessor_id(caplog):

@@ -11,7 +11,6 @@ from nomad_exporter.cluster.discovery.trust import Refusal
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.token_excess import JOBS_PATH
 from nomad_sim.api.acl import JOB_READING, MANAGEMENT, MONITORING, Acl
 from tests.support.clusters import client_setups, elected_cluster, pass_time, server_setups
 from tests.support.discovery import INTERVAL, Watcher, seed
@@ -19,6 +18,7 @@ from tests.support.discovery import INTERVAL, Watcher, seed
 HARMLESS, RENEWED, MANAGER, JOB_READER = map(Secret, ("harmless", "renewed", "manager", "job reader"))
 RIGHTS = {HARMLESS: MONITORING, RENEWED: MONITORING, MANAGER: MANAGEMENT, JOB_READER: MONITORING | JOB_READING}
 SEED, CLIENT, OTHER_CLIENT = "127.0.1.1", "127.0.1.101", "127.0.1.102"
+POLICY = "/v1/acl/policy/monitoring?stale"
 SERVERS, EVERYBODY = "s1 s2 s3", "s1 s2 s3 c1 c2"
 
 
@@ -47,7 +47,7 @@ def refusals(watcher):
 
 
 def block_test(watcher):
-    watcher.tamper = lambda path, reply: Reply(403, b"Forbidden") if path == JOBS_PATH else reply
+    watcher.tamper = lambda path, reply: Reply(403, b"Forbidden") if path == POLICY else reply
 
 
 def unblock_test(watcher):
@@ -55,7 +55,7 @@ def unblock_test(watcher):
 
 
 def count_tests(watcher):
-    return watcher.requests.count((SEED, JOBS_PATH))
+    return watcher.requests.count((SEED, POLICY))
 
 
 @pytest.mark.parametrize("token", [MANAGER, JOB_READER], ids=["management", "list-jobs"])
@@ -70,6 +70,14 @@ def test_token_with_an_excess_reaches_no_client_until_it_is_replaced(watch, file
 
     assert watcher.run().names == EVERYBODY
     assert watcher.tokens[CLIENT] == {HARMLESS}
+
+
+def test_refusal_names_the_policy_and_the_right(watch):
+    [problem] = watch(JOB_READER).run().faults()
+
+    assert problem.remedy.advice.startswith(
+        'The exporter\'s token has the right list-jobs for namespace "*" from the policy monitoring.'
+    )
 
 
 def test_token_with_an_excess_reaches_no_client_after_a_rotation(watch, file):
@@ -188,19 +196,19 @@ def test_client_that_is_the_seed_stays_monitored(watch):
 @pytest.mark.ci
 @pytest.mark.parametrize(("networks", "asked"), [(["127.0.1.0/24"], SEED), ([OTHER_CLIENT], CLIENT)])
 def test_client_that_is_the_seed_tests_the_token_only_if_no_server_can(watch, networks, asked):
-    # After a denial, a real client turns to another server. If that server is dead, the next request fails.
+    # After the denial that ends an identity's test, a real client turns to another server, which may be dead.
     watcher = watch(HARMLESS, CLIENT, allow=networks)
     pass_time(watcher.cluster, INTERVAL)
     watcher.discover()
 
-    assert [host for host, path in watcher.requests if path == JOBS_PATH] == [asked]
+    assert [host for host, path in watcher.requests if path == POLICY] == [asked]
     assert "c2" in watcher.agents
 
 
 @pytest.mark.ci
 def test_servers_test_the_token_if_a_proxy_blocks_the_test_at_the_seed(watch):
     watcher = watch(HARMLESS)
-    watcher.tamper = lambda _, reply: Reply(403, b"Forbidden") if watcher.requests[-1] == (SEED, JOBS_PATH) else reply
+    watcher.tamper = lambda _, reply: Reply(403, b"Forbidden") if watcher.requests[-1] == (SEED, POLICY) else reply
 
     assert watcher.run().names == EVERYBODY
 

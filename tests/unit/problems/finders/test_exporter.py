@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.nomad.token_excess import EXCESS_TEXTS, Excess
+from nomad_exporter.nomad.token_excess import LIST_JOBS, MANAGEMENT, Excess
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.situation.situation import situation_of_agents
 from tests.support.pages import NOW, fleet, recorded, site_of
@@ -16,8 +16,8 @@ from tests.support.situations import problems_of
 @pytest.mark.parametrize(
     ("excess", "message"),
     [
-        (Excess.LIST_JOBS, "In the cluster default, the token that clients receive may list jobs."),
-        (Excess.MANAGEMENT, "In the cluster default, the token that clients receive is a management token."),
+        (LIST_JOBS, "In the cluster default, the token that clients receive may list jobs."),
+        (MANAGEMENT, "In the cluster default, the token that clients receive is a management token."),
     ],
 )
 def test_token_that_may_do_too_much_is_one_notice_with_its_remedy(excess: Excess, message: str) -> None:
@@ -29,7 +29,7 @@ def test_token_that_may_do_too_much_is_one_notice_with_its_remedy(excess: Excess
     [problem] = find_problems(situation_of_agents(site_of(store), store.entries(), NOW))
 
     assert problem.message.startswith(message)
-    assert (problem.severity, problem.remedy.advice) == ("notice", EXCESS_TEXTS[excess].remedy)
+    assert (problem.severity, problem.remedy.advice) == ("notice", excess.remedy)
 
 
 def test_failed_reload_is_a_warning_of_each_cluster():
