@@ -23,6 +23,7 @@ from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, RegionKey, Secret
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
+from nomad_exporter.nomad.reply import JobsToken
 from nomad_exporter.nomad.session import Read, Session
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, A, AgentSource, Reply, Source
 from nomad_exporter.nomad.tokens import Tokens
@@ -56,7 +57,13 @@ class Wire(Protocol):
     def jobs_token(self) -> Secret | None: ...
 
     def get(
-        self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+        self,
+        path: str,
+        seconds: float,
+        body_limit: int,
+        *,
+        accepts_gzip: bool = False,
+        with_jobs_token: JobsToken = False,
     ) -> Reply | Failure: ...
 
 

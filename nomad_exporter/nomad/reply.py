@@ -6,7 +6,11 @@ from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Protocol
 
+from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure
+
+JobsToken = bool | Secret
+"""Whether a request has the jobs token. A Secret is a tested jobs token, and replaces what the file has now."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +48,7 @@ class Send(Protocol):
         /,
         *,
         accepts_gzip: bool = False,
-        with_jobs_token: bool = False,
+        with_jobs_token: JobsToken = False,
     ) -> Reply | Failure:
         """Send ``GET path`` with a timeout of ``seconds``, and read a body of at most ``body_limit`` bytes.
 

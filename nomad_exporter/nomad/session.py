@@ -12,7 +12,7 @@ from nomad_exporter.nomad.bounded import TooMany
 from nomad_exporter.nomad.dates import decode_date
 from nomad_exporter.nomad.decoding import ERRORS
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.reply import Reply, Send
+from nomad_exporter.nomad.reply import JobsToken, Reply, Send
 from nomad_exporter.nomad.sizes import MIB
 from nomad_exporter.nomad.statuses import classify_status
 
@@ -85,7 +85,7 @@ class Session:
         """Return a session that sends its requests elsewhere. It begins now, and cannot outlast this session."""
         return Session(send, self._clock, max(0.0, min(timeout, self.seconds_left)))
 
-    def get(self, request: NomadRequest[T], *, with_jobs_token: bool = False) -> T | Failure:
+    def get(self, request: NomadRequest[T], *, with_jobs_token: JobsToken = False) -> T | Failure:
         """Send a request unless the deadline has passed, and return its decoded reply."""
         # The first request gets the exact timeout, so that its failure names the duration that the user has set.
         seconds = self.seconds_left if self._has_sent else self.timeout

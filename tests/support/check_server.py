@@ -86,6 +86,9 @@ class CheckServer:
         """Further checks in Consul."""
         self.consul_hides = ()
         """Consul leaves out the checks whose ``ServiceID`` or ``Node`` contains one of these texts."""
+        self.jobs_token = "jobs"
+        self.capabilities = ["list-jobs", "read-job"]
+        """What the jobs token may do."""
         self.requests = []
         """The paths of the newest read, each with whether it had the jobs token."""
         self.previous = None
@@ -152,6 +155,10 @@ class CheckServer:
             if text in path:
                 return fault
         url = urlsplit(path)
+        if url.path == "/v1/acl/token/self":
+            return json_reply({"SecretID": self.jobs_token, "Type": "client", "Policies": ["jobs"]})
+        if url.path == "/v1/acl/policy/jobs":
+            return json_reply({"RulesJSON": {"Namespaces": [{"Name": "*", "Capabilities": self.capabilities}]}})
         if url.path == "/v1/allocations":
             return self._list(parse_qs(url.query))
         if url.path == "/v1/jobs":

@@ -14,7 +14,6 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cluster.jobs.checks.options import CheckOptions
 from nomad_exporter.cluster.jobs.checks.results import (
     Absence,
@@ -26,9 +25,11 @@ from nomad_exporter.cluster.jobs.checks.results import (
     Target,
     Targets,
 )
+from nomad_exporter.cluster.jobs.checks.token import CheckToken
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Count, Name, escape, shown
 from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.session import has_time_for_single
+from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
@@ -54,26 +55,20 @@ _DENIAL_REMEDY = (
     "to validate the token."
 )
 
-_NO_JOBS_TOKEN = Failure(
-    FailureReason.UNAUTHORIZED,
-    "the request would have no jobs token",
-    remedy="With ACLs, Nomad's checks need the jobs token, which a server then passes on to clients. If you have set "
-    f"--nomad.jobs-token-file, give the address of a server. Otherwise set that flag. See {UpgradeStep.NOMAD_CHECKS}.",
-)
-
 _NO_RESULTS = Failure(FailureReason.DECODE, "no results for an allocation that has checks")
 
 _NOT_CONNECTED = Failure(FailureReason.STATUS, "not connected to the servers", status=404)
 
 
-def ask_clients(session: Session, targets: Targets, results: Results, options: CheckOptions) -> dict[str, Observation]:
+def ask_clients(
+    session: Session, targets: Targets, results: Results, options: CheckOptions, token: CheckToken
+) -> dict[str, Observation]:
     """Return what the clients say about the allocations whose turn it is, by the ID of the allocation.
 
     After a timeout, the client is not asked again in this read, and all its allocations get that failure.
     """
-    if options.may_have_acls and not options.may_pass_on_jobs_token:
-        # The transport would send no token, so each request would be denied.
-        return dict.fromkeys(targets.by_id, _NO_JOBS_TOKEN)
+    if isinstance(token, Failure):
+        return dict.fromkeys(targets.by_id, token)
     session.request_timeout = CLIENT_SECONDS
     observations: dict[str, Observation] = {}
     timeouts: dict[str, Failure] = {}
@@ -84,7 +79,7 @@ def ask_clients(session: Session, targets: Targets, results: Results, options: C
         # A request near the end of the read would time out, and a healthy client would look frozen.
         if not has_time_for_single(session):
             break
-        observation = _ask(session, target, options)
+        observation = _ask(session, target, token)
         observations[origin.allocation_id] = observation
         if isinstance(observation, Failure) and observation.reason is FailureReason.TIMEOUT:
             timeouts[origin.node_id] = observation
@@ -95,9 +90,9 @@ def ask_clients(session: Session, targets: Targets, results: Results, options: C
     return observations | skipped
 
 
-def _ask(session: Session, target: Target, options: CheckOptions) -> Observation:
+def _ask(session: Session, target: Target, token: Secret | None) -> Observation:
     client = target.allocation.origin.node_name
-    outcome = session.get(_request(target), with_jobs_token=options.may_pass_on_jobs_token)
+    outcome = session.get(_request(target), with_jobs_token=token or False)
     if outcome is None:
         return Absence(_blame_client(_NO_RESULTS, client))
     return _blame_client(outcome, client) if isinstance(outcome, Failure) else outcome

@@ -31,6 +31,7 @@ from nomad_exporter.cluster.jobs.checks.results import (
     needs_details,
     next_result,
 )
+from nomad_exporter.cluster.jobs.checks.token import CheckToken, choose_token
 from nomad_exporter.cluster.jobs.read.check_results import Omission, Provider
 from nomad_exporter.cluster.jobs.read.session import JobSession, is_token_at_fault
 from nomad_exporter.cluster.jobs.read.source import is_too_old
@@ -69,6 +70,8 @@ class Checks:
     consul: ConsulMemory = field(default_factory=ConsulMemory)
     failure: Failure | None = None
     """The first failure of a request for details."""
+    token: CheckToken = None
+    """What the requests for Nomad's own checks have had. None also if no allocation has such checks."""
     is_token_passed_on: bool = False
     invalid_fields: tuple[str, ...] = ()
     omitted: Mapping[str, int] = field(default_factory=dict)
@@ -99,15 +102,12 @@ def read_checks(session: Session, options: CheckOptions, previous: Checks | None
         details=details,
         targets=before.targets if is_unchanged else _find_targets(allocations, details),
         failure=servers.failure,
-        is_token_passed_on=Provider.NOMAD in providers and options.may_have_acls and options.may_pass_on_jobs_token,
     )
     if options.consul:
         timeout = min(CONSUL_SECONDS, session.timeout * _CONSUL_SHARE)
         checks = _with_consul(checks, session.branch(options.consul, timeout), options, before)
     if Provider.NOMAD in providers:
-        earlier = before.results.get(Provider.NOMAD, NO_RESULTS)
-        observations = ask_clients(session, checks.targets[Provider.NOMAD], earlier, options)
-        checks = _with_observations(checks, Provider.NOMAD, observations, before)
+        checks = _with_nomad(checks, session, options, before)
     return checks
 
 
@@ -117,7 +117,7 @@ def without_results(checks: Checks) -> Checks:
     A read that starts from this value asks about every check again, but the server need not scan its allocations again.
     """
     usage = {provider: Usage(known.is_used, asked=None) for provider, known in checks.usage.items()}
-    return Checks(began=checks.began, allocations=checks.allocations, usage=usage)
+    return Checks(began=checks.began, allocations=checks.allocations, usage=usage, token=checks.token)
 
 
 def _find_targets(allocations: AllocationList, details: KnownDetails) -> dict[Provider, Targets]:
@@ -153,6 +153,15 @@ def _find_open_starts(allocations: AllocationList, before: Checks, now: Instant)
             if allocation and definition and needs_details(Target(allocation, definition), result, now):
                 found.append(allocation)
     return found
+
+
+def _with_nomad(checks: Checks, session: Session, options: CheckOptions, before: Checks) -> Checks:
+    targets = checks.targets[Provider.NOMAD]
+    token = choose_token(session, options, before.token) if targets.by_id else None
+    is_passed_on = options.may_have_acls and options.may_pass_on_jobs_token and not isinstance(token, Failure)
+    observations = ask_clients(session, targets, before.results.get(Provider.NOMAD, NO_RESULTS), options, token)
+    checks = replace(checks, token=token, is_token_passed_on=is_passed_on)
+    return _with_observations(checks, Provider.NOMAD, observations, before)
 
 
 def _with_consul(checks: Checks, session: Session, options: CheckOptions, before: Checks) -> Checks:

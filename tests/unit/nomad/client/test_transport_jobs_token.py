@@ -78,6 +78,13 @@ def test_request_that_is_forwarded_to_a_client_has_no_agent_token(both: Credenti
     assert tokens_sent_to(agent) == [None, "jobs"]
 
 
+def test_tested_jobs_token_is_not_replaced_by_that_in_the_file(both: Credentials) -> None:
+    with RecordedAgent("2.0.5/acl/unknown") as agent, transport(agent.address, both) as wire:
+        wire.get(SELF.path, PATIENCE, with_jobs_token=Secret("tested"))
+
+    assert tokens_sent_to(agent) == ["tested"]
+
+
 def test_listed_client_never_receives_the_jobs_token(both: Credentials) -> None:
     with RecordedAgent(SERVER) as agent:
         client = Agent("c1", agent.address, both, roles=frozenset({Role.CLIENT}))

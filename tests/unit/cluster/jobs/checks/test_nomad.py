@@ -5,9 +5,12 @@ import pytest
 from nomad_exporter.cluster.jobs.checks.nomad import CLIENT_SECONDS, MAX_REQUESTS
 from nomad_exporter.cluster.jobs.checks.summary import MAX_RESULT_AGE
 from nomad_exporter.cluster.jobs.read.options import JobOptions
+from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.reply import Reply
 from tests.support.check_server import INTERVAL, recorded
+
+WITH_ACLS = {"jobs": JobOptions(has_jobs_token=True), "wants_nomad": True, "may_have_acls": True}
 
 
 @pytest.mark.parametrize(
@@ -135,13 +138,58 @@ def test_result_that_has_waited_too_long_for_its_turn_is_unknown(server):
 
 @pytest.mark.parametrize(
     ("wants_nomad", "may_have_acls", "tokens"),
-    [(None, True, []), (False, False, []), (None, False, [False]), (True, True, [True])],
+    [
+        (None, True, []),
+        (False, False, []),
+        (None, False, [False]),
+        (True, False, [False]),
+        (True, True, [Secret("jobs")]),
+    ],
 )
 def test_jobs_token_is_passed_on_only_if_the_user_has_switched_checks_on(server, wants_nomad, may_have_acls, tokens):
     server.run(count=1)
     summed = server.read(jobs=JobOptions(has_jobs_token=True), wants_nomad=wants_nomad, may_have_acls=may_have_acls)
-    assert [with_jobs_token for path, with_jobs_token in server.requests if "/v1/client/" in path] == tokens
-    assert summed.region.is_token_passed_on == (tokens == [True])
+    assert tokens_passed_on(server) == tokens
+    assert summed.region.is_token_passed_on == any(tokens)
+
+
+def tokens_passed_on(server):
+    return [with_jobs_token for path, with_jobs_token in server.requests if "/v1/client/" in path]
+
+
+def test_jobs_token_that_may_write_is_not_passed_on_even_if_it_has_passed_before(server):
+    server.run(count=1)
+    server.read(**WITH_ACLS)
+    server.capabilities.append("submit-job")
+
+    job = server.read_job(2, **WITH_ACLS)
+
+    assert tokens_passed_on(server) == []
+    assert job.unknown == 1
+    assert job.failure.detail == 'the jobs token has the right submit-job for namespace "*" from the policy jobs'
+
+    server.capabilities.remove("submit-job")
+
+    assert server.read_job(**WITH_ACLS).unknown == 0
+
+
+def test_jobs_token_that_cannot_be_tested_is_not_passed_on(server):
+    server.run(count=1)
+    server.faults["/v1/acl/"] = Reply(403, b"Forbidden")
+
+    assert server.read_job(**WITH_ACLS).failure.detail.startswith("cannot test the jobs token")
+    assert tokens_passed_on(server) == []
+
+
+def test_jobs_token_that_has_passed_serves_while_a_new_one_cannot_be_tested(server):
+    server.run(count=1)
+    server.read(**WITH_ACLS)
+    server.jobs_token = "renewed"
+    server.faults["/v1/acl/policy/"] = Reply(403, b"Forbidden")
+
+    server.read(2, **WITH_ACLS)
+
+    assert tokens_passed_on(server) == [Secret("jobs")]
 
 
 def test_checks_are_unknown_with_acls_and_without_a_jobs_token(server):
