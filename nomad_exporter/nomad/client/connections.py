@@ -6,7 +6,6 @@ import socket
 import ssl
 import time
 import weakref
-from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
@@ -19,9 +18,10 @@ from nomad_exporter.nomad.client.errors import CLOSED_ERRORS, Dropped
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.proxy import connect_to_proxy, open_tunnel
 from nomad_exporter.nomad.client.resolver import resolve
-from nomad_exporter.nomad.client.sockets import connect, remaining
+from nomad_exporter.nomad.client.sockets import connect, remaining, shut_down
 from nomad_exporter.nomad.client.stream import Stream
 from nomad_exporter.nomad.client.tls import Certificates, Trust, read_certificates, unverified_context
+from nomad_exporter.nomad.client.watchdog import WATCHDOG
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.statuses import is_at_connection_limit
 
@@ -128,9 +128,7 @@ class Connections:
         """
         self._is_aborted = True
         for sock in list(self.open_sockets):
-            with suppress(OSError):  # The socket is closed already.
-                # Bypass SSLSocket.shutdown, which drops the TLS state while another thread may still use it.
-                socket.socket.shutdown(sock, socket.SHUT_RDWR)
+            shut_down(sock)
 
     def read_unverified_certificate(self, deadline: float) -> bool:
         """Record in ``certificates`` when the agent's certificate expires, although it could not be verified.
@@ -237,9 +235,10 @@ class Connections:
         return connect(self._agent.address, self._network, deadline)
 
     def _shake_hands(self, sock: socket.socket, context: ssl.SSLContext, deadline: float) -> ssl.SSLSocket:
-        sock.settimeout(remaining(deadline))  # Python applies this timeout to the whole handshake.
-        # wrap_socket detaches the socket from its descriptor, so ``abort`` needs a duplicate to end the handshake.
-        with sock.dup() as duplicate:
+        seconds = remaining(deadline)
+        sock.settimeout(seconds)
+        # wrap_socket detaches the socket from its descriptor, so other threads need a duplicate to end the handshake.
+        with sock.dup() as duplicate, WATCHDOG.timeout(duplicate, seconds):
             self._track(duplicate)
             try:
                 tls_socket = context.wrap_socket(sock, server_hostname=self._server_name)

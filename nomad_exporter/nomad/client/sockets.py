@@ -1,4 +1,4 @@
-"""Connects a socket to an agent or a proxy before a deadline."""
+"""Connects a socket to an agent or a proxy before a deadline, and shuts it down."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import errno
 import os
 import socket
 import time
+from contextlib import suppress
 
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.client.network import Network
@@ -77,3 +78,10 @@ def _check_descriptor(descriptor: int, maximum: float) -> None:
     # The system always hands out the lowest free descriptor, so all descriptors below this one are in use.
     if descriptor > maximum:
         raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
+
+
+def shut_down(sock: socket.socket) -> None:
+    """End a connection that another thread may be using."""
+    with suppress(OSError):  # The socket is closed already.
+        # Bypass SSLSocket.shutdown, which drops the TLS state while the other thread may still use it.
+        socket.socket.shutdown(sock, socket.SHUT_RDWR)

@@ -8,14 +8,16 @@ from __future__ import annotations
 import io
 import select
 import socket
+import ssl
 import time
 from collections.abc import Callable
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
 from nomad_exporter.nomad.client.errors import CLOSED_ERRORS, Dropped, InvalidResponse
 from nomad_exporter.nomad.client.network import Waiting
 from nomad_exporter.nomad.client.sockets import remaining
+from nomad_exporter.nomad.client.watchdog import WATCHDOG
 from nomad_exporter.nomad.sizes import KIB
 
 OVERHEAD_BYTES = 64 * KIB
@@ -95,7 +97,7 @@ class Stream:
     def _send_and_receive(self, buffer: memoryview) -> int:
         # After each system call, this thread waits for the interpreter lock. So sending is inside ``waiting``, too,
         # which lets other polls run meanwhile.
-        with self._waiting():
+        with self._waiting(), self._watch_tls():
             if self._unsent:
                 self._socket.settimeout(remaining(self._deadline))
                 self._socket.sendall(self._unsent)
@@ -107,6 +109,12 @@ class Stream:
         # delay, so the deadline is extended by it.
         self._deadline += time.monotonic() - arrived_at
         return size
+
+    def _watch_tls(self) -> AbstractContextManager[None]:
+        """Return a context manager that ends its block at the deadline, if the socket's own timeout cannot."""
+        if isinstance(self._socket, ssl.SSLSocket):
+            return WATCHDOG.timeout(self._socket, remaining(self._deadline))
+        return nullcontext()
 
     # The methods of a socket that urllib3 and http.client call.
 

@@ -65,6 +65,15 @@ def endless_body(connection: socket.socket, stopping: threading.Event) -> None:
         connection.sendall(b"x" * 1000)
 
 
+def endless_handshake(connection: socket.socket, stopping: threading.Event) -> None:
+    """Send records of zeros, faster than OpenSSL reads them. Four zeros are a hello request, which it skips."""
+    connection.recv(65536)
+    records = (b"\x16\x03\x03\x40\x00" + bytes(0x4000)) * 256
+    give_up_at = time.monotonic() + PATIENCE
+    while not stopping.is_set() and time.monotonic() < give_up_at:
+        connection.sendall(records)
+
+
 def http(address: Address) -> Address:
     return address
 
@@ -78,6 +87,7 @@ def http(address: Address) -> Address:
         pytest.param(trailer_drip, http, id="trailer drip"),
         pytest.param(silence, http, id="silence"),
         pytest.param(silence, https, id="silent handshake"),
+        pytest.param(endless_handshake, https, id="endless handshake"),
         pytest.param(endless_body, http, id="endless body"),
     ],
 )
@@ -92,7 +102,7 @@ def test_request_to_a_stalling_agent_times_out(script: Script, scheme: Callable[
 
     assert isinstance(outcome, Failure)
     assert outcome.reason is FailureReason.TIMEOUT
-    assert seconds >= SECONDS
+    assert SECONDS <= seconds < PATIENCE
 
 
 def test_fast_endless_body_ends_at_the_size_limit() -> None:
