@@ -6,10 +6,11 @@ The functions import cryptography themselves, because the library takes 10 MB an
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
+from functools import cache
 from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
+from nomad_exporter.base import logs
 from nomad_exporter.base.text import printable, truncate
 
 if TYPE_CHECKING:
@@ -20,6 +21,8 @@ MAX_CHAIN_LENGTH = 10
 
 MAX_NAME_LENGTH = 64
 """The length that X.509 allows for a common name."""
+
+_log = logs.get_logger(__name__)
 
 
 class Certificate(NamedTuple):
@@ -50,10 +53,21 @@ def read_chain(pem: bytes, trusted_cas: Sequence[bytes] = ()) -> Chain:
     from cryptography import x509
 
     chain = []
-    with suppress(ValueError, TypeError, x509.InvalidVersion):
+    try:
         for certificate in islice(_follow_issuers(pem, trusted_cas), MAX_CHAIN_LENGTH):
             chain.append(_describe(certificate))
+    except (ValueError, TypeError, x509.InvalidVersion):
+        warn_of_unread_chain(
+            "a certificate is malformed, so its expiry and that of its CAs are not monitored",
+            "Renew it. First check the agents that lack nomad_agent_certificate_expiry_timestamp_seconds.",
+        )
     return tuple(chain)
+
+
+@cache
+def warn_of_unread_chain(detail: str, remedy: str) -> None:
+    """Log that a chain cannot be read. Each ``detail`` is logged once, because every connection would repeat it."""
+    _log.warning("cannot read a chain of certificates", detail=detail, remedy=remedy)
 
 
 def _follow_issuers(pem: bytes, trusted_cas: Sequence[bytes]) -> Iterator[x509.Certificate]:

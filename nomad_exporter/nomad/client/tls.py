@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from nomad_exporter.base import logs
-from nomad_exporter.base.certificates import Chain, read_chain
+from nomad_exporter.base.certificates import Chain, read_chain, warn_of_unread_chain
 from nomad_exporter.base.credential_files import CredentialError, load_ca_file, load_key_pair
 from nomad_exporter.base.fingerprints import Fingerprint, fingerprint
 from nomad_exporter.nomad.agent import Tls
@@ -127,8 +127,13 @@ def read_certificates(connection: ssl.SSLSocket, trust: Trust, previous: Certifi
     Return ``previous``, the result for the last connection with the same ``trust``, if no certificate has changed.
     That only saves reading the chain again. OpenSSL still verifies the chain in every handshake.
     """
-    leaf = connection.getpeercert(binary_form=True) or b""
-    pem = "".join(_chain_of_handshake(connection)) or ssl.DER_cert_to_PEM_cert(leaf)
+    pem = "".join(_chain_of_handshake(connection))
+    if not pem:
+        warn_of_unread_chain(
+            "Python does not reveal it, so the expiry of intermediate CAs is not monitored",
+            "Add the intermediate CAs to the CA file, or use Python 3.13 or later.",
+        )
+        pem = ssl.DER_cert_to_PEM_cert(connection.getpeercert(binary_form=True) or b"")
     digest = hashlib.sha256(pem.encode()).digest()
     if digest == previous.peer_digest:
         return previous

@@ -4,7 +4,7 @@ import ssl
 
 import pytest
 
-from nomad_exporter.base.certificates import MAX_CHAIN_LENGTH, Certificate, read_chain
+from nomad_exporter.base.certificates import MAX_CHAIN_LENGTH, Certificate, read_chain, warn_of_unread_chain
 from tests.support.certificates import ca_until, new_year, years_of
 
 ROOT = ca_until(2040)
@@ -66,6 +66,16 @@ def test_endless_chain_is_cut():
 
 def test_unreadable_ca_does_not_hide_the_certificate():
     assert years_of(read_chain(PEM, [der(ROOT.cert_pem.bytes())[:-1]])) == [2031]
+
+
+def test_unreadable_certificate_is_logged_once(caplog):
+    warn_of_unread_chain.cache_clear()
+
+    read_chain(PEM, [der(ROOT.cert_pem.bytes())[:-1]])
+    read_chain(b"no certificate")
+
+    [record] = caplog.records
+    assert "malformed" in record.fields["detail"]
 
 
 def test_name_is_one_line():

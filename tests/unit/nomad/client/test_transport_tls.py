@@ -15,6 +15,7 @@ import pytest
 import requests
 import trustme
 
+from nomad_exporter.base.certificates import warn_of_unread_chain
 from nomad_exporter.nomad.agent import Tls
 from nomad_exporter.nomad.client.tls import Certificates, load_trust, read_certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -90,6 +91,29 @@ def test_trusted_ca_is_known_if_python_does_not_reveal_the_chain(ca, ca_file):
     connection = SimpleNamespace(getpeercert=lambda **_: leaf, get_verified_chain=list)
 
     assert len(read_certificates(connection, load_trust(Tls(ca_file=ca_file)), Certificates()).peer) == 2
+
+
+def test_chain_that_python_does_not_reveal_is_logged_once(ca, ca_file, caplog):
+    warn_of_unread_chain.cache_clear()
+    leaf = ssl.PEM_cert_to_DER_cert(ca.issue_cert(LOOPBACK).cert_chain_pems[0].bytes().decode())
+    connection = SimpleNamespace(getpeercert=lambda **_: leaf, get_verified_chain=list)
+
+    for _ in range(2):
+        read_certificates(connection, load_trust(Tls(ca_file=ca_file)), Certificates())
+
+    [record] = caplog.records
+    assert (record.levelname, record.message) == ("WARNING", "cannot read a chain of certificates")
+    assert "intermediate CAs" in record.fields["detail"]
+
+
+@pytest.mark.parametrize("is_verified", [True, False])
+def test_readable_chain_is_not_logged(ca_file, other_ca_file, server_context, caplog, is_verified):
+    warn_of_unread_chain.cache_clear()
+
+    with tls_agent(server_context()) as address:
+        send_request(address, tls=Tls(ca_file=ca_file if is_verified else other_ca_file))
+
+    assert caplog.records == []
 
 
 def test_plain_http_has_no_certificates() -> None:
