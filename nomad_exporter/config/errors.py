@@ -47,4 +47,4 @@ class DocumentError(Exception):
 
 
 class UnreadableFile(DocumentError):
-    """A configuration file that cannot be read."""
+    """A configuration file that cannot be read, or that has lost its content."""

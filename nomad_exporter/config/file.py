@@ -68,6 +68,8 @@ A template that has lost the value would otherwise rename all series, or send th
 _NO_VALUE = ("", "~", "null")
 """The ways in which YAML says that a key has no value."""
 
+_WAY_OUT = "remove this option to use only flags and variables"
+
 _LABEL_NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
 
 FIELDS = {
@@ -114,7 +116,7 @@ def read(path: Path | None) -> File:
     # Imported here, because loading PyYAML would add a tenth to the start-up time of a command that reads no file.
     from nomad_exporter.config import yaml
 
-    top = yaml.read(path).entries({"agents", DISCOVER, "defaults", *_SETTING_SECTIONS})
+    top = yaml.read(path, _WAY_OUT).entries({"agents", DISCOVER, "defaults", *_SETTING_SECTIONS})
     nodes = _find_settings(top)
     lists = [key for key in ("agents", DISCOVER) if key in top]
     if "defaults" in top and not lists:

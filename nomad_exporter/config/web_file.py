@@ -11,7 +11,6 @@ A setting that this server cannot honour is never silently ignored.
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
@@ -62,16 +61,21 @@ _EFFECT_OF_REMOVAL: Mapping[str, str] = {
 }
 """The keys that must not be empty, because they restrict access. Each has what the exporter does without the key."""
 
+_WAY_OUT = f"remove this option to serve everyone (see {UpgradeStep.WEB_FILE})"
+
 
 def read(file: Path) -> WebConfig:
     """Return the content of ``file``, with the certificates that it names. Raises ConfigError or DocumentError."""
-    # Take each fingerprint before reading the file, so that a change during the read is noticed later.
-    own_fingerprint = fingerprint([file])
     try:
-        document = yaml.read(file)
+        return _read(file)
     except UnreadableFile as error:
         raise ConfigError("web_config_file", str(error)) from None
-    top = _entries_with_values(document, SECTIONS)
+
+
+def _read(file: Path) -> WebConfig:
+    # Take each fingerprint before reading the file, so that a change during the read is noticed later.
+    own_fingerprint = fingerprint([file])
+    top = _entries_with_values(yaml.read(file, _WAY_OUT), SECTIONS)
     tls = _read_section(top, "tls_server_config")
     http = _read_section(top, "http_server_config")
     rate_limit = _read_section(top, "rate_limit")
@@ -82,11 +86,10 @@ def read(file: Path) -> WebConfig:
     if "tls_server_config" in top:
         context = web_tls.read_context(top["tls_server_config"], tls)
     headers = _read_headers(http.get("headers"))
-    # A failed template or a full disk leaves such a file. Only /dev/null is sure to be empty on purpose.
+    # This file restricts access, so comments and empty sections are not enough.
     has_setting = bool(tls or users or rate_limit or headers) or "http2" in http
-    if not has_setting and str(file) != os.devnull:
-        remedy = f"restore its content, or remove this option to serve everyone (see {UpgradeStep.WEB_FILE})"
-        raise ConfigError("web_config_file", f"{file} has no setting; {remedy}")
+    if not has_setting:
+        yaml.reject_empty(file, _WAY_OUT)
     # ``client_ca_file`` counts as ``client_ca``, so that a reload may replace one with the other.
     tls_keys = {key.removesuffix("_file") for key in tls}
     return WebConfig(

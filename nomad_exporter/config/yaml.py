@@ -7,6 +7,8 @@ parser of each setting. Duplicate keys, merge keys and tags are rejected.
 from __future__ import annotations
 
 import math
+import os
+import re
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from pathlib import Path
@@ -31,6 +33,9 @@ MAX_VALUES = 1_000_000
 
 _CHARACTERS_PER_VALUE = 64
 """A long text counts as several values, so that its aliases reach the limit, too."""
+
+_BLANK = re.compile(rb"[\s\x00\xef\xbb\xbf\xfe\xff-]*")
+"""Matches the bytes of white space, of a byte order mark and of the line ``---``, in UTF-8 or UTF-16."""
 
 _SYNTAX_HINT = "Check the indentation and the quotes, and replace tabs and no-break spaces with spaces."
 """The parser says what it has expected, but not what to change."""
@@ -118,9 +123,15 @@ def _explain_unknown(key: str, known: Collection[str]) -> str:
     return f"unknown key{hint}; known: {', '.join(sorted(known))}"
 
 
-def read(file: Path) -> YamlNode:
-    """Return the document in ``file``. An empty file counts as an empty mapping. Raises DocumentError."""
+def read(file: Path, way_out: str) -> YamlNode:
+    """Return the document in ``file``. Raises DocumentError.
+
+    A file with only white space is refused, as in ``reject_empty``. A file with only comments counts as an empty
+    mapping, because people switch settings off in that way.
+    """
     content = _read_bytes(file)
+    if _BLANK.fullmatch(content):
+        reject_empty(file, way_out)
     try:
         # The events come first, because a tree that is too deep would crash the process.
         _check_events(yaml.parse(content, Loader=yaml.CBaseLoader), file)
@@ -134,6 +145,13 @@ def read(file: Path) -> YamlNode:
         first_line = yaml.Mark("", 0, 0, 0, None, 0)
         root = yaml.MappingNode("", [], first_line)
     return YamlNode(root, file)
+
+
+def reject_empty(file: Path, way_out: str) -> None:
+    """Raise UnreadableFile for a ``file`` without a setting. ``way_out`` says how the user can do without the file."""
+    # A failed template or a full disk leaves such a file. Only /dev/null is sure to be empty on purpose.
+    if str(file) != os.devnull:
+        raise UnreadableFile(f"{file} has no setting; restore its content, or {way_out}")
 
 
 def _read_bytes(file: Path) -> bytes:

@@ -75,7 +75,7 @@ class Saved:
 def read_saved(directory: Path) -> Saved:
     """Return the content of the file in ``directory``. Raises DocumentError."""
     file = directory / SAVED_FILE
-    document = yaml.read(file)
+    document = yaml.read(file, way_out=f"write the line 'version: {VERSION}' into it, and pass all your settings")
     _check_version(document)
     entries = {key: node for key, node in document.entries(ALL_KEYS).items() if not node.is_empty}
     return Saved(

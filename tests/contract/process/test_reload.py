@@ -273,7 +273,7 @@ def test_missing_file_changes_nothing(fleet: FleetFile, agents: dict[str, Tracki
     assert f'error="--config.file {fleet.path}: No such file or directory"' in line
 
 
-@pytest.mark.parametrize("text", ["", "# rendered by a template\n", "poll: {interval: 1s, health_interval: 1s}\n"])
+@pytest.mark.parametrize("text", ["# rendered by a template\n", "poll: {interval: 1s, health_interval: 1s}\n"])
 def test_file_that_lost_its_agents_changes_nothing(
     fleet: FleetFile, agents: dict[str, TrackingAgent], text: str
 ) -> None:
@@ -298,7 +298,7 @@ def test_auto_reload_reports_an_emptied_file(fleet: FleetFile, agents: dict[str,
 
 
 def test_start_without_agents_in_the_file_has_a_warning(fleet: FleetFile, agents: dict[str, TrackingAgent]) -> None:
-    fleet.path.write_text("")
+    fleet.path.write_text("# rendered by a template\n")
     address = f"--nomad.address={agents['s1'].url}"
     with running_with(fleet, address, "--nomad.agent-name=s1") as exporter:
         pass

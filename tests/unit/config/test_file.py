@@ -174,13 +174,18 @@ def test_file_may_list_no_agents(tmp_path: Path) -> None:
     assert config_file.read(path).agents is None
 
 
-@pytest.mark.parametrize("text", ["", "# nothing yet\n", "{}"])
-def test_empty_file_sets_nothing(tmp_path: Path, text: str) -> None:
+@pytest.mark.parametrize("text", ["# nothing yet\n", "{}"])
+def test_file_that_is_empty_on_purpose_sets_nothing(tmp_path: Path, text: str) -> None:
     path = tmp_path / "fleet.yml"
     path.write_text(text)
     file = config_file.read(path)
 
     assert (file.settings, file.agents) == ({}, None)
+
+
+def test_emptied_file_is_refused(load) -> None:
+    with pytest.raises(DocumentError, match=r"^--config.file .*fleet.yml has no setting; .* or remove this option"):
+        load("\n")
 
 
 # Defaults.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,8 @@ from nomad_exporter.config.errors import DocumentError
 from nomad_exporter.config.yaml import MAX_BYTES, YamlNode
 from tests.support.sentences import NOT_A_LIST, NOT_A_SINGLE_VALUE
 
+WAY_OUT = "do without it"
+
 
 @pytest.fixture
 def file(tmp_path: Path) -> Path:
@@ -19,14 +22,14 @@ def file(tmp_path: Path) -> Path:
 
 def parse(file: Path, text: str) -> YamlNode:
     file.write_text(text)
-    return yaml.read(file)
+    return yaml.read(file, WAY_OUT)
 
 
 def error_of(file: Path, content: bytes) -> str:
     """Return the error for a document that should be a mapping, without the path of its directory."""
     file.write_bytes(content)
     with pytest.raises(DocumentError) as raised:
-        yaml.read(file).entries()
+        yaml.read(file, WAY_OUT).entries()
     return str(raised.value).removeprefix(f"{file.parent}/")
 
 
@@ -102,7 +105,7 @@ def test_alias_has_the_value_of_its_anchor(file: Path) -> None:
 def test_file_from_windows_is_read(file: Path, encoding: str) -> None:
     file.write_bytes("\ufeffa: grün\r\n".encode(encoding))
 
-    assert yaml.read(file).entries()["a"].text() == "grün"
+    assert yaml.read(file, WAY_OUT).entries()["a"].text() == "grün"
 
 
 def test_comment_and_quoted_value_may_have_a_no_break_space(file: Path) -> None:
@@ -128,26 +131,36 @@ def test_file_with_too_many_values_is_refused(file: Path, monkeypatch: pytest.Mo
 
 def test_device_without_an_end_is_refused() -> None:
     with pytest.raises(DocumentError, match=r"^/dev/zero: must be a configuration of at most 8 MiB$"):
-        yaml.read(Path("/dev/zero"))
+        yaml.read(Path("/dev/zero"), WAY_OUT)
 
 
 def test_error_names_missing_file(file: Path) -> None:
     with pytest.raises(DocumentError) as raised:
-        yaml.read(file)
+        yaml.read(file, WAY_OUT)
 
     assert str(raised.value) == f"{file}: No such file or directory"
 
 
 def test_error_names_directory(tmp_path: Path) -> None:
     with pytest.raises(DocumentError) as raised:
-        yaml.read(tmp_path)
+        yaml.read(tmp_path, WAY_OUT)
 
     assert str(raised.value) == f"{tmp_path}: Is a directory"
 
 
-@pytest.mark.parametrize("text", ["", "\n\n", "# nothing yet\n", "\ufeff"])
-def test_empty_file_is_empty_mapping(file: Path, text: str) -> None:
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("text", ["", "\n\n", " \t\r\n", "---\n", "\0\0"])
+def test_file_with_only_white_space_is_refused(file: Path, text: str, encoding: str) -> None:
+    assert error_of(file, text.encode(encoding)) == "fleet.yml has no setting; restore its content, or do without it"
+
+
+@pytest.mark.parametrize("text", ["# nothing yet\n", "\ufeff\n#a: 1", "{}"])
+def test_file_that_is_empty_on_purpose_is_an_empty_mapping(file: Path, text: str) -> None:
     assert parse(file, text).entries() == {}
+
+
+def test_dev_null_is_an_empty_mapping() -> None:
+    assert yaml.read(Path(os.devnull), WAY_OUT).entries() == {}
 
 
 @pytest.mark.parametrize(

@@ -27,10 +27,15 @@ def read(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "text", ["", 'runbooks: ""\nephemeralNodes: {pools: [], classes: }\nalertLabels:\nalerts:\n#  a: b\n']
+    "text", ["# a: b", 'runbooks: ""\nephemeralNodes: {pools: [], classes: }\nalertLabels:\nalerts:\n#  a: b\n']
 )
 def test_empty_values_change_nothing(read, text):
     assert read(text) == RuleChanges()
+
+
+def test_emptied_file_is_refused(read):
+    with pytest.raises(DocumentError, match=r"^--alerts-file .*alerts.yml has no setting; .* pass /dev/null"):
+        read("\n")
 
 
 @pytest.mark.parametrize("value", ["true", "false"])

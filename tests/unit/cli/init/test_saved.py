@@ -117,7 +117,8 @@ def test_file_is_read_and_changed_however_it_was_saved(content):
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("", "init.yml:1: must have the line 'version: 1'"),
+        ("", "init.yml has no setting; restore its content, or write the line 'version: 1'"),
+        ("# a comment", "init.yml:1: must have the line 'version: 1'"),
         ("version: 2\nnew-key: a", "version: must be 1. If a later release"),
         ("version: 1\nalerts_file: a", "did you mean alerts-file"),
         ("version: 1\nnomad.token: a", "unknown key"),
@@ -205,7 +206,7 @@ def test_deleted_line_ends_its_setting(init):
 @pytest.mark.parametrize("file", ["alerts.yml", "setup/alerts.yml"])
 def test_checkout_moves_with_its_alerts_file(init, file):
     Path("first/setup").mkdir(parents=True)
-    Path("first", file).touch()
+    Path("first", file).write_text("{}")
     init(f"--alerts-file=first/{file}", directory="first/setup")
     Path("first").rename("second")
     Path("second", file).write_text(json.dumps({"alerts": WITHOUT_SKEW}))
