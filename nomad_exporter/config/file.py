@@ -65,9 +65,6 @@ _EFFECT_OF_REMOVAL = {
 A template that has lost the value would otherwise rename all series, or send the token to more clients.
 """
 
-_NO_VALUE = ("", "~", "null")
-"""The ways in which YAML says that a key has no value."""
-
 _WAY_OUT = "remove this option to use only flags and variables"
 
 _LABEL_NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
@@ -180,7 +177,7 @@ def parse_value(field: str, node: YamlNode) -> Any:
 
 def _parse_text(setting: Setting, node: YamlNode) -> Any:
     text = node.text()
-    if setting.key in _EFFECT_OF_REMOVAL and text.strip() in _NO_VALUE:
+    if setting.key in _EFFECT_OF_REMOVAL and node.lacks_value:
         effect = _EFFECT_OF_REMOVAL[setting.key]
         node.fail(f"must have a value; remove the key to {effect} (see {UpgradeStep.EMPTY_KEYS})")
     try:

@@ -69,6 +69,16 @@ class YamlNode:
         """Whether the key has no value, or an empty list or mapping."""
         return not self.node.value
 
+    @property
+    def lacks_value(self) -> bool:
+        """Whether the value is blank, or one of YAML's words for no value. A list or a mapping is a value."""
+        return isinstance(self.node, yaml.ScalarNode) and self.text().strip() in ("", "~", "null")
+
+    @property
+    def has_single_quotes(self) -> bool:
+        """Whether the value is a text in single quotes."""
+        return isinstance(self.node, yaml.ScalarNode) and self.node.style == "'"
+
     def parse(self, parse: Callable[[str], T], can_hold_secret: bool = False) -> T:
         """Return what ``parse`` returns for the text of a scalar. Raises DocumentError if ``parse`` rejects it."""
         text = self.text()

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from nomad_exporter.cli.init import files, saved
-from nomad_exporter.cli.init.saved_file import SAVED_FILE, Saved, Values, read_saved
+from nomad_exporter.cli.init.saved_file import SAVED_FILE, Saved, Values, read_saved, salvage_saved
 from nomad_exporter.config.errors import DocumentError
 from nomad_exporter.config.file import File
 from nomad_exporter.config.load import read_file
@@ -70,7 +70,7 @@ def choose_settings(request: InitRequest) -> Choice:
     given_file = read_file(request.raw)
     given = saved.list_given(request.raw, given_file, request.parameters)
     if request.is_forced:
-        old = _read_unless_damaged(request.directory)
+        old = salvage_saved(request.directory)
         # The path of the running Alertmanager's file stays, because it protects the receivers in that file.
         protected = {name: value for name, value in old.values.items() if name == "alertmanager_file"}
         remembered = saved.select_remembered(protected, given, given_file)
@@ -100,10 +100,3 @@ def _lists_agents(raw: RawSettings, remembered: Values) -> bool:
     except DocumentError:
         return False
     return file.has_agents_or_seeds
-
-
-def _read_unless_damaged(directory: Path) -> Saved:
-    try:
-        return read_saved(directory)
-    except DocumentError:
-        return Saved()

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -26,6 +26,7 @@ from nomad_exporter.cli.init.endpoint import parse_address
 from nomad_exporter.cli.init.routes import as_section
 from nomad_exporter.cli.init.yaml_text import decode_yaml, format_yaml, parse_edited_yaml
 from nomad_exporter.config import parsers, yaml
+from nomad_exporter.config.errors import DocumentError
 from nomad_exporter.config.file import parse_value
 from nomad_exporter.config.parsers import AgentUrl, ExternalUrl
 from nomad_exporter.config.quoting import MASK
@@ -53,6 +54,15 @@ ALL_KEYS = ("version", "routes", *KEYS.values())
 Values = Mapping[str, Any]
 """Parsed values, by the name of their option."""
 
+_LENIENT_PARSERS: Mapping[str, Callable[[str], str]] = {
+    "agent_name": parsers.name,
+    "cluster": parsers.name,
+    "filter": parsers.expression,
+}
+"""The options for which ``init`` can have saved a text that the configuration file refuses, such as an empty one."""
+
+_WAY_OUT = f"write the line 'version: {VERSION}' into it, and pass all your settings"
+
 _ABOUT_FILE = """\
 The settings of nomad-exporter init for this directory. They contain no token and no password.
 After an edit or an upgrade, run: nomad-exporter init THIS_DIRECTORY --update
@@ -75,14 +85,38 @@ class Saved:
 def read_saved(directory: Path) -> Saved:
     """Return the content of the file in ``directory``. Raises DocumentError."""
     file = directory / SAVED_FILE
-    document = yaml.read(file, way_out=f"write the line 'version: {VERSION}' into it, and pass all your settings")
+    document = yaml.read(file, _WAY_OUT)
     _check_version(document)
-    entries = {key: node for key, node in document.entries(ALL_KEYS).items() if not node.is_empty}
+    entries = document.entries(ALL_KEYS)
+    _reject_lost_values(entries)
+    values = {name: _parse(name, entries[key]) for name, key in KEYS.items() if key in entries}
     return Saved(
-        values={name: _parse(name, entries[key]) for name, key in KEYS.items() if key in entries},
+        values={name: value for name, value in values.items() if value not in ("", ())},
         routes=entries["routes"].text() if "routes" in entries else "",
         text=decode_yaml(file.read_bytes()),
     )
+
+
+def salvage_saved(directory: Path) -> Saved:
+    """Return the content of the file. Of a damaged file, return only the path of the running Alertmanager's file."""
+    with suppress(DocumentError):
+        return read_saved(directory)
+    with suppress(DocumentError, KeyError):
+        node = yaml.read(directory / SAVED_FILE, _WAY_OUT).entries()[KEYS["alertmanager_file"]]
+        return Saved(values={"alertmanager_file": _parse("alertmanager_file", node)})
+    return Saved()
+
+
+def _reject_lost_values(entries: Mapping[str, YamlNode]) -> None:
+    """Raise DocumentError for an empty value, unless ``init`` can have written it.
+
+    ``init`` saves an empty flag in single quotes, and an empty list as ``[]``. It never saves an empty list of networks.
+    """
+    for key, node in entries.items():
+        has_lost_text = node.lacks_value and not node.has_single_quotes
+        has_lost_networks = key == KEYS["allow"] and node.is_empty
+        if has_lost_text or has_lost_networks:
+            node.fail("must have a value; restore it, or delete the line to use the default")
 
 
 def _check_version(document: YamlNode) -> None:
@@ -97,6 +131,8 @@ def _check_version(document: YamlNode) -> None:
 
 
 def _parse(name: str, node: YamlNode) -> Any:
+    if name in _LENIENT_PARSERS:
+        return node.parse(_LENIENT_PARSERS[name])
     if name in SETTINGS:
         return parse_value(name, node)
     if name == "exporter_address":

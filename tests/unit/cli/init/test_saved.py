@@ -16,8 +16,9 @@ import yaml
 from nomad_exporter.cli.errors import ERRORS
 from nomad_exporter.cli.init.saved import to_flags
 from nomad_exporter.cli.init.saved_file import KEYS, Saved, format_saved, read_saved
+from nomad_exporter.config.errors import DocumentError
 from nomad_exporter.config.settings import SETTINGS
-from tests.unit.cli.init.runs import JOB, PLAIN_SEED, TLS_SEED, TOKEN, alerts_file, config_file, written
+from tests.unit.cli.init.runs import ALERTMANAGER, JOB, PLAIN_SEED, TLS_SEED, TOKEN, alerts_file, config_file, written
 
 SAVED = Path("setup/init.yml")
 RULES = Path("setup/prometheus/nomad.rules.yml")
@@ -88,6 +89,48 @@ def test_each_setting_is_read_as_it_was_saved(name):
     assert read(format_saved(SAVED.parent, Saved(), Saved(values=values))).values == values
 
 
+@pytest.mark.parametrize("key", ["routes", *KEYS.values()])
+@pytest.mark.parametrize("value", ["", '""', "null", "{}"])
+def test_lost_value_is_refused(key, value):
+    with pytest.raises(DocumentError, match=f"init.yml:2: {key}: must "):
+        read(f"version: 1\n{key}: {value}\n")
+
+
+@pytest.mark.parametrize("entry", ["alerts-file: ''", "nomad.cluster: []", "nomad.discover-allow: []"])
+def test_empty_value_that_init_cannot_have_written_is_refused(entry):
+    with pytest.raises(DocumentError, match="init.yml:2: "):
+        read(f"version: 1\n{entry}\n")
+
+
+def test_empty_values_that_init_writes_set_nothing():
+    names = ("agent_name", "cluster", "server_name", "filter", "consul_server_name")
+    lists = ("jobs_meta", "critical_jobs", "muted_jobs", "ephemeral_pools", "ephemeral_classes", "probe_listen")
+    lines = [f"{KEYS[name]}: ''" for name in names] + [f"{KEYS[name]}: []" for name in lists]
+
+    empty = read("\n".join(["version: 1", "routes: ''", *lines]))
+
+    assert (empty.routes, empty.values) == ("", {})
+
+
+@pytest.mark.parametrize("name", ["agent_name", "cluster", "filter"])
+@pytest.mark.parametrize("text", ["null", "~", '"production"', "production # main"])
+def test_odd_text_that_a_release_has_saved_is_read(name, text):
+    assert read(format_saved(SAVED.parent, Saved(), Saved(values={name: text}))).values == {name: text}
+
+
+@pytest.mark.ci
+def test_force_spares_the_running_alertmanager_although_another_value_is_lost(init):
+    init()
+    ALERTMANAGER.write_text("receivers: [{name: mine}]\n")
+    SAVED.write_text("version: 1\nalertmanager-file: alertmanager/alertmanager.yml\nnomad.cluster:\n")
+
+    init("--force")
+
+    assert ALERTMANAGER.read_text() == "receivers: [{name: mine}]\n"
+    assert saved()["alertmanager-file"] == "alertmanager/alertmanager.yml"
+    assert "nomad.cluster" not in saved()
+
+
 LAYOUTS = {
     "Windows": SAMPLE.replace("\n", "\r\n").encode("utf-8-sig"),
     "UTF-16": SAMPLE.encode("utf-16"),
@@ -121,6 +164,7 @@ def test_file_is_read_and_changed_however_it_was_saved(content):
         ("# a comment", "init.yml:1: must have the line 'version: 1'"),
         ("version: 2\nnew-key: a", "version: must be 1. If a later release"),
         ("version: 1\nalerts_file: a", "did you mean alerts-file"),
+        ("version: 1\nnomad.cluster:", "nomad.cluster: must have a value; restore it, or delete the line"),
         ("version: 1\nnomad.token: a", "unknown key"),
         ("version: 1\nweb.external-url: a", "init.yml:2: web.external-url: must be a URL"),
         ("version: 1\nalerts-file: gone.yml", "setup/gone.yml: No such file .* settings in setup/init.yml"),
