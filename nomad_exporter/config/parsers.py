@@ -25,6 +25,13 @@ _MUST_BE_AGENT_URL = "must be a URL such as http://127.0.0.1:4646, https://host:
 _PLACEHOLDER = re.compile(r"\$\{\w+[^}]*\}|\$\(\w+\)|\{\{.*?\}\}")
 """Matches ``${NAME}`` of shells, ``$(NAME)`` of Kubernetes, and the templates of Nomad, Consul and Helm."""
 
+_LEFT_BY_DOCKER = (
+    (re.compile(r"""^["'].*["']$"""), "must not be in quotes"),
+    (re.compile(r" #"), "must not have a comment"),
+    (re.compile(r"^ | $"), "must not begin or end with a space"),
+)
+"""What a shell removes from a line such as ``NAME="value" # comment``, each with the rule that it breaks."""
+
 _POOL_NAME = re.compile(r"[A-Za-z0-9_-]+")
 
 _NAMESPACE_PATTERN = re.compile(r"([A-Za-z0-9_*?-]|\[[^\]]+\])+")
@@ -163,6 +170,14 @@ def name(text: str) -> str:
     if not is_printable(text) or len(text) > 200:
         raise ValueError("must be one printable line of at most 200 characters")
     return text
+
+
+def cluster_name(text: str) -> str:
+    """Return the name of a cluster, unless it has what Docker leaves in the values of an env file."""
+    for pattern, rule in _LEFT_BY_DOCKER:
+        if pattern.search(text):
+            raise ValueError(f"{rule}, which Docker's --env-file passes as part of the value; write only the name")
+    return name(text)
 
 
 def network(text: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network:

@@ -170,7 +170,7 @@ class Settings:
     cluster: str | None = _optional(
         "nomad.cluster",
         f'Value of the label nomad_cluster (default: "{DEFAULT_CLUSTER}").',
-        parsers.name,
+        parsers.cluster_name,
         metavar="NAME",
     )
     token_file: Path | None = _optional(

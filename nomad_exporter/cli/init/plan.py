@@ -18,15 +18,17 @@ from nomad_exporter.cli.init.job import ExporterJob, NoJob, plan_job
 from nomad_exporter.cli.init.outdated import Review, check_job, review_alertmanager
 from nomad_exporter.cli.init.routes import checksum_routes
 from nomad_exporter.cli.init.rules import CHANGED_MARK
-from nomad_exporter.cli.init.saved_file import SAVED_FILE, VERSION, Saved, format_saved
+from nomad_exporter.cli.init.saved_file import KEYS, SAVED_FILE, VERSION, Saved, format_saved
 from nomad_exporter.cli.init.settings import check_paths, load_without_token
 from nomad_exporter.cli.init.survey import Cluster, survey_clusters
 from nomad_exporter.cli.init.waits import describe_waits
+from nomad_exporter.config import parsers
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.file import File
 from nomad_exporter.config.load import read_file
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.raw import RawSettings, locate
+from nomad_exporter.config.settings import SETTINGS
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,18 +71,24 @@ def make_plan(request: InitRequest) -> Plan:
         exporter = _load_exporter(request, choice)
         changes = files.read_rule_changes(alerts_file)
 
+    name_problem = _check_saved_name(directory, choice)
     texts = files.build_release_files(directory, exporter.endpoint, changes)
     clusters: Sequence[Cluster] = ()
     job: ExporterJob | NoJob = NoJob("Nomad was not asked")
     if choice.asks_nomad:
         clusters = survey_clusters(exporter.config)
-        job = plan_job(exporter.config.settings, exporter.raw, exporter.file, exporter.endpoint, clusters)
+        if name_problem:
+            job = NoJob("the exporter would refuse the name of the cluster")
+        else:
+            job = plan_job(exporter.config.settings, exporter.raw, exporter.file, exporter.endpoint, clusters)
         texts |= files.build_cluster_files(exporter.endpoint, clusters, job)
     review = _review_alertmanager(request, choice, texts[files.ALERTMANAGER_CONFIG])
     saved_text = format_saved(directory, choice.old, Saved(values=choice.values_to_save, routes=review.routes))
 
     warnings = [f"{alerts_file}: {warning}" for warning in files.check_rule_changes(changes)]
     warnings += review.warnings
+    if name_problem:
+        warnings.append(name_problem)
     if not request.is_forced:
         warnings += check_job(directory / files.JOB)
     return Plan(
@@ -93,6 +101,18 @@ def make_plan(request: InitRequest) -> Plan:
         waits=list(describe_waits(changes)),
         warnings=warnings,
     )
+
+
+def _check_saved_name(directory: Path, choice: Choice) -> str:
+    """Return a warning if the exporter would refuse the saved name of the cluster, and otherwise an empty text."""
+    try:
+        parsers.parse_setting(parsers.cluster_name, choice.remembered.get("cluster", ""))
+    except ValueError as error:
+        return (
+            f"{directory / SAVED_FILE}: {KEYS['cluster']} {error}. The exporter refuses that name. "
+            f"Pass the right name to init with {SETTINGS['cluster'].flag}."
+        )
+    return ""
 
 
 def _require_saved_file_beside_rules(directory: Path) -> None:

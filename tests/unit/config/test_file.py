@@ -188,6 +188,19 @@ def test_emptied_file_is_refused(load) -> None:
         load("\n")
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        "agents: [{address: 'http://a:1', cluster: 'a # b'}]",
+        "discover: [{address: 'http://a:1', cluster: 'a # b'}]",
+        "{defaults: {cluster: 'a # b'}, agents: [{address: 'http://a:1'}]}",
+    ],
+)
+def test_cluster_name_with_a_comment_is_refused(load, text: str) -> None:
+    with pytest.raises(DocumentError, match="cluster: must not have a comment"):
+        load(text)
+
+
 # Defaults.
 
 

@@ -347,3 +347,25 @@ def test_node_pool_is_one_whole_name(text: str) -> None:
 def test_node_class_is_not_empty() -> None:
     with pytest.raises(ValueError, match=r"^must be the whole name of one node class"):
         parsers.node_class("")
+
+
+@pytest.mark.parametrize(
+    ("text", "rule"),
+    [
+        ('"production"', "must not be in quotes"),
+        ("'production'", "must not be in quotes"),
+        ('""', "must not be in quotes"),
+        ("production # main", "must not have a comment"),
+        ('"production" #main', "must not have a comment"),
+        ("production ", "must not begin or end with a space"),
+    ],
+)
+def test_cluster_name_with_what_docker_passes_is_refused_with_the_cause(text: str, rule: str) -> None:
+    cause = "which Docker's --env-file passes as part of the value; write only the name"
+    with pytest.raises(ValueError, match=f"^{rule}, {cause}$"):
+        parsers.cluster_name(text)
+
+
+@pytest.mark.parametrize("text", ["eu west", "lab#2", "Bob's", 'the "old" one', "größe"])
+def test_cluster_name_may_have_spaces_and_signs(text: str) -> None:
+    assert parsers.cluster_name(text) == text

@@ -349,10 +349,10 @@ def test_job_leaves_out_the_tls_files_of_a_cluster_without_tls(init, monkeypatch
 def test_odd_name_stays_text_in_the_job(init):
     name = '%{if} $${ {{ "a" \\ @name #: é'
 
-    init(*TLS_SEED, "--nomad.cluster", name)
+    init(*TLS_SEED, "--nomad.server-name", name)
 
     assert "{" not in job_configuration()
-    assert yaml.safe_load(job_configuration())["discover"][0]["cluster"] == name
+    assert yaml.safe_load(job_configuration())["discover"][0]["server_name"] == name
 
 
 @pytest.mark.parametrize(

@@ -119,6 +119,19 @@ def test_odd_text_that_a_release_has_saved_is_read(name, text):
 
 
 @pytest.mark.ci
+def test_saved_name_that_the_exporter_refuses_gets_a_warning_and_no_job_until_it_is_replaced(init):
+    read("""version: 1\nnomad.cluster: '"production"'\n""")
+
+    assert "init.yml: nomad.cluster must not be in quotes" in init(*PLAIN_SEED).err
+    assert "The exporter refuses that name" in init("--update").err
+    assert saved()["nomad.cluster"] == '"production"'
+    assert not JOB.exists()
+
+    assert "refuses" not in init("--nomad.cluster=production").err
+    assert JOB.exists()
+
+
+@pytest.mark.ci
 def test_force_spares_the_running_alertmanager_although_another_value_is_lost(init):
     init()
     ALERTMANAGER.write_text("receivers: [{name: mine}]\n")
