@@ -11,6 +11,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
+from nomad_exporter.base.text import hint_at_invisible
+
 EXHAUSTED = {errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS}
 """The error numbers for a lack of open files or memory. They are not the fault of an agent or of a file."""
 
@@ -74,11 +76,12 @@ class CredentialError(Exception):
             super().__init__(f"{path}: {problem}")
             return
         # A path that does not exist is never quoted. The user may have set the secret itself instead of its path.
+        hint = hint_at_invisible(str(path or ""))
         if path is not None and not is_in_memory:
-            self.why_not_found = problem
+            self.why_not_found = f"{problem}{hint}"
         if not is_in_memory:
             expected = _EXPECTED_CONTENTS.get(setting, "a file or directory")
-            problem = f"must be the path of {expected} ({problem})"
+            problem = f"must be the path of {expected} ({problem}){hint}"
         self.file = ""
         self.summary = f"{setting} {problem}".strip()
         super().__init__(problem)

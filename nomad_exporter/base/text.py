@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
-from itertools import islice
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain, islice
 
 MAX_LISTED = 5
 """The maximum number of names in a message."""
@@ -18,6 +18,17 @@ _JOINER = re.compile(r"(?<=[^\x00-\x7f])[\u200c\u200d]")
 Persian and Indic words and emoji need these characters. After ASCII, they would only make two names look the same.
 """
 
+_INVISIBLE_NAMES = {
+    " ": "a space",
+    "\t": "a tab",
+    "\n": "a line break",
+    "\r": "a carriage return",
+    "\xa0": "a no-break space",
+    "\u200b": "a zero-width space",
+    "\ufeff": "a byte order mark",
+}
+"""The names of the invisible characters that editors and web pages leave in a value."""
+
 
 def printable(text: str) -> str:
     """Return ``text`` as one line, with a space for each character that could move the cursor or reorder the line.
@@ -28,10 +39,44 @@ def printable(text: str) -> str:
     if text.isprintable():
         return text
     characters = list(text)
+    for index in _find_unprintable(text):
+        characters[index] = " "
+    return "".join(characters)
+
+
+def reveal(text: str) -> str:
+    """Return a text of the user as one line, with a code such as ``<U+000D>`` for each invisible character."""
+    characters = list(text)
+    for index in _find_unprintable(text):
+        characters[index] = f"<{_code_of(text[index])}>"
+    return "".join(characters)
+
+
+def hint_at_invisible(text: str) -> str:
+    """Return what an error that cannot quote ``text`` adds, such as `` (got a tab, U+0009, at the end)``.
+
+    The hint is about the first invisible character, or else about a space at either end. Without those, it is empty.
+    It shows no other character, so ``text`` may be a secret.
+    """
+    spaces = (match.start() for match in re.finditer(r"^ | $", text))
+    index = next(chain(_find_unprintable(text), spaces), None)
+    if index is None:
+        return ""
+    character = text[index]
+    name = _INVISIBLE_NAMES.get(character, "an invisible character")
+    place = {0: "at the start", len(text) - 1: "at the end"}.get(index, "inside")
+    return f" (got {name}, {_code_of(character)}, {place})"
+
+
+def _find_unprintable(text: str) -> Iterator[int]:
+    """Yield the index of each character that is invisible, or that could move the cursor or reorder the line."""
     for index, character in enumerate(text):
         if not character.isprintable() and not _JOINER.match(text, index):
-            characters[index] = " "
-    return "".join(characters)
+            yield index
+
+
+def _code_of(character: str) -> str:
+    return f"U+{ord(character):04X}"
 
 
 def is_printable(text: str) -> bool:

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
+from nomad_exporter.base.text import hint_at_invisible
 from nomad_exporter.config import parsers
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.file import File
@@ -50,7 +51,7 @@ def reject_plain_http(url: parsers.AgentUrl | None, raw: RawSettings) -> None:
     try:
         demands_tls = parsers.go_boolean(text)
     except ValueError:
-        problem = f"must start with https://, unless {SSL_VARIABLE} is false or unset"
+        problem = f"must start with https://, unless {SSL_VARIABLE} is false or unset{hint_at_invisible(text)}"
         raise ConfigError("consul_address", problem) from None
     if demands_tls:
         raise ConfigError("consul_address", f"must start with https://, because {SSL_VARIABLE} is true")

@@ -19,7 +19,7 @@ from nomad_exporter.config.intervals import PACE_SETTINGS
 from nomad_exporter.config.listed import build_agents, build_seeds, require_roles
 from nomad_exporter.config.model import Config, build_agent, build_config, build_seed
 from nomad_exporter.config.nomad_variables import find_proxy_variable, read_like_nomad
-from nomad_exporter.config.parsers import reject_placeholder
+from nomad_exporter.config.parsers import parse_setting
 from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import DISCOVER, SETTINGS, Settings
 from nomad_exporter.config.task import GetNodeName
@@ -124,8 +124,7 @@ def _parse_secret(field: str, environment: Mapping[str, str]) -> Any:
     if not text:
         return None
     try:
-        reject_placeholder(text)
-        return SETTINGS[field].parse(read_like_nomad(variable, text))
+        return parse_setting(SETTINGS[field].parse, read_like_nomad(variable, text), can_hold_secret=True)
     except ValueError as error:
         raise ConfigError(field, str(error)) from None
 

@@ -12,7 +12,7 @@ from typing import NamedTuple, TypeVar
 from urllib.parse import SplitResult, unquote, urlsplit
 
 from nomad_exporter.base import durations
-from nomad_exporter.base.text import is_printable
+from nomad_exporter.base.text import hint_at_invisible, is_printable
 from nomad_exporter.config.quoting import mask_password
 from nomad_exporter.http_server.listen import Listen
 from nomad_exporter.nomad.agent import Address, Scheme, Secret
@@ -51,13 +51,14 @@ def parse_setting(parse: Callable[[str], T], text: str, can_hold_secret: bool = 
     """Return what ``parse`` returns for ``text``, which is a value in a flag, a variable or a file.
 
     Raises ValueError. The message quotes the text, unless the text can hold a secret.
+    It shows an invisible character in either case.
     """
     try:
         reject_placeholder(text)
         return parse(text)
     except ValueError as error:
         if can_hold_secret:
-            raise ValueError(str(error)) from None
+            raise ValueError(f"{error}{hint_at_invisible(text)}") from None
         raise ValueError(f"{error} (got {mask_password(text)!r})") from None
 
 

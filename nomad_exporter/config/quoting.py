@@ -6,6 +6,8 @@ import re
 from collections.abc import Mapping
 from difflib import get_close_matches
 
+from nomad_exporter.base.text import reveal
+
 MASK = "********"
 
 _WORD = re.compile(r"(--?)?[A-Za-z]{1,20}([._-][A-Za-z]{1,20}){0,5}")
@@ -13,8 +15,12 @@ _WORD = re.compile(r"(--?)?[A-Za-z]{1,20}([._-][A-Za-z]{1,20}){0,5}")
 
 
 def mask_unless_word(text: str) -> str:
-    """Return ``text`` if it looks like a name, such as a misspelled key. Mask any other text, as it may be a secret."""
-    return text if _WORD.fullmatch(text) else MASK
+    """Return ``text`` if it looks like a name, such as a misspelled key. Mask any other text, as it may be a secret.
+
+    A name with invisible characters is still a name, and shows them.
+    """
+    visible = "".join(character for character in text if character.isprintable())
+    return reveal(text) if _WORD.fullmatch(visible) else MASK
 
 
 def mask_password(text: str) -> str:

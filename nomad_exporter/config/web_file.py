@@ -17,7 +17,7 @@ from pathlib import Path
 
 from nomad_exporter.base import durations
 from nomad_exporter.base.fingerprints import fingerprint
-from nomad_exporter.base.text import is_printable
+from nomad_exporter.base.text import hint_at_invisible, is_printable
 from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.config import parsers, web_tls, yaml
 from nomad_exporter.config.errors import ConfigError, UnreadableFile
@@ -134,7 +134,7 @@ def _parse_header(name: str, node: YamlNode) -> str:
         return node.parse(parsers.key_of({value: value for value in allowed}))
     value = node.text()
     if not (value.isascii() and value.isprintable()):
-        node.fail("must be one line of printable ASCII")
+        node.fail(f"must be one line of printable ASCII{hint_at_invisible(value)}")
     return value
 
 
@@ -146,7 +146,8 @@ def _read_users(section: YamlNode | None) -> Mapping[str, str]:
     for user, node in users.items():
         # Basic authentication ends the name at the first colon, and allows no control characters (RFC 7617).
         if not is_printable(user) or not user or ":" in user:
-            node.fail("must belong to a user whose name has at least one character, and no colon or control character")
+            rule = "must belong to a user whose name has at least one character, and no colon or control character"
+            node.fail(f"{rule}{hint_at_invisible(user)}")
     return {user: _parse_hash(node) for user, node in users.items()}
 
 
@@ -154,7 +155,7 @@ def _parse_hash(node: YamlNode) -> str:
     match = _BCRYPT_HASH.fullmatch(node.text())
     if not match:
         # The error does not quote the value, which may be the password itself.
-        node.fail("must be a bcrypt hash, such as htpasswd -nB prints after the name")
+        node.fail(f"must be a bcrypt hash, such as htpasswd -nB prints after the name{hint_at_invisible(node.text())}")
     cost = match[1]
     if not 4 <= int(cost) <= MAX_BCRYPT_COST:
         node.fail(f"must have a bcrypt cost from 4 to {MAX_BCRYPT_COST} (got {cost})")

@@ -16,6 +16,7 @@ from typing import Any, NoReturn, TypeVar
 
 import yaml
 
+from nomad_exporter.base.text import hint_at_invisible
 from nomad_exporter.config.errors import DocumentError, UnreadableFile
 from nomad_exporter.config.parsers import parse_setting
 from nomad_exporter.config.quoting import mask_unless_word, suggest
@@ -148,7 +149,8 @@ def read(file: Path, way_out: str) -> YamlNode:
         root = yaml.compose(content, Loader=yaml.CBaseLoader)
     except yaml.reader.ReaderError as error:
         line = content.count(b"\n", 0, error.position) + 1
-        raise DocumentError(f"{file}:{line}: must be UTF-8 text ({error.reason})") from None
+        character = f": U+{error.character:04X}" if error.reason.startswith("control characters") else ""
+        raise DocumentError(f"{file}:{line}: must be UTF-8 text ({error.reason}{character})") from None
     except yaml.MarkedYAMLError as error:
         raise DocumentError(_describe_syntax_error(error, file)) from None
     if root is None:
@@ -170,7 +172,7 @@ def _read_bytes(file: Path) -> bytes:
         with file.open("rb") as stream:
             content = stream.read(MAX_BYTES + 1)
     except OSError as error:
-        raise UnreadableFile(f"{file}: {error.strerror}") from None
+        raise UnreadableFile(f"{file}: {error.strerror}{hint_at_invisible(str(file))}") from None
     if len(content) > MAX_BYTES:
         raise DocumentError(f"{file}: must be a configuration of at most {MAX_BYTES // 2**20} MiB")
     return content

@@ -124,8 +124,8 @@ FILES: Mapping[str, WebFile] = {
     "rate limit without interval": WebFile("rate_limit: {burst: 9}", "must have an interval", promtool=None),
     # What can never work.
     **{
-        f"user {name!r}": WebFile(f"basic_auth_users: {{{name}: {HASH}}}", "********: must belong to a user whose name")
-        for name in ('""', '"a:b"', r'"a\n"')
+        f"user {name!r}": WebFile(f"basic_auth_users: {{{name}: {HASH}}}", f"{shown}: must belong to a user whose name")
+        for name, shown in (('""', "********"), ('"a:b"', "********"), (r'"a\n"', "a<U+000A>"))
     },
     "hash that no password has": WebFile(f"basic_auth_users: {{alice: {HASH[:-1]}H}}", "must be a bcrypt hash"),
     "hash that takes days": WebFile(

@@ -110,7 +110,7 @@ def salvage_saved(directory: Path) -> Saved:
 def _reject_lost_values(entries: Mapping[str, YamlNode]) -> None:
     """Raise DocumentError for an empty value, unless ``init`` can have written it.
 
-    ``init`` saves an empty flag in single quotes, and an empty list as ``[]``. It never saves an empty list of networks.
+    ``init`` saves an empty flag in single quotes, and an empty list as ``[]``. It never saves ``[]`` for the networks.
     """
     for key, node in entries.items():
         has_lost_text = node.lacks_value and not node.has_single_quotes

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from nomad_exporter.base.credential_files import CredentialError, read
+from nomad_exporter.base.text import hint_at_invisible
 from nomad_exporter.nomad.agent import Issuer
 
 CONSUL_SETTING = "consul_token_file"
@@ -35,7 +36,7 @@ def read_token(path: Path, setting: str = "token_file") -> str:
         command = f"{issuer_of(setting).lower()} acl"
         raise CredentialError(path, f"must hold only the Secret ID, not the whole output of {command}")
     if not (token.isascii() and token.isprintable()):
-        raise CredentialError(path, "must be one line of printable ASCII")
+        raise CredentialError(path, f"must be one line of printable ASCII{hint_at_invisible(token)}")
     return token
 
 

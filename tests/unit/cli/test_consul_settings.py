@@ -169,7 +169,10 @@ ERRORS = [
         "c.yml:1: consul.address: must start with https://, unless CONSUL_HTTP_SSL is false or unset",
     ),
     ([HTTPS, "CONSUL_HTTP_SSL_VERIFY=no"], "CONSUL_HTTP_SSL_VERIFY must be true or false (got 'no')"),
-    ([HTTPS, "CONSUL_HTTP_TOKEN=a\nb"], "CONSUL_HTTP_TOKEN must be one line of printable ASCII"),
+    (
+        [HTTPS, "CONSUL_HTTP_TOKEN=a\nb"],
+        "CONSUL_HTTP_TOKEN must be one line of printable ASCII (got a line break, U+000A, inside)",
+    ),
     ([HTTPS, "CONSUL_CLIENT_CERT=cert"], "CONSUL_CLIENT_CERT requires CONSUL_CLIENT_KEY"),
     ([HTTPS, "--consul.key-file=key"], "--consul.key-file requires --consul.cert-file"),
     ([HTTPS, "consul: {cert_file: cert}"], "c.yml:1: consul.cert_file: requires consul.key_file"),

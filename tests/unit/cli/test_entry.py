@@ -333,7 +333,7 @@ def test_error_names_variable(name: str, value: str, problem: str, monkeypatch: 
 @pytest.mark.parametrize(
     ("name", "value", "problem"),
     [
-        ("NOMAD_TOKEN", "hidden-1\nhidden-2", "must be one line of printable ASCII"),
+        ("NOMAD_TOKEN", "hidden-1\nhidden-2", "must be one line of printable ASCII (got a line break, U+000A, inside)"),
         ("NOMAD_TOKEN", "${hidden-1}", "must not contain a variable or template"),
         ("NOMAD_HTTP_AUTH", "user:$(hidden_1)", HAS_PLACEHOLDER),
     ],

@@ -16,8 +16,9 @@ from tests.support.sentences import INTERNAL_ERROR
         (click.UsageError("no such\noption"), "no such option"),
         (ConfigError("timeout", "must be short"), "--poll.timeout must be short"),
         (DocumentError("fleet.yml:3: unknown key"), "fleet.yml:3: unknown key"),
+        (DocumentError("a\xa0b\r: unknown key"), "a<U+00A0>b<U+000D>: unknown key"),
     ],
-    ids=["usage", "setting", "file"],
+    ids=["usage", "setting", "file", "invisible character"],
 )
 def test_wrong_setting_is_its_message_in_one_line(
     error: Exception, line: str, capsys: pytest.CaptureFixture[str]

@@ -9,10 +9,12 @@ from typing import Any
 import pytest
 import trustme
 
+from nomad_exporter.base.credential_files import CredentialError
 from nomad_exporter.config import file
 from nomad_exporter.config.credentials import check_credentials
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
+from nomad_exporter.nomad.client.token_form import read_token
 from tests.support.sentences import ENCRYPTED_KEY, NOT_A_CA, OTHER_KEY
 
 HTTP = Address("http", "nomad.example.org", 4646)
@@ -83,13 +85,14 @@ def test_error_names_setting_of_unusable_key(files: dict[str, Any], tmp_path: Pa
 
 
 @pytest.mark.parametrize(
-    ("content", "problem"), [("\n", "file is empty"), ("a\nb", "must be one line of printable ASCII")]
+    ("content", "problem"),
+    [("\n", "file is empty"), ("a\nb", "must be one line of printable ASCII (got a line break, U+000A, inside)")],
 )
 def test_token_file_without_a_token_is_refused(tmp_path: Path, content: str, problem: str) -> None:
     token = tmp_path / "token"
     token.write_text(content)
 
-    with pytest.raises(ConfigError, match=rf"^--nomad\.token-file {token}: {problem}$"):
+    with pytest.raises(ConfigError, match=rf"^--nomad\.token-file {token}: {re.escape(problem)}$"):
         check_credentials((Agent("n1", HTTP, Credentials(token_file=token)),))
 
 
@@ -110,3 +113,8 @@ def test_error_names_line_and_key_in_file(tmp_path: Path) -> None:
         DocumentError, match=r"fleet\.yml:1: defaults\.token_file: must be the path of a file with the token \(No such "
     ):
         check_credentials(agents, entries)
+
+
+def test_missing_credential_shows_a_space_at_the_end_of_its_path(tmp_path: Path) -> None:
+    with pytest.raises(CredentialError, match=r"a space, U\+0020, at the end"):
+        read_token(tmp_path / "token ")

@@ -369,3 +369,9 @@ def test_cluster_name_with_what_docker_passes_is_refused_with_the_cause(text: st
 @pytest.mark.parametrize("text", ["eu west", "lab#2", "Bob's", 'the "old" one', "größe"])
 def test_cluster_name_may_have_spaces_and_signs(text: str) -> None:
     assert parsers.cluster_name(text) == text
+
+
+@pytest.mark.parametrize(("can_hold_secret", "shown"), [(True, "a carriage return, U+000D"), (False, "a:1\\r'")])
+def test_error_shows_an_invisible_character_even_if_it_cannot_quote_the_value(can_hold_secret, shown) -> None:
+    with pytest.raises(ValueError, match=re.escape(shown)):
+        parsers.parse_setting(parsers.agent_url, "http://a:1\r", can_hold_secret)

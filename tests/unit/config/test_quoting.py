@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.config.quoting import mask_password
+from nomad_exporter.config.quoting import MASK, mask_password, mask_unless_word
 
 
 @pytest.mark.parametrize(
@@ -19,3 +19,10 @@ from nomad_exporter.config.quoting import mask_password
 )
 def test_mask_password_hides_user_and_password(text: str, shown: str) -> None:
     assert mask_password(text) == shown
+
+
+@pytest.mark.parametrize(
+    ("text", "shown"), [("ready\r", "ready<U+000D>"), ("\u200bagents", "<U+200B>agents"), ("5ec2e700\r", MASK)]
+)
+def test_word_shows_its_invisible_character_and_a_secret_stays_masked(text: str, shown: str) -> None:
+    assert mask_unless_word(text) == shown

@@ -76,7 +76,7 @@ REFUSED = {
     "a list": (b"# none\n- a", NOT_A_MAPPING),
     "a text": (b"\nhello", NOT_A_MAPPING),
     "Latin-1": (b"a: 1\n# \xfc\n", "must be UTF-8 text (invalid leading UTF-8 octet)"),
-    "a control character": (b"a: 1\nb: \x00", "must be UTF-8 text (control characters are not allowed)"),
+    "a control character": (b"a: 1\nb: \x00", "must be UTF-8 text (control characters are not allowed: U+0000)"),
     "a no-break space after a key": ("a:\n  - b:\xa0c\n    d: e".encode(), NO_BREAK_SPACE),
     "a no-break space after a dash": ("a:\n  -\xa0b".encode(), NO_BREAK_SPACE),
     "no-break spaces as indentation": ("a:\n\xa0\xa0b: c".encode(), NO_BREAK_SPACE),
@@ -227,3 +227,8 @@ def test_two_mappings_may_have_the_same_keys(file: Path) -> None:
     top = parse(file, "a: {x: 1}\nb: {x: 2}\n").entries()
 
     assert [top[key].entries()["x"].text() for key in "ab"] == ["1", "2"]
+
+
+def test_missing_file_shows_a_space_at_the_end_of_its_path(file: Path) -> None:
+    with pytest.raises(DocumentError, match=r"a space, U\+0020, at the end"):
+        yaml.read(Path(f"{file} "), WAY_OUT)

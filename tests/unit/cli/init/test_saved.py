@@ -98,7 +98,7 @@ def test_lost_value_is_refused(key, value):
 
 @pytest.mark.parametrize("entry", ["alerts-file: ''", "nomad.cluster: []", "nomad.discover-allow: []"])
 def test_empty_value_that_init_cannot_have_written_is_refused(entry):
-    with pytest.raises(DocumentError, match="init.yml:2: "):
+    with pytest.raises(DocumentError, match=r"init\.yml:2: "):
         read(f"version: 1\n{entry}\n")
 
 

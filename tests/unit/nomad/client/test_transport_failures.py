@@ -311,7 +311,8 @@ def test_unprintable_token_is_not_sent_or_quoted(tmp_path: Path) -> None:
     with RecordedAgent(SERVER) as agent:
         failure = send_request(agent.address, Credentials(token_file=tmp_path / "token"))
 
-    assert failure == unusable(tmp_path / "token", "must be one line of printable ASCII")
+    problem = "must be one line of printable ASCII (got a line break, U+000A, inside)"
+    assert failure == unusable(tmp_path / "token", problem)
     assert agent.requests == []
 
 
