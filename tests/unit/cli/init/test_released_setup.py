@@ -1,7 +1,7 @@
 """``init --update`` loses nothing of a directory that the last release has written.
 
-The ``init`` of 1.0.0 wrote ``setup-1.0.0`` for a cluster with ACLs and mutual TLS, with the flags in its ``init.yml``.
-The dashboards and two of the three rule files are left out. They have 31,000 lines, and an update replaces them whole.
+The ``init`` of 2.0.0 wrote ``setup-2.0.0`` for a cluster with ACLs and mutual TLS, with the flags in its ``init.yml``.
+The dashboards and two of the three rule files are left out. They have 29,000 lines, and an update replaces them whole.
 Do not edit the other files.
 """
 
@@ -12,21 +12,18 @@ from pathlib import Path
 import pytest
 import yaml
 
-from nomad_exporter.config.errors import DocumentError
 from tests.unit.cli.init.runs import written
 from tools.rules import load_alerts
 
-RELEASED = Path(__file__).with_name("setup-1.0.0")
+RELEASED = Path(__file__).with_name("setup-2.0.0")
 PROMETHEUS = Path("setup/prometheus")
 RENEWED = (".rules.yml", ".tmpl")
 
 
 @pytest.fixture
 def before():
-    """Copy the directory, follow the upgrade step about ephemeral nodes, and return the text of each file."""
+    """Copy the directory, and return the text of each file."""
     shutil.copytree(RELEASED, "setup")
-    alerts = Path("setup/alerts.yml")
-    alerts.write_text(alerts.read_text().replace("ephemeralNodes: {pools: [spot]}\n", ""))
     return written()
 
 
@@ -39,16 +36,6 @@ def labels_and_links(alerts):
         )
         for alert in alerts
     }
-
-
-def test_update_writes_nothing_while_the_alerts_file_names_ephemeral_nodes(init):
-    shutil.copytree(RELEASED, "setup")
-    released = written()
-
-    with pytest.raises(DocumentError, match=r"alerts\.yml:2: ephemeralNodes"):
-        init("--update")
-
-    assert written() == released
 
 
 def test_update_keeps_the_files_of_the_user_without_asking_nomad(init, nomad, before):
@@ -75,14 +62,9 @@ def test_renewed_files_have_every_saved_setting(init):
 
 
 @pytest.mark.usefixtures("before")
-def test_printed_change_of_the_routes_keeps_the_routes_of_teams_and_renamed_receivers(init):
+def test_update_has_no_warning_even_with_routes_of_teams_and_renamed_receivers(init):
     file = Path("setup/alertmanager/alertmanager.yml")
     with_team = re.sub(r"# (- matchers: \[meta_team|  receiver: shop)", r"\1", file.read_text())
     file.write_text(with_team.replace("pager", "on-call"))
 
-    about_routes = init("--update").err.partition("to inhibit_rules")[0]
-
-    assert [" ".join(line.split()) for line in about_routes.splitlines() if line.startswith(("+", "-"))] == [
-        '- - matchers: [nomad_job!="", alertname!~"NomadAllocationsQueued|NomadAllocationsUnknown"]',
-        '+ - matchers: [nomad_job!="", alertname!="NomadAllocationsQueued"]',
-    ]
+    assert init("--update").err == ""

@@ -2,13 +2,12 @@
 # Written by nomad-exporter init, which prints the commands to run this job. init --update keeps your changes.
 # Put no secret into this file, because every token with read-job can read it.
 #
-# The job's templates read a Nomad variable, so Nomad kills the job after five minutes without any server.
-# To prevent that, first add this line to the client block in its client's configuration, and restart that agent:
-#   template { nomad_retry { attempts = 0 } }
-# Before Nomad 1.5.17, 1.6.10 and 1.7.7, that block switches off function_denylist, so any job could run programs on
-# the host. Only on such an older version, also put function_denylist = ["plugin", "writeToFile"] into the block.
-# If the agent that you restart is also one of several servers, first check that it may be stopped:
-#   nomad-exporter check --nomad.discover --agent NAME quorum
+# The job reads its tokens and TLS files only once, so that it survives an outage of the servers.
+# To renew one of them, repeat the whole nomad var put command with -force, and then run:
+#   nomad job restart -reschedule -on-error=fail nomad-exporter-central
+#
+# If the job's client is older than Nomad 1.10.2, delete each line below that has the comment "Nomad 1.10.2+".
+# Then change that client's retry setting, as under "Keep templates alive in an outage" in the installation guide.
 
 variable "client" {
   description = "Name of the Nomad client that Prometheus reaches at exporter.example.org:9441"
@@ -34,6 +33,13 @@ job "nomad-exporter-central" {
     attribute = "${node.unique.name}"
     value     = var.client
   }
+
+  # An older client would ignore the setting "once" of the templates. # Nomad 1.10.2+
+  constraint {                          # Nomad 1.10.2+
+    attribute = "${attr.nomad.version}" # Nomad 1.10.2+
+    operator  = "semver"                # Nomad 1.10.2+
+    value     = ">= 1.10.2"             # Nomad 1.10.2+
+  }                                     # Nomad 1.10.2+
 
   group "exporter" {
     network {
@@ -84,6 +90,8 @@ job "nomad-exporter-central" {
               cert_file: "../secrets/cert"
               key_file: "../secrets/key"
               server_name: client.{{ env "NOMAD_REGION" }}.nomad
+          verdict:
+            ephemeral_pools: ["spot"]
           web:
             listen_address: [":9441"]
             external_url: "https://ops.example.org/nomad"
@@ -95,35 +103,40 @@ job "nomad-exporter-central" {
         destination          = "secrets/token"
         data                 = "{{ with nomadVar \"nomad/jobs/nomad-exporter-central\" }}{{ .token }}{{ end }}"
         error_on_missing_key = true
-        change_mode          = "noop" # The exporter reads a changed file by itself.
+        change_mode          = "noop"
+        once                 = true # Nomad 1.10.2+
       }
 
       template {
         destination          = "secrets/jobs_token"
         data                 = "{{ with nomadVar \"nomad/jobs/nomad-exporter-central\" }}{{ .jobs_token }}{{ end }}"
         error_on_missing_key = true
-        change_mode          = "noop" # The exporter reads a changed file by itself.
+        change_mode          = "noop"
+        once                 = true # Nomad 1.10.2+
       }
 
       template {
         destination          = "secrets/ca"
         data                 = "{{ with nomadVar \"nomad/jobs/nomad-exporter-central\" }}{{ .ca }}{{ end }}"
         error_on_missing_key = true
-        change_mode          = "noop" # The exporter reads a changed file by itself.
+        change_mode          = "noop"
+        once                 = true # Nomad 1.10.2+
       }
 
       template {
         destination          = "secrets/cert"
         data                 = "{{ with nomadVar \"nomad/jobs/nomad-exporter-central\" }}{{ .cert }}{{ end }}"
         error_on_missing_key = true
-        change_mode          = "noop" # The exporter reads a changed file by itself.
+        change_mode          = "noop"
+        once                 = true # Nomad 1.10.2+
       }
 
       template {
         destination          = "secrets/key"
         data                 = "{{ with nomadVar \"nomad/jobs/nomad-exporter-central\" }}{{ .key }}{{ end }}"
         error_on_missing_key = true
-        change_mode          = "noop" # The exporter reads a changed file by itself.
+        change_mode          = "noop"
+        once                 = true # Nomad 1.10.2+
       }
 
       env {

@@ -1,5 +1,4 @@
 runbooks: https://wiki.example.org/nomad-runbooks
-ephemeralNodes: {pools: [spot]}
 deprecatedRecords: false
 alertLabels: {team: platform}
 alerts:

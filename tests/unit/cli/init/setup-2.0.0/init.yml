@@ -4,7 +4,7 @@
 # The key version is the format of this file. The key routes says which of our Alertmanager routes you have merged.
 # Each other key is a flag of init. Relative paths start at this directory. The exporter does not read this file.
 version: 1
-routes: d70a042069e5
+routes: a3f13ad0af1a
 alerts-file: alerts.yml
 exporter-address: exporter.example.org:9441
 nomad.address: https://127.0.0.1:4646
@@ -15,4 +15,5 @@ nomad.ca-file: /etc/nomad-exporter/nomad-agent-ca.pem
 nomad.cert-file: /etc/nomad-exporter/global-cli-nomad.pem
 nomad.key-file: /etc/nomad-exporter/global-cli-nomad-key.pem
 nomad.discover: true
+verdict.ephemeral-pools: [spot]
 web.external-url: https://ops.example.org/nomad

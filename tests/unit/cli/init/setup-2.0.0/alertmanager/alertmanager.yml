@@ -60,8 +60,8 @@ route:
             #   receiver: shop
 
         # A job's own fault is one group, together with the alerts from the telemetry of that job.
-        # Allocations that are queued or unknown point to the clients, so many jobs have these alerts at once.
-        - matchers: [nomad_job!="", alertname!~"NomadAllocationsQueued|NomadAllocationsUnknown"]
+        # Queued allocations point to the clients, so many jobs have that alert at once.
+        - matchers: [nomad_job!="", alertname!="NomadAllocationsQueued"]
           group_by: [cluster, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
           group_wait: 5s
           routes: *nomad_receivers
@@ -222,7 +222,7 @@ inhibit_rules:
       - nomad_job!=""
     target_matchers:
       - alert_source="nomad-exporter"
-      - &nomad_guesses alertname=~"NomadAllocationsQueued|NomadAllocationsPending|NomadAllocationsFailing|NomadAllocationsUnknown|NomadTaskRestarting|NomadTaskOutOfMemory"
+      - &nomad_guesses alertname=~"NomadAllocationsQueued|NomadAllocationsPending|NomadAllocationsFailing|NomadTaskRestarting|NomadTaskOutOfMemory"
     equal: [cluster, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
   - source_matchers: [alert_source="nomad-exporter", *nomad_states, severity="warning", nomad_job!=""]
     target_matchers: [alert_source="nomad-exporter", *nomad_guesses, severity!="critical"]
