@@ -25,8 +25,10 @@ _MUST_BE_AGENT_URL = "must be a URL such as http://127.0.0.1:4646, https://host:
 _PLACEHOLDER = re.compile(r"\$\{\w+[^}]*\}|\$\(\w+\)|\{\{.*?\}\}")
 """Matches ``${NAME}`` of shells, ``$(NAME)`` of Kubernetes, and the templates of Nomad, Consul and Helm."""
 
+_QUOTED = re.compile(r"""^["'].*["']$""")
+
 _LEFT_BY_DOCKER = (
-    (re.compile(r"""^["'].*["']$"""), "must not be in quotes"),
+    (_QUOTED, "must not be in quotes"),
     (re.compile(r" #"), "must not have a comment"),
     (re.compile(r"^ | $"), "must not begin or end with a space"),
 )
@@ -51,14 +53,15 @@ def parse_setting(parse: Callable[[str], T], text: str, can_hold_secret: bool = 
     """Return what ``parse`` returns for ``text``, which is a value in a flag, a variable or a file.
 
     Raises ValueError. The message quotes the text, unless the text can hold a secret.
-    It shows an invisible character in either case.
+    It shows quotes and an invisible character in either case.
     """
     try:
         reject_placeholder(text)
         return parse(text)
     except ValueError as error:
         if can_hold_secret:
-            raise ValueError(f"{error}{hint_at_invisible(text)}") from None
+            hint = " (got a value in quotes)" if _QUOTED.match(text) else hint_at_invisible(text)
+            raise ValueError(f"{error}{hint}") from None
         raise ValueError(f"{error} (got {mask_password(text)!r})") from None
 
 

@@ -375,3 +375,8 @@ def test_cluster_name_may_have_spaces_and_signs(text: str) -> None:
 def test_error_shows_an_invisible_character_even_if_it_cannot_quote_the_value(can_hold_secret, shown) -> None:
     with pytest.raises(ValueError, match=re.escape(shown)):
         parsers.parse_setting(parsers.agent_url, "http://a:1\r", can_hold_secret)
+
+
+def test_error_that_cannot_quote_the_value_says_that_the_value_is_in_quotes() -> None:
+    with pytest.raises(ValueError, match=r"^must be a URL such as .* \(got a value in quotes\)$"):
+        parsers.parse_setting(parsers.agent_url, '"http://a:1"', can_hold_secret=True)
