@@ -1,6 +1,11 @@
-"""The source ``autopilot``: the health of a region's servers, as determined by the leader."""
+"""The source ``autopilot``: the health of a region's servers, as determined by the leader.
+
+The same answer shows when the leader was elected.
+"""
 
 from __future__ import annotations
+
+from datetime import datetime
 
 import msgspec
 from msgspec.json import Decoder
@@ -9,6 +14,7 @@ from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.decoding import BOOLEAN, INTEGER, LenientDecoder
 from nomad_exporter.nomad.models import Autopilot, AutopilotServer, Role
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import NomadRequest
 from nomad_exporter.nomad.sizes import KIB
 from nomad_exporter.nomad.sources.source import AgentSource
 
@@ -29,10 +35,12 @@ class _Server(msgspec.Struct, rename="pascal"):
     healthy: msgspec.Raw = msgspec.Raw()
     voter: msgspec.Raw = msgspec.Raw()
     last_contact: msgspec.Raw = msgspec.Raw()
+    stable_since: msgspec.Raw = msgspec.Raw()
 
 
 _BODY = BoundedDecoder(Decoder(_Body), SERVERS_LIMIT, "servers")
 _SERVER = Decoder(_Server)
+_TIME = Decoder(datetime)
 
 
 def decode(reply: Reply) -> Autopilot:
@@ -87,6 +95,20 @@ def _name_and_address(server: AutopilotServer) -> tuple[str, str]:
     return server.name, server.address
 
 
+def _decode_election(reply: Reply) -> float:
+    """Return the Unix time of the election by the leader's clock. Raises ValueError if the reply does not show it."""
+    decoder = LenientDecoder()
+    servers = [decoder.read(raw, _SERVER, "Servers[]") for raw in _BODY.decode(reply.body).servers or ()]
+    dates = [decoder.read(server.stable_since, _TIME, "Servers[].StableSince") for server in servers if server]
+    times = [date.timestamp() for date in dates if date and date.tzinfo]
+    # Autopilot begins anew with each election, even if the same server wins it, and after a snapshot was restored. It
+    # then dates all servers, and later each server whose health changes. Go writes the year 1 for no date.
+    oldest = min((time for time in times if time > 0), default=None)
+    if oldest is None:
+        raise ValueError("autopilot has not judged any server yet")
+    return oldest
+
+
 AUTOPILOT = AgentSource(
     name="autopilot",
     path="/v1/operator/autopilot/health",
@@ -100,3 +122,6 @@ AUTOPILOT = AgentSource(
     needs_leader=True,
     optional=True,
 )
+
+ELECTION = NomadRequest(AUTOPILOT.path, _decode_election, statuses=AUTOPILOT.statuses, body_limit=AUTOPILOT.body_limit)
+"""The request for the time at or before which the leader was elected."""

@@ -14,7 +14,7 @@ from nomad_exporter.nomad.bounded import TooMany
 from nomad_exporter.nomad.decoding import ERRORS
 from nomad_exporter.nomad.models import Autopilot, AutopilotServer
 from nomad_exporter.nomad.sources import AUTOPILOT, Reply
-from nomad_exporter.nomad.sources.autopilot import SERVERS_LIMIT
+from nomad_exporter.nomad.sources.autopilot import ELECTION, SERVERS_LIMIT
 from tests.support.answers import recorded
 from tests.support.recordings import situations
 
@@ -208,3 +208,15 @@ def test_ids_and_addresses_are_unique(servers: list[dict[str, Any]]) -> None:
     addresses = {(server.name, server.address) for server in decoded_servers}
 
     assert len(ids) == len(addresses) == len(decoded_servers)
+
+
+@pytest.mark.parametrize("name", RECORDED)
+def test_recorded_answers_show_the_election(name: str) -> None:
+    assert isinstance(ELECTION.read(recorded(name, AUTOPILOT.path)), float)
+
+
+def test_election_is_the_oldest_valid_date_of_any_server() -> None:
+    dates = ["1970-01-01T00:05:00Z", "1970-01-01T01:01:00+01:00", "0001-01-01T00:00:00Z", "yesterday", None]
+    body = {"Healthy": False, "Servers": [{**S1, "StableSince": date} for date in dates]}
+
+    assert ELECTION.read(Reply(429, json.dumps(body).encode())) == 60.0
