@@ -44,6 +44,7 @@ def ask(
     wait_seconds: float | None,
     *,
     is_final: Callable[[], bool] = lambda: False,
+    is_doubt_passing: Callable[[], bool] = lambda: False,
 ) -> _R:
     """Make one attempt, or with ``wait_seconds`` repeat it as ``wait`` does. Each gets at most ``attempt_seconds``."""
     if wait_seconds is None:
@@ -53,7 +54,14 @@ def ask(
         return attempt(min(seconds, attempt_seconds))
 
     gc.set_threshold(_USUAL_GC_THRESHOLD)
-    return wait(limited_attempt, system_clock.now, time.sleep, wait_seconds, is_final=is_final)
+    return wait(
+        limited_attempt,
+        system_clock.now,
+        time.sleep,
+        wait_seconds,
+        is_final=is_final,
+        is_doubt_passing=is_doubt_passing,
+    )
 
 
 def wait(
@@ -63,10 +71,12 @@ def wait(
     seconds: float,
     *,
     is_final: Callable[[], bool] = lambda: False,
+    is_doubt_passing: Callable[[], bool] = lambda: False,
 ) -> _R:
     """Repeat ``attempt`` for ``seconds`` until its state is OK or its result ``is_final``, and return the last result.
 
-    ``attempt`` receives the time that it may take.
+    ``attempt`` receives the time that it may take. While ``is_doubt_passing``, UNKNOWN has a known end, so that
+    ``UNKNOWN_SECONDS`` does not apply.
     """
     deadline = clock() + seconds
     unknown_since: Instant | None = None
@@ -76,7 +86,7 @@ def wait(
         ended = clock()
         if result.state is CheckState.OK or is_final():
             return result
-        if result.state is CheckState.UNKNOWN:
+        if result.state is CheckState.UNKNOWN and not is_doubt_passing():
             unknown_since = unknown_since or began
             if ended.since(unknown_since) >= UNKNOWN_SECONDS:
                 return result

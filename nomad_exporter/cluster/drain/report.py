@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from nomad_exporter.base.text import printable
 from nomad_exporter.cluster.drain.judge.forecast import DrainOutcome, Forecast, find_unrest, forecast_drain
+from nomad_exporter.cluster.drain.judge.moving_groups import find_move
 from nomad_exporter.cluster.drain.read.layout import Layout
 from nomad_exporter.cluster.jobs.judge.texts import name_namespaces
 from nomad_exporter.cluster.jobs.read.endpoints.fields import shown
+from nomad_exporter.cluster.jobs.report.doubt import Doubt, explain, with_note
 from nomad_exporter.cluster.jobs.report.entries import key_labels, region_labels
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import NO_REMEDY, Remedy
@@ -99,6 +101,33 @@ def report_drain(region: RegionKey, layout: Layout) -> DrainReport:
     sentences = [opening, _count_outcomes(forecasts), _describe_coverage(namespaces)]
     details = {"node_id": layout.drained.id, "namespaces": namespaces}
     return DrainReport(answer._replace(message=" ".join(filter(None, sentences)), details=details), jobs)
+
+
+def relies_on_clients(report: DrainReport, layout: Layout) -> bool:
+    """Return whether other clients must live for the answer to be true. A warning, too, rules out an outage."""
+    return report.state in (CheckState.OK, CheckState.WARNING) and bool(layout.leaving or layout.activity.returning)
+
+
+def clients_relied_on(layout: Layout) -> set[str]:
+    """Return the IDs of the nodes that may take the work, or that keep the other allocations of its task groups."""
+    node_ids: set[str] = set()
+    for moving in find_move(layout).moving_groups:
+        node_ids.update(moving.demand.possible, moving.keepers)
+    returning = layout.activity.returning
+    if returning:
+        node_ids.update(client.id for client in layout.others)
+        node_ids.update(each.node_id for each in layout.allocations if each.job in returning)
+    return node_ids - {layout.drained.id}
+
+
+def with_doubt(report: DrainReport, region: RegionKey, layout: Layout, doubt: Doubt) -> DrainReport:
+    """Return the report that is left after the ``doubt`` about the clients that it relies on."""
+    names = {node_id: client.name for node_id, client in doubt.unproven.items()}
+    doubted = report_drain(region, replace(layout, unproven=names)) if names else report
+    if doubted == report:
+        return replace(report, answer=with_note(report.answer, doubt))
+    jobs = [job if job in report.jobs else doubt.blame(job) for job in doubted.jobs]
+    return DrainReport(explain(doubt.blame(doubted.answer), doubt), jobs)
 
 
 def _job_report(region: RegionKey, forecast: Forecast) -> Report:

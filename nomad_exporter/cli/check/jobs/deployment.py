@@ -10,6 +10,7 @@ from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import list_known
 from nomad_exporter.cli.check.jobs.federation import ask_for_region, require_single_region
 from nomad_exporter.cli.check.jobs.hints import read_hint, report_doubt
+from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.reads import READ_SECONDS, JobsRead
 from nomad_exporter.cli.check.jobs.run import JOBS_TOKEN_REMEDY, JobsCheck
 from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
@@ -22,7 +23,12 @@ from nomad_exporter.cluster.jobs.read.model import JobKey, JobKind
 from nomad_exporter.cluster.jobs.read.rollout import Rollout, read_rollout, without_old_troubles
 from nomad_exporter.cluster.jobs.read.session import JobSession, is_denied
 from nomad_exporter.cluster.jobs.report.answer import report_jobs
-from nomad_exporter.cluster.jobs.report.deployment import DeploymentAnswer, report_deployment
+from nomad_exporter.cluster.jobs.report.deployment import (
+    DeploymentAnswer,
+    clients_relied_on,
+    report_deployment,
+    with_doubt,
+)
 from nomad_exporter.cluster.jobs.report.entries import SelectionReason, gap_report, job_labels, job_name
 from nomad_exporter.cluster.jobs.report.progress import DeploymentProgress
 from nomad_exporter.cluster.jobs.report.selection import JobSelection, PlacedJob, find_job
@@ -48,6 +54,7 @@ class DeploymentCheck:
         selection: JobSelection,
         environment: Mapping[str, str],
         *,
+        prover: Prover,
         connect: Callable[[Agent], Wire],
         clock: Clock,
         show: Callable[[str], None] | None,
@@ -58,6 +65,7 @@ class DeploymentCheck:
         self._environment = environment
         self._is_hint_refuted = False
         """Whether the namespace of the hint is known to have no copy of the job."""
+        self._prover = prover
         self._connect = connect
         self._clock = clock
         self._show = show
@@ -145,7 +153,12 @@ class DeploymentCheck:
         progress = DeploymentProgress(
             region=placed.region, followed=self._followed, rollout=rollout, judged=judged, read_at=read_at
         )
-        return report_deployment(progress)
+        answer = report_deployment(progress)
+        node_ids = clients_relied_on(answer, progress)
+        if not node_ids:
+            return answer
+        doubt = self._prover.doubt_clients(self._jobs.access_of(read), read.agent, lambda: node_ids, deadline)
+        return with_doubt(answer, progress, doubt)
 
     def _judge(self, read: JobsRead, key: JobKey, rollout: Rollout, read_at: float) -> JudgedJob:
         """Return the verdict about the job, with the age of its state.

@@ -5,18 +5,25 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from enum import StrEnum
-from functools import cache
+from functools import cache, partial
 from typing import NamedTuple
 
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import list_known
 from nomad_exporter.cli.check.jobs.finder import RegionFinder
+from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.reads import job_options
 from nomad_exporter.cli.check.jobs.regions import RegionAccess
 from nomad_exporter.cli.check.jobs.run import JUDGING_SHARE, explain_obstacle
 from nomad_exporter.cluster.drain.read.layout import CONNECTIONS, read_layout
-from nomad_exporter.cluster.drain.report import DrainReport, report_drain
+from nomad_exporter.cluster.drain.report import (
+    DrainReport,
+    clients_relied_on,
+    relies_on_clients,
+    report_drain,
+    with_doubt,
+)
 from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap, failure_gap
 from nomad_exporter.cluster.jobs.read.model import Obstacle
 from nomad_exporter.cluster.jobs.read.session import JobSession
@@ -52,11 +59,19 @@ class DrainCheck:
     """The attempts of one check about the ``client``. ``open_wire`` returns a new transport to an agent."""
 
     def __init__(
-        self, finder: RegionFinder, client: str, region: str, *, open_wire: Callable[[Agent], Wire], clock: Clock
+        self,
+        finder: RegionFinder,
+        client: str,
+        region: str,
+        *,
+        prover: Prover,
+        open_wire: Callable[[Agent], Wire],
+        clock: Clock,
     ) -> None:
         self._finder = finder
         self._client = client
         self._region = region
+        self._prover = prover
         # A transport keeps only one connection open, so each of the parallel sessions gets its own transport.
         self._wire = cache(lambda agent, _number: open_wire(agent))
         self._clock = clock
@@ -75,7 +90,11 @@ class DrainCheck:
         layout = read_layout(sessions, found.nodes, found.node, options.version)
         if isinstance(layout, Failure):
             return DrainReport(self._failed(access, layout))
-        return report_drain(access.region, layout)
+        report = report_drain(access.region, layout)
+        if not relies_on_clients(report, layout):
+            return report
+        doubt = self._prover.doubt_clients(access, access.agents[0], partial(clients_relied_on, layout), deadline)
+        return with_doubt(report, access.region, layout, doubt)
 
     def _session(self, access: RegionAccess, deadline: Instant, number: int = 0) -> Session:
         """Return a session on the connection with this ``number``."""

@@ -16,6 +16,7 @@ from nomad_exporter.cluster.jobs.read.model import Job, JobKind, Jobs
 from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.jobs.read.session import JobSession, is_token_at_fault
 from nomad_exporter.cluster.jobs.read.source import read_jobs
+from nomad_exporter.cluster.jobs.report.doubt import NO_DOUBT, Doubt
 from nomad_exporter.cluster.jobs.report.selection import JobSelection
 from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
 from nomad_exporter.cluster.nodes.read.history_source import read_nodes
@@ -54,6 +55,8 @@ class JobsRead:
     """When the oldest known result of a service check was read."""
     checks: Checks | None = None
     """The newest read of service checks, if it has succeeded."""
+    doubt: Doubt = NO_DOUBT
+    """What an election leaves open about the clients of the selected jobs."""
 
     @property
     def selected(self) -> list[ListedJob]:
@@ -69,6 +72,8 @@ class JobReader:
     selection: JobSelection
     connect: Callable[[Agent], Wire]
     clock: Clock
+    find_doubt: Callable[[Snapshot], Doubt | Failure] = lambda _: NO_DOUBT
+    """Asks through an agent which clients of the selected jobs may have died unnoticed."""
 
     def read(self, access: RegionAccess, previous: Jobs | None, deadline: Instant) -> JobsRead | Failure:
         """Read the jobs of a region before the ``deadline``. After a failure, ask the next agent.
@@ -77,10 +82,10 @@ class JobReader:
         """
         failures = []
         for agent in access.agents[:MAX_AGENTS]:
-            jobs = self._read_all(agent, self._options(agent), previous, deadline)
-            if isinstance(jobs, Jobs):
-                return JobsRead(self._with_nodes(agent, jobs, deadline), agent, self._options(agent), self.clock())
-            failures.append(jobs.at(agent.agent.name))
+            read = self._read_through(agent, previous, deadline)
+            if isinstance(read, JobsRead):
+                return read
+            failures.append(read.at(agent.agent.name))
             if deadline.since(self.clock()) < MIN_READ_SECONDS:
                 break
         return failures[0]
@@ -94,7 +99,23 @@ class JobReader:
         name = JobSession(session, read.options).get(region_request(read.selected[0]))
         return "" if is_token_at_fault(name) else name
 
-    def _with_nodes(self, agent: Snapshot, jobs: Jobs, deadline: Instant) -> Jobs:
+    def _read_through(self, agent: Snapshot, previous: Jobs | None, deadline: Instant) -> JobsRead | Failure:
+        # If the jobs came first, the leader could notice a death in between, which would remove only the doubt.
+        doubt = self.find_doubt(agent)
+        if isinstance(doubt, Failure):
+            return doubt
+        options = replace(
+            job_options(agent),
+            only_id=self.selection.job,
+            only_namespace=self.selection.namespace,
+            silent_nodes=doubt.silent_nodes or None,
+        )
+        jobs = self._read_all(agent, options, previous, deadline)
+        if isinstance(jobs, Failure):
+            return jobs
+        return JobsRead(self._with_nodes(agent, options, jobs, deadline), agent, options, self.clock(), doubt=doubt)
+
+    def _with_nodes(self, agent: Snapshot, options: JobOptions, jobs: Jobs, deadline: Instant) -> Jobs:
         """Read the nodes and then the jobs again, if the verdict about a job depends on the state of nodes."""
         if not any(map(_depends_on_nodes, jobs.by_key.values())):
             return jobs
@@ -106,7 +127,7 @@ class JobReader:
             return jobs
         age = self.clock().since(session.began)
         expected = judge_nodes(nodes, None, self.clock().wall).expected
-        options = replace(self._options(agent), eligible_nodes=nodes.eligible, expected_nodes=expected, nodes_age=age)
+        options = replace(options, eligible_nodes=nodes.eligible, expected_nodes=expected, nodes_age=age)
         outcome = self._read_all(agent, options, jobs, deadline)
         return outcome if isinstance(outcome, Jobs) else jobs
 
@@ -142,9 +163,6 @@ class JobReader:
                 return jobs
             unread_before = unread
             options = replace(options, is_continuation=True)
-
-    def _options(self, agent: Snapshot) -> JobOptions:
-        return replace(job_options(agent), only_id=self.selection.job, only_namespace=self.selection.namespace)
 
 
 def job_options(agent: Snapshot) -> JobOptions:

@@ -11,6 +11,7 @@ from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock, Instant, skewed
 from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.finder import RegionFinder
+from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.reads import OUT_OF_TIME, JobReader, JobsRead
 from nomad_exporter.cli.check.jobs.regions import RegionAccess, is_server
 from nomad_exporter.cli.check.polls import GRACE_SECONDS
@@ -18,8 +19,10 @@ from nomad_exporter.cli.check.selection import Selection
 from nomad_exporter.cli.check.threads import run_until
 from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap
+from nomad_exporter.cluster.jobs.judge.verdict import LASTING_KINDS
 from nomad_exporter.cluster.jobs.read.model import JobKey, Obstacle
 from nomad_exporter.cluster.jobs.report.answer import JobsReport, report_jobs
+from nomad_exporter.cluster.jobs.report.doubt import explain_jobs
 from nomad_exporter.cluster.jobs.report.selection import JobSelection
 from nomad_exporter.cluster.regions.skew import find_skew
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Agent, RegionKey
@@ -62,12 +65,14 @@ class JobsCheck:
         poll_timeout: float,
         *,
         checks: CheckReader,
+        prover: Prover,
         connect: Callable[[Agent], Wire],
         clock: Clock,
         warn: Warn,
     ) -> None:
         self._finder = RegionFinder(selection, poll_timeout, connect, clock, warn)
         self._checks = checks
+        self._prover = prover
         self._jobs = jobs
         self._connect = connect
         self._clock = clock
@@ -78,18 +83,25 @@ class JobsCheck:
 
     def attempt(self, seconds: float) -> JobsReport:
         """Return the report on the jobs as they are now, within ``seconds``."""
-        return report_jobs(self.read(seconds), self._jobs)
+        report = report_jobs(self.read(seconds, doubts_clients=True), self._jobs)
+        doubts = [
+            (self._regions[position].region, read.doubt)
+            for position, read in self._reads.items()
+            if isinstance(read, JobsRead) and any(job.kind in LASTING_KINDS for job in read.selected)
+        ]
+        return explain_jobs(report, doubts)
 
-    def read(self, seconds: float, *, names_regions: bool = False) -> list[RegionJobs]:
+    def read(self, seconds: float, *, names_regions: bool = False, doubts_clients: bool = False) -> list[RegionJobs]:
         """Return the verdicts about the jobs of each region as they are now, within ``seconds``.
 
-        With ``names_regions``, a region whose agents do not tell its name gets that name from a selected job.
+        With ``names_regions``, a region whose agents do not tell its name gets that name from a selected job. With
+        ``doubts_clients``, a job is not ok thanks to clients that may have died unnoticed.
         """
         deadline = self._clock() + seconds * (1 - JUDGING_SHARE)
         if not self._can_reuse_agents():
             self._regions = list(self._finder.find(seconds))
             self._reads = {}
-        self._reads = self._read_regions(deadline)
+        self._reads = self._read_regions(deadline, doubts_clients=doubts_clients)
         if names_regions:
             self._name_regions(deadline)
         now = self._clock()
@@ -100,6 +112,10 @@ class JobsCheck:
         # Several regions can be called "unknown", so the name of the region alone does not identify the read.
         reads = (read for position, read in self._reads.items() if self._regions[position].region == region)
         return next(read for read in reads if isinstance(read, JobsRead) and key in read.jobs.by_key)
+
+    def access_of(self, read: JobsRead) -> RegionAccess:
+        """Return the way to the region of one of the ``reads``."""
+        return next(self._regions[position] for position, each in self._reads.items() if each is read)
 
     @property
     def reads(self) -> list[JobsRead]:
@@ -122,7 +138,7 @@ class JobsCheck:
         selected = [position for position, access in enumerate(self._regions) if self._jobs.includes(access.region)]
         return bool(selected) and all(isinstance(self._reads.get(position), JobsRead) for position in selected)
 
-    def _read_regions(self, deadline: Instant) -> dict[int, JobsRead | Failure]:
+    def _read_regions(self, deadline: Instant, *, doubts_clients: bool) -> dict[int, JobsRead | Failure]:
         """Read all selected regions at the same time."""
         readable = {
             position: access
@@ -132,20 +148,24 @@ class JobsCheck:
         outcomes: dict[int, JobsRead | Failure] = dict.fromkeys(readable, OUT_OF_TIME)
 
         def read(position: int) -> None:
-            outcomes[position] = self._read_safely(readable[position], self._reads.get(position), deadline)
+            before = self._reads.get(position)
+            outcomes[position] = self._read_safely(readable[position], before, deadline, doubts_clients=doubts_clients)
 
         reads = [partial(read, position) for position in readable]
         run_until(deadline + GRACE_SECONDS, self._clock, reads, len(reads))
         return dict(outcomes)  # A thread that is still busy must not change the result.
 
     def _read_safely(
-        self, access: RegionAccess, before: JobsRead | Failure | None, deadline: Instant
+        self, access: RegionAccess, before: JobsRead | Failure | None, deadline: Instant, *, doubts_clients: bool
     ) -> JobsRead | Failure:
         """Read one region. Return an internal error as a failure, too."""
         previous = before.jobs if isinstance(before, JobsRead) else None
         previous_checks = before.checks if isinstance(before, JobsRead) else None
         nomad_clock = skewed(self._clock, find_skew(access.agents, self._clock()))
         reader = JobReader(self._jobs, self._connect, nomad_clock)
+        if doubts_clients:
+            find_doubt = partial(self._prover.doubt_jobs, access, selection=self._jobs, deadline=deadline)
+            reader = replace(reader, find_doubt=find_doubt)
         checks = replace(self._checks, clock=nomad_clock)
         try:
             read = reader.read(access, previous, deadline)

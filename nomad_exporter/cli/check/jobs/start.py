@@ -13,7 +13,9 @@ from nomad_exporter.agents.poller import Wire
 from nomad_exporter.base import clock
 from nomad_exporter.cli.check.budget import polling_seconds
 from nomad_exporter.cli.check.jobs.checks import CheckReader
+from nomad_exporter.cli.check.jobs.client_health import ClientPoller
 from nomad_exporter.cli.check.jobs.finder import RegionFinder
+from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.run import JobsCheck
 from nomad_exporter.cli.check.output import Output
 from nomad_exporter.cli.check.selection import Selection
@@ -46,10 +48,13 @@ class Starter:
         self._credentials = SharedCredentials(warn=self._warn)
         self._network = Network()
         self._connect = cache(self._open)
+        poller = ClientPoller(selection.seeds, config.poll.timeout, partial(self._open, can_keep=False), clock.now)
+        self._prover = Prover(poller, self._connect, clock.now)
+        self._ask = partial(ask, is_doubt_passing=self._prover.is_doubt_passing)
 
     def check_jobs(self, jobs: JobSelection) -> int:
         """Ask whether the selected ``jobs`` run as they should."""
-        report = ask(self._jobs_check(jobs).attempt, self._attempt_seconds, self._wait_seconds)
+        report = self._ask(self._jobs_check(jobs).attempt, self._attempt_seconds, self._wait_seconds)
         return self._output.show(report, format_jobs_lines, format_jobs_json)
 
     def check_deployment(self, job: JobSelection, environment: Mapping[str, str]) -> int:
@@ -59,9 +64,15 @@ class Starter:
 
         show = None if self._wait_seconds is None else print_line
         check = DeploymentCheck(
-            self._jobs_check(job), job, environment, connect=self._connect, clock=clock.now, show=show
+            self._jobs_check(job),
+            job,
+            environment,
+            prover=self._prover,
+            connect=self._connect,
+            clock=clock.now,
+            show=show,
         )
-        report = ask(check.attempt, self._attempt_seconds, self._wait_seconds, is_final=lambda: check.is_final)
+        report = self._ask(check.attempt, self._attempt_seconds, self._wait_seconds, is_final=lambda: check.is_final)
         as_lines = partial(format_text, DEPLOYMENT_QUESTION)
         return self._output.show(CommandResult([report]), as_lines, partial(format_json, DEPLOYMENT_QUESTION))
 
@@ -71,8 +82,8 @@ class Starter:
         from nomad_exporter.cluster.drain.output import format_drain_json, format_drain_lines
 
         finder = RegionFinder(self._selection, self._config.poll.timeout, self._connect, clock.now, self._warn)
-        check = DrainCheck(finder, client, region, open_wire=self._open, clock=clock.now)
-        report = ask(check.attempt, self._attempt_seconds, self._wait_seconds)
+        check = DrainCheck(finder, client, region, prover=self._prover, open_wire=self._open, clock=clock.now)
+        report = self._ask(check.attempt, self._attempt_seconds, self._wait_seconds)
         return self._output.show(report, format_drain_lines, format_drain_json)
 
     def _jobs_check(self, jobs: JobSelection) -> JobsCheck:
@@ -81,10 +92,11 @@ class Starter:
             jobs,
             self._config.poll.timeout,
             checks=CheckReader(self._config.checks, self._connect, clock.now, time.sleep),
+            prover=self._prover,
             connect=self._connect,
             clock=clock.now,
             warn=self._warn,
         )
 
-    def _open(self, agent: Agent) -> Wire:
-        return Transport(agent, self._credentials, self._network)
+    def _open(self, agent: Agent, *, can_keep: bool = True) -> Wire:
+        return Transport(agent, self._credentials, self._network, can_keep=can_keep)

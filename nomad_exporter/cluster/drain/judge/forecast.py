@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -81,7 +81,7 @@ def forecast_drain(layout: Layout) -> list[Forecast]:
     of_groups = [Forecast(job, DrainOutcome.NOT_JUDGED, _SHRINKING) for job in shrinking]
     for moving in move.moving_groups:
         own_unrest = unrest or _find_jam(moving.state, layout)
-        of_groups.append(_judge(moving, move, own_unrest, shortages.get(moving.demand, "")))
+        of_groups.append(_judge(moving, move, own_unrest, shortages.get(moving.demand, ""), layout.unproven))
     of_groups += [_judge_return(each, layout) for each in find_endangered_returns(layout, move)]
     forecasts = _worst_of_each_job([*of_groups, *_other_than_services(layout)])
     return sorted(forecasts, key=lambda forecast: (forecast.rank, forecast.job))
@@ -124,11 +124,14 @@ def _shortages_by_demand(move: Move) -> Mapping[Demand[Resource], str]:
     return shortages
 
 
-def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forecast:
+def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str, unproven: Mapping[str, str]) -> Forecast:
     demand = moving.demand
     hazard = unrest or find_hazard(moving.state)
     if not hazard and moving.state.has_one_try and move.may_collide(moving):
         hazard = _COLLISION
+    # Nomad may pick any suitable client. If that client is dead, the old allocation stops, and no new one starts.
+    hazard = hazard or _name_unproven("it may move to", demand.possible, unproven)
+    unproven_keepers = _name_unproven("it also runs on", moving.keepers, unproven)
     rivals = move.rivals_of(moving)
     places = count_places(demand, move.rooms)
 
@@ -138,28 +141,35 @@ def _judge(moving: MovingGroup, move: Move, unrest: str, shortage: str) -> Forec
     def loss(verb: str, why: str) -> Forecast:
         if moving.runs_elsewhere or (places and has_place(1)):
             return _about(moving.state, DrainOutcome.FEWER_ALLOCATIONS, f"{verb} run with fewer allocations: {why}")
-        return _about(moving.state, DrainOutcome.DOWN, f"{'may' if places else verb} be down: {why}")
+        verb = "may" if places or unproven_keepers else verb
+        return _about(moving.state, DrainOutcome.DOWN, join_fragments(f"{verb} be down: {why}", unproven_keepers))
 
     dropped = find_dropped(moving.state)
     if dropped.number:
         return loss("will", dropped.cause)._replace(is_caused_by_deployment=moving.state.is_halted)
     if places < demand.count:
         return loss("will", _describe_lack(moving, places))
-    if has_place(demand.count):
+    if has_place(demand.count) and not unproven_keepers:
         return _with_place(moving)
     if shortage:
         return loss("may", shortage)
-    unknown = _about(
-        moving.state, DrainOutcome.NOT_JUDGED, f"cannot be judged: {hazard or _describe_doubt(moving, move)}"
-    )
+    doubt = hazard or unproven_keepers or _describe_doubt(moving, move)
+    unknown = _about(moving.state, DrainOutcome.NOT_JUDGED, f"cannot be judged: {doubt}")
     # Another drain, or an update that starts again, can also stop the allocations on the other clients.
     is_left_alone = not unrest and (moving.state.deployment is not None or not moving.state.is_job_outdated)
     return unknown._replace(is_sure_to_run=is_left_alone and (moving.runs_elsewhere or has_place(1)))
 
 
+def _name_unproven(opening: str, node_ids: Iterable[str], unproven: Mapping[str, str]) -> str:
+    """Name those of the clients that may be dead, or return an empty text."""
+    names = sorted(unproven[node_id] for node_id in node_ids if node_id in unproven)
+    return f"{opening} {format_list(names)}, which may be dead" if names else ""
+
+
 def _judge_return(endangered: EndangeredReturn, layout: Layout) -> Forecast:
     state = endangered.state
-    is_down = state.newest.type == "service" and not any(map(layout.is_working, state.elsewhere))
+    elsewhere = [each for each in state.elsewhere if each.node_id not in layout.unproven]
+    is_down = state.newest.type == "service" and not any(map(layout.is_working, elsewhere))
     if not endangered.is_certain and not endangered.is_crowded_out:
         return _about(state, DrainOutcome.NOT_JUDGED, _ENDANGERED)._replace(is_sure_to_run=not is_down)
     verb, why = ("will", _STRANDED) if endangered.is_certain else ("may", _CROWDED)

@@ -34,12 +34,17 @@ class MovingGroup:
     """How many allocations on the client work, and are not about to be updated."""
     steady_elsewhere: int
     runs_elsewhere: bool
-    """Whether the task group keeps working without the client."""
+    """Whether the task group keeps working without the client, and without the clients that may be dead."""
 
     @property
     def group(self) -> GroupDemand:
         """The task group in the newest version of its job."""
         return self.state.variants[0].group
+
+    @property
+    def keepers(self) -> set[str]:
+        """The IDs of the other clients that have allocations of the task group."""
+        return {allocation.node_id for allocation in self.state.elsewhere}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -123,7 +128,7 @@ def examine_group(state: GroupState, need: Need, layout: Layout, rooms: Rooms[Re
         doubts=sorted(doubts),
         steady_here=sum(layout.is_working(each) and not state.may_update(each) for each in state.here),
         steady_elsewhere=sum(not state.may_update(each) for each in working),
-        runs_elsewhere=bool(working),
+        runs_elsewhere=any(each.node_id not in layout.unproven for each in working),
     )
 
 

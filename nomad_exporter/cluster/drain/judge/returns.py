@@ -44,7 +44,8 @@ def find_endangered_returns(layout: Layout, move: Move) -> Iterator[EndangeredRe
         # crashing job with a CSI volume would stand in the way of every drain in the region.
         for clients in dict.fromkeys([now.sure | proven, now.possible]):
             number = count_places(Demand(state.missing, need, clients, clients), rooms)
-            afterwards = Demand(number, need, clients - drained, clients - drained)
+            left = clients.difference(drained, layout.unproven)
+            afterwards = Demand(number, need, left, left)
             if clients & affected and not fits_beside(afterwards, number, rivals, move.widest_rooms):
                 will_return = state.newest.type == "service" and state.deployment is None
                 is_certain = will_return and now.sure == now.possible == drained

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
 from nomad_exporter.cluster.drain.read.activity import Activity, read_activity
@@ -64,6 +64,8 @@ class Layout:
     """The names of the clients whose drain is under way."""
     silent_ids: frozenset[str]
     """The IDs of the clients that are down or disconnected."""
+    unproven: Mapping[str, str] = field(default_factory=dict)
+    """The names by ID of the clients that may have died without a new leader noticing."""
     activity: Activity
     allocations: Sequence[PlacedAllocation]
     on_drained: Sequence[PlacedAllocation]

@@ -20,6 +20,7 @@ from nomad_exporter.cluster.jobs.judge.verdict import IDLE_STATES, LASTING_KINDS
 from nomad_exporter.cluster.jobs.read.evidence import why_version_failed
 from nomad_exporter.cluster.jobs.read.model import DeploymentStatus, JobKind
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Trouble
+from nomad_exporter.cluster.jobs.report.doubt import Doubt, explain, with_note
 from nomad_exporter.cluster.jobs.report.entries import job_report, trouble_details
 from nomad_exporter.cluster.jobs.report.progress import (
     DeploymentProgress,
@@ -87,6 +88,26 @@ def report_deployment(progress: DeploymentProgress) -> DeploymentAnswer:
         details=details,
     )
     return DeploymentAnswer(report, is_final=final is not None)
+
+
+def clients_relied_on(answer: DeploymentAnswer, progress: DeploymentProgress) -> set[str]:
+    """Return the IDs of the nodes that must live for an answer to be true. Only a yes and healthy canaries need any."""
+    is_good_news = answer.report.ok or (answer.is_final and answer.report.reason is JobState.AWAITING_PROMOTION)
+    if not is_good_news or progress.judged.job.kind not in LASTING_KINDS:
+        return set()
+    return {allocation.origin.node_id for allocation in progress.rollout.new if allocation.is_live}
+
+
+def with_doubt(answer: DeploymentAnswer, progress: DeploymentProgress, doubt: Doubt) -> DeploymentAnswer:
+    """Return the answer that is left after the ``doubt`` about the clients that it relies on."""
+    if not doubt.unproven:
+        return answer._replace(report=with_note(answer.report, doubt))
+    report = answer.report._replace(
+        state=CheckState.UNKNOWN,
+        message=f"version {progress.followed.number} needs clients that may be dead.",
+        details={**answer.report.details, "state": JobState.ON_SILENT_CLIENT, "condition": Condition.UNKNOWN},
+    )
+    return DeploymentAnswer(explain(doubt.blame(report), doubt))
 
 
 def _rolled_back(progress: DeploymentProgress) -> _Conclusion | None:

@@ -21,8 +21,10 @@ LONG_AGO = START - 3600
 class Pipeline:
     """A check of the job ``api``. Its version 0 has long been running, with one allocation."""
 
-    def __init__(self, api=None, agents=(S1,), *, reads_checks=False, job="api", environment=None, **selected):
-        self.nomad = Nomad(api or NomadApi(with_clients()))
+    def __init__(
+        self, api=None, agents=(S1,), *, nomad=None, reads_checks=False, job="api", environment=None, **selected
+    ):
+        self.nomad = nomad or Nomad(api or NomadApi(with_clients()))
         self.nomad.checks = ChecksConfig(nomad=reads_checks)
         self.server = self.nomad.jobs
         self.server.submit("api", submitted=LONG_AGO)
@@ -32,6 +34,7 @@ class Pipeline:
             self.nomad.check(*agents, job=job, **selected),
             select_jobs(job=job, **selected),
             environment or {},
+            prover=self.nomad.prover,
             connect=self.nomad.connect,
             clock=lambda: self.server.now,
             show=self.progress.append,
@@ -51,7 +54,14 @@ class Pipeline:
         def sleep(pause):
             self.server.now += pause
 
-        report = wait(self.check.attempt, lambda: self.server.now, sleep, seconds, is_final=lambda: self.check.is_final)
+        report = wait(
+            self.check.attempt,
+            lambda: self.server.now,
+            sleep,
+            seconds,
+            is_final=lambda: self.check.is_final,
+            is_doubt_passing=self.nomad.prover.is_doubt_passing,
+        )
         return report, self.server.now.since(began)
 
     def roll_back(self):

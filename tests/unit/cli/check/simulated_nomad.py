@@ -4,12 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from datetime import UTC, datetime
 from email.utils import formatdate
 from pathlib import Path
 
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.cli.check.jobs.checks import CheckReader
+from nomad_exporter.cli.check.jobs.client_health import ClientPoller
+from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.run import JobsCheck
 from nomad_exporter.cli.check.selection import Selection
+from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.cluster.jobs.report.answer import JobsReport
 from nomad_exporter.cluster.jobs.report.selection import select_jobs
 from nomad_exporter.config.checks import ChecksConfig
@@ -19,10 +24,12 @@ from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 from nomad_sim.api.routes import NomadApi
 from tests.support.answers import REFUSED
-from tests.support.job_server import DENIED, JobServer
+from tests.support.job_server import DENIED, START, JobServer, json_reply
 from tests.support.sim_requests import respond
 
 S1, S2, S3, C1 = "s1.global", "s2.global", "s3.global", "c1"
+
+AUTOPILOT = "/v1/operator/autopilot/health"
 
 JOBS_TOKEN = Credentials(jobs_token_file=Path("jobs.token"))
 
@@ -44,6 +51,13 @@ class Nomad:
         self.warnings: list[str] = []
         self.clock_ahead = 0.0
         self.checks = ChecksConfig()
+        self.elected = START - 86400
+        self.seeds: list[Seed] = []
+        """The seeds whose rules apply to the addresses of clients."""
+        self.prover = Prover(ClientPoller(self.seeds, 4.0, self.connect, self.clock), self.connect, self.clock)
+
+    def clock(self) -> Instant:
+        return self.jobs.now.skewed(self.clock_ahead)
 
     def check(self, *agents: Agent | str, **selected: str) -> JobsCheck:
         configured = [listed(agent) if isinstance(agent, str) else agent for agent in agents]
@@ -53,8 +67,9 @@ class Nomad:
             select_jobs(**selected),
             poll_timeout=4.0,
             checks=CheckReader(self.checks, self.connect, lambda: self.jobs.now, sleep=self._sleep),
+            prover=self.prover,
             connect=self.connect,
-            clock=lambda: self.jobs.now.skewed(self.clock_ahead),
+            clock=self.clock,
             warn=self.warnings.append,
         )
 
@@ -92,8 +107,11 @@ class _Wire:
         for text, fault in self._nomad.faults.get(self._name, {}).items():
             if text in path:
                 return fault
+        date = {b"date": formatdate(self._nomad.jobs.now.wall, usegmt=True).encode()}
+        if path == AUTOPILOT:
+            server = {"StableSince": datetime.fromtimestamp(self._nomad.elected, UTC).isoformat()}
+            return replace(json_reply({"Healthy": True, "Servers": [server]}), headers=date)
         if not path.startswith(("/v1/agent/", "/v1/status/", "/v1/regions")):
             return self._nomad.jobs.send(path, seconds, body_limit, **options)
         response = respond(self._nomad.api, self._name, f"GET {path}")
-        date = formatdate(self._nomad.jobs.now.wall, usegmt=True)
-        return Reply(response.status, response.body, {b"date": date.encode()})
+        return Reply(response.status, response.body, date)

@@ -408,7 +408,7 @@ def test_answer_goes_to_standard_output_and_progress_to_standard_error(
         cluster.add_client("c1")
         cluster.put("api", "c1")
         nomad.jobs.send = cluster.send
-    monkeypatch.setattr("nomad_exporter.cli.check.jobs.start.Transport", lambda *_: nomad.connect(listed(S1)))
+    monkeypatch.setattr("nomad_exporter.cli.check.jobs.start.Transport", lambda *_, **__: nomad.connect(listed(S1)))
     monkeypatch.setattr("nomad_exporter.base.clock.now", lambda: nomad.jobs.now)
     monkeypatch.setattr("time.sleep", pytest.fail)
 

@@ -38,7 +38,11 @@ def ask(nomad, client="c1", region=""):
 
     selection = Selection([listed(S1, credentials=JOBS_TOKEN)], (), frozenset())
     finder = RegionFinder(selection, 4.0, nomad.connect, clock, nomad.warnings.append)
-    return DrainCheck(finder, client, region, open_wire=nomad.connect, clock=clock).attempt(30.0).answer
+    return (
+        DrainCheck(finder, client, region, prover=nomad.prover, open_wire=nomad.connect, clock=clock)
+        .attempt(30.0)
+        .answer
+    )
 
 
 def test_only_requests_about_jobs_have_the_jobs_token_and_none_is_stale(nomad, cluster):
