@@ -75,6 +75,8 @@ def sources_to_poll(snapshot: Snapshot, enabled: Iterable[AgentSource[Any]]) -> 
 def is_to_poll(snapshot: Snapshot, source: Source[Any]) -> bool:
     """Return whether ``source`` applies to an agent, as far as its snapshot shows."""
     # This runs whenever a poll is due. Most sources apply to every agent, so the snapshot is read only if needed.
+    if snapshot.agent.is_token_withheld:
+        return source is HEALTH
     if source.role is Role.SERVER and not snapshot.may_be_server:
         return False
     if source.role is not None and not source.applies_to(snapshot.roles):
@@ -313,7 +315,7 @@ def _needs_self_at_once(before: Snapshot, after: Snapshot, health: Reading[Any])
 
 def _may_be_from_other_process(before: Snapshot, health: Reading[Any]) -> bool:
     """Return whether this answer to ``health`` and the newest answer to ``self`` may come from different processes."""
-    if isinstance(health.outcome, Failure):
+    if isinstance(health.outcome, Failure) or before.agent.is_token_withheld:
         return False
     if before.agent.is_at_seed:
         return True  # A load balancer may have switched to another agent without closing the connection.

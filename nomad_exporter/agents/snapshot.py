@@ -443,8 +443,10 @@ class Snapshot(Struct, frozen=True):
 
     @property
     def is_polled(self) -> bool:
-        """Whether ``health`` and ``self`` were both polled, successfully or not."""
-        return self[HEALTH].last is not None and self[SELF].last is not None
+        """Whether ``health`` and ``self`` were both polled, successfully or not, as far as they may be polled."""
+        if self[HEALTH].last is None:
+            return False
+        return self[SELF].last is not None or self.agent.is_token_withheld
 
 
 def _answered_at(state: SourceState[Any]) -> float:

@@ -17,7 +17,7 @@ from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey, RegionKey
 from nomad_exporter.nomad.models import AgentSelf
-from nomad_exporter.nomad.sources import Source
+from nomad_exporter.nomad.sources import SELF, Source
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.output.events.event import Event
 
@@ -135,6 +135,8 @@ class Store(Generic[R]):
         if old.id != agent.id:
             # The counters go on, but the answers came from the agent's predecessor.
             snapshot = replace(snapshot.cleared(*snapshot.states), other_agent=None)
+        elif agent.is_token_withheld:
+            snapshot = replace(snapshot.cleared(SELF), other_agent=None, token=None)
         return self._rendered_anew(snapshot)
 
     def render_with(self, render: Render[R]) -> None:

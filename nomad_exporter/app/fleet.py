@@ -97,6 +97,8 @@ class Fleet:
         for source in sources:
             if source.role is Role.SERVER and agent.is_client:
                 continue
+            if agent.is_token_withheld and source is not HEALTH:
+                continue  # As soon as the client has its token, the new polls run at once.
             for group, interval in _intervals(source, poll).items():
                 task = _Task(self, agent, source, group)
                 name = poll_name(agent, source, group)

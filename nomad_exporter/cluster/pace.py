@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from nomad_exporter.agents.judge.ready import ready
 from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.poller import sources_to_poll
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Clock, Instant
@@ -148,7 +149,8 @@ class Pacer:
             return True
         if snapshot[HEALTH].failure:
             return False  # Polls that fail can be in backoff in any fleet.
-        return any(self._seconds_until_due(snapshot, source, probes.first) < 0 for source in _SOURCES)
+        sources = sources_to_poll(snapshot, _SOURCES)
+        return any(self._seconds_until_due(snapshot, source, probes.first) < 0 for source in sources)
 
     def forget_removed(self) -> None:
         """Forget the clients and the regions that are no longer monitored."""

@@ -265,6 +265,8 @@ class Agent:
     """Whether discovery found the agent. Otherwise the configuration lists it."""
     is_at_seed: bool = False
     """Whether a discovered agent is polled at the address of a seed, which may turn out to be a load balancer."""
+    is_token_withheld: bool = False
+    """Whether a discovered client needs a token that it may not receive. Only its health is polled."""
     direct_chain: Chain = field(default=(), compare=False)
     """The certificates at the discovered address of an agent that is polled at a seed.
 

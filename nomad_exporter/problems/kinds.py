@@ -297,7 +297,7 @@ class Kind(Enum):
     AGENTS_REFUSED = KindRow(
         Severity.WARNING, FaultyPart.MONITORING, _MACHINES, SymptomGroup.ALONE,
         wait=600, normal_starts=ANY_NUMBER, is_risk=False,
-        of_one="the exporter may not contact agents of {regions}", of_several="",
+        of_one="the exporter may not send its token to agents of {regions}", of_several="",
     )
     NODE_ID_SHARED = KindRow(
         Severity.WARNING, FaultyPart.CLIENTS, _CLIENTS, SymptomGroup.ALONE,

@@ -17,7 +17,7 @@ from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
 from nomad_exporter.base.upgrade import UpgradeStep
-from nomad_exporter.cluster.discovery.gaps import find_gap, find_token_gaps
+from nomad_exporter.cluster.discovery.gaps import find_gap
 from nomad_exporter.cluster.nodes.judge.texts import describe_node, node_remedy
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
 from nomad_exporter.http_server.http import HTTPError, Request
@@ -202,8 +202,7 @@ def find_selection_gap(question: Question, site: Site, request: Request) -> Verd
         # The known agents decide "live". A failed liveness probe causes a restart, so missing agents must not fail it.
         if question is Question.LIVE and site.store.size:
             return None
-        token_gaps = (verdict for _, verdict in find_token_gaps(question, discoveries))
-        return find_gap(question, discoveries) or next(token_gaps, None)
+        return find_gap(question, discoveries)
     unknown_names = [name for name in names if not _find_agents(site, name, clusters)]
     if not unknown_names:
         return None

@@ -126,6 +126,8 @@ def _may_be_behind_load_balancer(snapshot: Snapshot) -> bool:
 
 def _was_never_reached(snapshot: Snapshot) -> bool:
     """Return whether a discovered agent has never answered ``self``, the only answer that proves its identity."""
+    if snapshot.agent.is_token_withheld:
+        return snapshot[HEALTH].answer is None  # Nothing else is polled.
     return snapshot.agent.is_discovered and snapshot[SELF].answer is None
 
 

@@ -23,6 +23,7 @@ from nomad_exporter.agents.replication import Replication
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
+from nomad_exporter.nomad.agent import Registration
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import AgentSelf, Health, Role, find_own_server, is_nonvoter
 from nomad_exporter.nomad.sources import HEALTH, SELF
@@ -79,6 +80,12 @@ _SERVERS_OR_TOKEN = Remedy(
 )
 """The remedy if a client runs, but its task API does not accept the exporter's requests."""
 
+_LIST_THE_NODES = Remedy(
+    "Do not restart the client. Check that the servers have a leader (nomad server members), and that the status page "
+    "names no failure of discovery."
+)
+"""The remedy if nothing shows whether a client without a token sends heartbeats."""
+
 _PROBABLY_NO_SERVER = "probably because the client reaches no server to validate the exporter's token"
 
 SHORT_ID = 8
@@ -95,6 +102,12 @@ HEARTBEAT_TTL = "client.heartbeat_ttl"
 
 _READY_BEFORE_REST = Verdict(Question.READY, VerdictReason.OK, "The client was ready at its last poll.")
 
+_LISTED_AS_READY = Verdict(
+    Question.READY,
+    VerdictReason.OK,
+    "The client passes Nomad's health check, and the servers list it as ready. It is polled without a token.",
+)
+
 _not_ready = partial(Verdict, Question.READY)
 
 
@@ -105,6 +118,9 @@ def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     last answer stays valid for ``max_age``. If the fault makes only the polls of ``self`` fail, Nomad's own health
     check decides.
     """
+    if snapshot.agent.is_token_withheld:
+        first_no = _judge_health_poll(snapshot, now, thresholds) or _judge_health(snapshot[HEALTH].answer)
+        return first_no or _judge_node_status(snapshot.agent.registration)
     outdated = find_outdated(snapshot, thresholds.max_leader_contact)
     first_no = (
         _judge_health_poll(snapshot, now, thresholds)
@@ -116,6 +132,17 @@ def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
         or _judge_outdated(snapshot, outdated)
     )
     return first_no or _ready_verdict(snapshot, outdated, now, thresholds)
+
+
+def _judge_node_status(registration: Registration | None) -> Verdict:
+    """Return the verdict about a healthy client without a token. Only its servers tell whether it sends heartbeats."""
+    if registration is None or not registration.status:
+        message = "The client passes Nomad's health check, but no current list of nodes shows that it sends heartbeats."
+        return _not_ready(VerdictReason.NOT_DISCOVERED, message, _LIST_THE_NODES)
+    if registration.status == "ready":
+        return _LISTED_AS_READY
+    reason = VerdictReason.SERVERS_UNREACHABLE if registration.is_given_up else VerdictReason.NOT_REGISTERED
+    return _not_ready(reason, f"The client responds, but the servers list it as {registration.status}.")
 
 
 def _ready_verdict(snapshot: Snapshot, outdated: Outdated | None, now: Instant, thresholds: Thresholds) -> Verdict:

@@ -127,7 +127,8 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     VerdictReason.NOT_DISCOVERED: ReasonRow(
         _ALL,
         "No seed has answered since the exporter started, or the exporter is not allowed to contact the agents that it "
-        "has found. Nomad itself may work.",
+        "has found. For a client that is polled without its token, no current list of nodes may be known. Nomad itself "
+        "may work.",
         "Wait a few seconds. If the reason persists, fix the failure or the refusal that the status page names. Stop "
         "no server meanwhile.",
         is_conclusive=False,

@@ -53,9 +53,12 @@ class Verdict:
     def is_proven(self, failures: Collection[Failure]) -> bool:
         """Return whether the verdict can be blamed on the agent, given the failed polls that it rests on.
 
-        Return False only for a no with an inconclusive reason, if polls failed and none of them says anything about
-        the agent. An example is a token that the agent rejects.
+        Return False if discovery lacks what the verdict needs. Otherwise return False only for a no with an
+        inconclusive reason, if polls failed and none of them says anything about the agent. An example is a token that
+        the agent rejects.
         """
+        if self.reason is VerdictReason.NOT_DISCOVERED:
+            return False
         if self.ok or not failures or VERDICT_REASONS[self.reason].is_conclusive:
             return True
         return any(self._is_evidence(failure) for failure in failures)

@@ -46,8 +46,7 @@ def run_check(
         result = reports.check(
             question, fleet, names, clock.now(), thresholds, search.agents, nodes=search.nodes, discovered=discovered
         )
-        all_agents = [*result.agents, *search.report_unasked_clients()]
-        return replace(result, agents=all_agents, notes=list(note_lines(search.nodes, names, fleet)))
+        return replace(result, notes=list(note_lines(search.nodes, names, fleet)))
 
     result = ask(attempt, attempt_seconds, wait_seconds)
     print_warnings(search.warnings)

@@ -19,7 +19,7 @@ from nomad_exporter.cli.check.names import ask_for_names
 from nomad_exporter.cli.check.nodes import ListedNodes, explain_unpolled, list_nodes
 from nomad_exporter.cluster.discovery.cluster import Discovery, by_cluster, with_seeds
 from nomad_exporter.cluster.discovery.fleet import whole_fleet, without_duplicates
-from nomad_exporter.cluster.discovery.gaps import find_failures, find_gap, find_refusals, find_token_gaps
+from nomad_exporter.cluster.discovery.gaps import find_failures, find_gap, find_refusals
 from nomad_exporter.cluster.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_token
 from nomad_exporter.cluster.discovery.refresh import refresh
 from nomad_exporter.cluster.discovery.round import RoundContext
@@ -184,13 +184,6 @@ class Search:
         if gap is None:
             return None
         return build_gap_report(gap)
-
-    def report_unasked_clients(self) -> list[Report]:
-        """Return a report on each client that is refused because of the token, if the question is about all agents."""
-        if self.names or self._question is Question.QUORUM:
-            return []
-        gaps = find_token_gaps(self._question, self._distinct)
-        return [build_gap_report(gap)._replace(name=name) for name, gap in gaps]
 
     def _explain_unknown(self, name: str) -> Verdict:
         """Return a verdict with the most likely reason why no agent has this name."""

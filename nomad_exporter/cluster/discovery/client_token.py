@@ -1,6 +1,7 @@
 """The token for discovered clients. Whoever is root on a client can read it, so it is tested before it is sent.
 
-The test asks only seeds and servers, which receive the token in any case.
+The test asks only seeds and servers, which receive the token in any case. Until a token has passed, the exporter polls
+only the health of clients, which needs no token.
 """
 
 from __future__ import annotations

@@ -12,6 +12,7 @@ from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent, R
 from nomad_exporter.cluster.discovery.inventory import Clients, Inventory
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
 from nomad_exporter.cluster.discovery.trust import (
+    TOKEN_REFUSALS,
     Grant,
     Refusal,
     Seed,
@@ -55,8 +56,21 @@ class Region:
 
     @property
     def client_grant(self) -> Grant:
-        """The token that the clients receive, or why they are not contacted."""
+        """The token that the clients receive, or why they receive none."""
         return self.inventory.client_token.grant
+
+    def refusal_of(self, admission: Agent | Refusal) -> Refusal | None:
+        """Return why the agent with one of the ``admissions`` is not contacted, or is polled without its token."""
+        if isinstance(admission, Refusal):
+            return admission
+        if admission.is_token_withheld and isinstance(self.client_grant, Refusal):
+            return self.client_grant
+        return None
+
+    @property
+    def refusals(self) -> list[Refusal]:
+        """The reason of each agent that is not contacted, or is polled without its token."""
+        return list(filter(None, map(self.refusal_of, self.admissions.values())))
 
     def remedy_for(self, refusal: Refusal, address: Address | None) -> str:
         """Return what the refusal of an agent of this region means, and what the operator can do about it."""
@@ -118,14 +132,15 @@ class Discovery:
 
     @property
     def refused_agents(self) -> list[tuple[DiscoveredAgent, Refusal]]:
-        """The agents that are not contacted, each under its label ``agent`` and with the reason."""
+        """The agents that are not contacted or lack their token, each under its label ``agent`` and with the reason."""
         return [refused for region in self.regions for refused in self.refused_in(region)]
 
     def refused_in(self, region: str) -> Iterator[tuple[DiscoveredAgent, Refusal]]:
         """Yield the ``refused_agents`` of one region."""
-        for agent, admission in self.regions[region].admissions.items():
-            if isinstance(admission, Refusal):
-                yield agent._replace(name=self.agent_name(agent.name, region)), admission
+        known = self.regions[region]
+        for agent, admission in known.admissions.items():
+            if refusal := known.refusal_of(admission):
+                yield agent._replace(name=self.agent_name(agent.name, region)), refusal
 
     @property
     def failure(self) -> Failure | None:
@@ -270,7 +285,11 @@ def _has_same_rules(discovery: Discovery, before: Discovery, region: str) -> boo
     new_seeds = discovery.seeds_of(region)
     if not old_seeds or old_seeds[0].rules != new_seeds[0].rules:
         return False
-    if before.regions[region].client_grant != discovery.regions[region].client_grant:
+    old = before.regions[region]
+    new = discovery.regions[region]
+    if old.client_grant != new.client_grant:
+        return False
+    if new.client_grant in TOKEN_REFUSALS and old.inventory.is_current != new.inventory.is_current:
         return False
     # The names of agents include the region only if there are several regions.
     had_several_regions = len(before.regions) > 1
@@ -281,20 +300,29 @@ def _has_same_rules(discovery: Discovery, before: Discovery, region: str) -> boo
 def _admit(discovery: Discovery, seed: SeedInfo, agent: DiscoveredAgent) -> Agent | Refusal:
     """Return the settings, the name and the ID with which a discovered agent is polled, or why it is refused."""
     own_seed = discovery.seed_infos.get(agent.address) if agent.is_at_seed and agent.address else None
+    region = discovery.regions[seed.region]
     admission: Agent | Refusal
     # After a reload, the agent's seed may be gone. Its address then gets no more trust than any other address.
     if own_seed and own_seed.region == seed.region:
         admission = admit_at_seed(seed.seed, seed.region, agent.role, own_seed.seed)
-        if seen := discovery.regions[seed.region].inventory.direct_chains.get(agent.registration.id):
+        if seen := region.inventory.direct_chains.get(agent.registration.id):
             admission = replace(admission, direct_chain=seen.chain)
     else:
-        admission = seed.admit(agent.role, agent.address, discovery.regions[seed.region].client_grant)
+        admission = seed.admit(agent.role, agent.address, region.client_grant)
+    is_token_withheld = admission in TOKEN_REFUSALS
+    if is_token_withheld:
+        admission = seed.admit(agent.role, agent.address, grant=None)
     if isinstance(admission, Refusal):
         return admission
+    registration = agent.registration
+    if is_token_withheld and not region.inventory.is_current and not registration.is_given_up:
+        # Only the status shows that such a client sends heartbeats, and an outdated status shows nothing.
+        registration = replace(registration, status="")
     return replace(
         admission,
         name=discovery.agent_name(agent.name, seed.region),
         is_discovered=True,
-        id=agent.registration.id,
-        registration=agent.registration,
+        is_token_withheld=is_token_withheld,
+        id=registration.id,
+        registration=registration,
     )

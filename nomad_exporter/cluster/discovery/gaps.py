@@ -97,32 +97,14 @@ def _find_refused_region(question: Question, discovery: Discovery) -> Verdict | 
     return Verdict(question, VerdictReason.NOT_DISCOVERED, message, remedy)
 
 
-def find_token_gaps(question: Question, discoveries: Iterable[Discovery]) -> Iterator[tuple[str, Verdict]]:
-    """Yield the name and the verdict ``not_discovered`` of each client that is refused because of the token.
-
-    These refusals apply to all clients, so a yes about all agents would otherwise rest on the servers alone.
-    """
-    for discovery in discoveries:
-        # Most probes need no pass over all clients.
-        if not any(region.client_grant in TOKEN_REFUSALS for region in discovery.regions.values()):
-            continue
-        for agent, refusal in discovery.refused_agents:
-            if refusal in TOKEN_REFUSALS:
-                yield agent.name, _refusal_verdict(question, discovery, agent, refusal)
-
-
 def _find_refused_agent(question: Question, discovery: Discovery, names: Collection[str]) -> Verdict | None:
     """Return the verdict ``not_discovered`` if discovery refuses to contact one of the agents in ``names``."""
     for agent, refusal in discovery.refused_agents:
-        if agent.name in names:
-            return _refusal_verdict(question, discovery, agent, refusal)
+        if agent.name in names and refusal not in TOKEN_REFUSALS:
+            message = f"The agent {agent.name} of {discovery.cluster} is refused ({refusal})."
+            remedy = in_users_words(refusal_remedy(refusal, agent.address), discovery.seeds[0].agent.origins)
+            return Verdict(question, VerdictReason.NOT_DISCOVERED, message, Remedy(remedy))
     return None
-
-
-def _refusal_verdict(question: Question, discovery: Discovery, agent: DiscoveredAgent, refusal: Refusal) -> Verdict:
-    message = f"The agent {agent.name} of {discovery.cluster} is refused ({refusal})."
-    remedy = in_users_words(refusal_remedy(refusal, agent.address), discovery.seeds[0].agent.origins)
-    return Verdict(question, VerdictReason.NOT_DISCOVERED, message, Remedy(remedy))
 
 
 def _find_clone(question: Question, discovery: Discovery, names: Collection[str]) -> Verdict | None:
@@ -164,7 +146,7 @@ def find_refusals(discovery: Discovery) -> Iterator[Gap]:
 
 
 def group_refused_agents(discovery: Discovery) -> Mapping[tuple[Refusal, str], Sequence[DiscoveredAgent]]:
-    """Return the agents that are not contacted, by the reason and its remedy."""
+    """Return the agents that are not contacted or lack their token, by the reason and its remedy."""
     groups = defaultdict(list)
     for name, region in discovery.regions.items():
         for agent, refusal in discovery.refused_in(name):

@@ -49,13 +49,8 @@ def _last_success(region: Region) -> Samples:
     return one(region.last_success.wall)
 
 
-def _refusals(region: Region) -> list[Refusal]:
-    """Return the reason of each agent that is not contacted."""
-    return [admission for admission in region.admissions.values() if isinstance(admission, Refusal)]
-
-
 def _agents_by_state(region: Region) -> Samples:
-    refused = len(_refusals(region))
+    refused = len(region.refusals)
     down_nodes = [node for node in region.inventory.clients.nodes if node.status == DOWN]
     numbers = {
         "polled": len(region.admissions) - refused,
@@ -127,8 +122,8 @@ DISCOVERY: tuple[Family[Discovery], ...] = (
     ),
     _per_region(
         "refused_agents",
-        "Discovered agents that are never contacted, by reason.",
-        lambda region: counts(_refusals(region), Refusal),
+        "Discovered agents that are not contacted, or are polled without their token, by reason.",
+        lambda region: counts(region.refusals, Refusal),
         "reason",
     ),
 )

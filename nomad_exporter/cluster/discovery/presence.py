@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF
@@ -26,6 +27,20 @@ class Presence:
     """The addresses at which the monitored agent does not respond."""
     never_reached: frozenset[str] = frozenset()
     """The IDs of the discovered agents that do not respond, and have never responded."""
+    unidentified: frozenset[Address] = frozenset()
+    """The addresses of the ``expected_agents`` that are polled without their token, and so cannot tell their ID."""
+
+    def without_taken(self, nodes: Iterable[Node]) -> Presence:
+        """Return the presence in which an unidentified answer does not count if a running node has that host.
+
+        A reinstalled machine would otherwise keep its dead node alive, and its new node would never be polled.
+        """
+        if not self.unidentified:
+            return self
+        hosts = {node.address for node in nodes if not node.is_silent}
+        taken = {address for address in self.unidentified if address.host in hosts}
+        expected = {address: id_ for address, id_ in self.expected_agents.items() if address not in taken}
+        return replace(self, expected_agents=expected)
 
     def is_answering(self, agent_id: str, address: Address | None) -> bool:
         """Return whether the agent with this Raft ID or node ID answers at an address."""
@@ -45,6 +60,7 @@ def find_presence(polled: Iterable[Snapshot]) -> Presence:
     unexpected_servers = {}
     unresponsive = set()
     never_reached = set()
+    unidentified = set()
     for snapshot in polled:
         agent = snapshot.agent
         if is_unresponsive(snapshot):
@@ -61,8 +77,15 @@ def find_presence(polled: Iterable[Snapshot]) -> Presence:
                 unexpected_servers[agent.address] = other_agent.member.id
         elif not _may_be_of_other_cluster(snapshot):
             expected_agents[agent.address] = agent.id
+            if agent.is_token_withheld:
+                unidentified.add(agent.address)
     return Presence(
-        expected_agents, unexpected_nodes, unexpected_servers, frozenset(unresponsive), frozenset(never_reached)
+        expected_agents,
+        unexpected_nodes,
+        unexpected_servers,
+        frozenset(unresponsive),
+        frozenset(never_reached),
+        frozenset(unidentified),
     )
 
 

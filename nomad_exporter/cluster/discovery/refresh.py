@@ -79,6 +79,7 @@ def _next_region(before: Discovery, name: str, region: Region, answers: SeedAnsw
     _require_usable_seed(before, name, region, answers)
     presence = find_presence(context.polled)
     inventory = _read_inventory(before, name, region, answers, presence, context)
+    presence = presence.without_taken(inventory.clients.nodes)
     now = context.clock()
     first_seed = answers.infos_of(name)[0]
     nodes = context.find_nodes(name)

@@ -37,7 +37,7 @@ class Seed:
 
 
 class Refusal(StrEnum):
-    """Why a discovered agent is not contacted. The value is the label ``reason``."""
+    """Why a discovered agent does not receive the token. The value is the label ``reason``."""
 
     NO_ADDRESS = "no_address"
     NO_TLS = "no_tls"
@@ -48,10 +48,10 @@ class Refusal(StrEnum):
 
 
 Grant = Secret | Refusal | None
-"""The token that discovered clients receive, or why they are not contacted. None if they need no token."""
+"""The token that discovered clients receive, or why they receive none. None if they need no token."""
 
 TOKEN_REFUSALS = (Refusal.TOKEN_EXCESS, Refusal.TOKEN_UNTESTED)
-"""The refusals that are about the exporter's token, and so apply to all clients alike."""
+"""The refusals that still allow polls of health without a token. Any other refusal forbids all contact."""
 
 _REFUSAL_REMEDIES: Mapping[Refusal, str] = {
     Refusal.NO_ADDRESS: "No usable address of its own is known; check advertise.http in its configuration.",

@@ -184,8 +184,8 @@ class AlertFacts:
 
     @property
     def refused_count(self) -> int:
-        admissions = self.context.discoveries[self.cluster].regions[self.region].admissions
-        return sum(admission == self.reason for admission in admissions.values())
+        refusals = self.context.discoveries[self.cluster].regions[self.region].refusals
+        return sum(refusal == self.reason for refusal in refusals)
 
     # Clients and jobs.
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from nomad_exporter.cluster.discovery.trust import Refusal
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey, name_in_region
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.job_meta import meta_label
@@ -165,10 +164,9 @@ def regions_without_seed(problem: Problem, context: Context) -> Iterator[AlertSu
 
 
 def refusals(problem: Problem, context: Context) -> Iterator[AlertSubject]:
-    """Yield each reason for which agents of a region are not contacted."""
+    """Yield each reason for which agents of a region are refused."""
     for name, discovered in context.discoveries[problem.region.cluster].regions.items():
-        reasons = {admission for admission in discovered.admissions.values() if isinstance(admission, Refusal)}
-        for reason in sorted(reasons):
+        for reason in sorted(set(discovered.refusals)):
             yield AlertSubject(f"{name} {reason}", {"nomad_region": name, "reason": reason})
 
 

@@ -155,7 +155,7 @@ SEEDS_DOWN = Texts(
     f"{_LOOK_AT_STATUS}, which names the seed.",
 )
 AGENTS_REFUSED = Texts(
-    "The exporter refuses to poll {refused_count} of the agents of {place}, with the reason {reason}.",
+    "The exporter refuses {refused_count} of the agents of {place}, with the reason {reason}.",
     f"The exporter sends these agents no token. Find out whose they are before you allow them. {_LOOK_AT_REMEDY}",
 )
 OTHER_PROBLEM = Texts(description=_LOOK_AT_REMEDY)

@@ -50,7 +50,8 @@ def problems_of_agents(situation: Situation, earlier: Iterable[Problem] = ()) ->
     earlier_jobs = {problem.about.node_id: problem.about.last_jobs for problem in earlier if problem.about.last_jobs}
     for judged in situation.agents_in_service:
         verdict = judged.first_no
-        if verdict:
+        # If only the list of nodes is missing, the problem of the servers or of discovery says why.
+        if verdict and verdict.reason is not VerdictReason.NOT_DISCOVERED:
             problem = _verdict_problem(judged, verdict, situation, are_all_dead=are_all_dead)
             if problem.kind in (Kind.AGENT_SILENT, Kind.CLIENT_SILENT):
                 last_jobs = _find_running_jobs(problem, situation) or earlier_jobs.get(problem.about.node_id, ())

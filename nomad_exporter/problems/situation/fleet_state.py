@@ -198,7 +198,7 @@ def _update_agent(known: KnownAgent | None, snapshot: Snapshot, now: Instant, th
     if snapshot.last_poll_ended is None:
         expires_at = math.inf  # Nothing has an age yet, and the first polls of a large fleet take minutes.
     profile = profile_of(judged, now)
-    if profile:
+    if profile and not profile.is_token_withheld:
         expires_at = min(expires_at, now.monotonic + thresholds.max_age - snapshot[SELF].age_without_rest(now))
     is_client = snapshot.known_roles == {Role.CLIENT}
     reading = snapshot.last_significant_reading

@@ -20,6 +20,7 @@ class ClientProfile(NamedTuple):
     """All that the finders of problems can read from a healthy client. One client stands for all that are alike."""
 
     region: RegionKey
+    is_token_withheld: bool
     acl_enabled: bool | None
     token_excess: Excess | None
     token_expiry: float | None
@@ -45,7 +46,8 @@ def profile_of(judged: JudgedAgent, now: Instant) -> ClientProfile | None:
     if snapshot.roles != {Role.CLIENT} or judged.state is not AgentState.READY:
         return None
     agent_self = snapshot[SELF].answer
-    if agent_self is None or agent_self.roles != {Role.CLIENT}:
+    is_known_as_client = agent_self is not None and agent_self.roles == {Role.CLIENT}
+    if not (is_known_as_client or snapshot.agent.is_token_withheld):
         return None
     if any(state.failure for state in snapshot.states.values()):
         return None
@@ -54,6 +56,7 @@ def profile_of(judged: JudgedAgent, now: Instant) -> ClientProfile | None:
         return None
     return ClientProfile(
         RegionKey(snapshot.agent.cluster, snapshot.known_region),
+        snapshot.agent.is_token_withheld,
         snapshot.acl_enabled,
         snapshot.token_excess,
         expiring_token(snapshot.token, now),

@@ -1,5 +1,6 @@
 """A discovered client receives only a token that has passed the test of excess rights."""
 
+import json
 from dataclasses import replace
 
 import pytest
@@ -11,6 +12,7 @@ from nomad_exporter.cluster.discovery.trust import Refusal
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.sources import SELF
 from nomad_sim.api.acl import JOB_READING, MANAGEMENT, MONITORING, Acl
 from tests.support.clusters import client_setups, elected_cluster, pass_time, server_setups
 from tests.support.discovery import INTERVAL, Watcher, seed
@@ -46,6 +48,11 @@ def refusals(watcher):
     return {agent.name: refusal for agent, refusal in watcher.shown.refused_agents}
 
 
+def with_token(watcher):
+    """Return the names of the agents that are polled for more than their health."""
+    return " ".join(each.snapshot.agent.name for each in watcher.store.entries() if each.snapshot[SELF].last)
+
+
 def block_test(watcher):
     watcher.tamper = lambda path, reply: Reply(403, b"Forbidden") if path == POLICY else reply
 
@@ -62,14 +69,16 @@ def count_tests(watcher):
 def test_token_with_an_excess_reaches_no_client_until_it_is_replaced(watch, file, token):
     watcher = watch(token).run()
 
-    assert watcher.names == SERVERS
+    assert with_token(watcher) == SERVERS
     assert refusals(watcher) == {"c1": Refusal.TOKEN_EXCESS, "c2": Refusal.TOKEN_EXCESS}
     assert [problem.kind.name for problem in watcher.faults()] == ["AGENTS_REFUSED"]
+    assert watcher.tokens[CLIENT] == {None}
+    assert {path.partition("?")[0] for host, path in watcher.requests if host == CLIENT} == {"/v1/agent/health"}
 
     file.write_text(HARMLESS.reveal())
 
-    assert watcher.run().names == EVERYBODY
-    assert watcher.tokens[CLIENT] == {HARMLESS}
+    assert with_token(watcher.run()) == EVERYBODY
+    assert watcher.tokens[CLIENT] == {None, HARMLESS}
 
 
 def test_refusal_names_the_policy_and_the_right(watch):
@@ -84,8 +93,8 @@ def test_token_with_an_excess_reaches_no_client_after_a_rotation(watch, file):
     watcher = watch(HARMLESS).run()
     file.write_text(MANAGER.reveal())
 
-    assert watcher.run().names == SERVERS
-    assert watcher.tokens[CLIENT] == {HARMLESS}
+    assert with_token(watcher.run()) == SERVERS
+    assert watcher.tokens[CLIENT] == {HARMLESS, None}
 
 
 @pytest.mark.ci
@@ -94,7 +103,7 @@ def test_token_that_cannot_be_tested_reaches_no_client(watch):
     block_test(watcher)
 
     assert refusals(watcher.run())["c1"] is Refusal.TOKEN_UNTESTED
-    assert CLIENT not in watcher.tokens
+    assert watcher.tokens[CLIENT] == {None}
 
 
 @pytest.mark.ci
@@ -105,7 +114,7 @@ def test_clients_keep_the_last_token_while_a_new_one_cannot_be_tested(watch, fil
     for _ in range(2):
         log_discoveries([watcher.shown], [watcher.run().shown])
 
-    assert watcher.names == EVERYBODY
+    assert with_token(watcher) == EVERYBODY
     assert watcher.tokens[CLIENT] == {HARMLESS}
     assert caplog.messages == ["cannot test the token for clients"]
 
@@ -132,7 +141,7 @@ def test_token_that_changes_during_the_test_is_not_mistaken_for_the_tested_one(w
     watcher = watch(MANAGER)
     watcher.tamper = rotate
 
-    assert watcher.run().names == SERVERS
+    assert with_token(watcher.run()) == SERVERS
     assert file.read_text() == HARMLESS.reveal()
 
 
@@ -163,15 +172,15 @@ def test_widened_policy_is_noticed_when_the_test_is_due_again(watch, monkeypatch
     watcher = watch(HARMLESS).run()
     watcher.acl = Acl({HARMLESS.reveal(): RIGHTS[JOB_READER]})
 
-    assert (watcher.run().names, count_tests(watcher)) == (EVERYBODY, 1)
-    assert (watcher.run().names, count_tests(watcher)) == (SERVERS, 2)
+    assert (with_token(watcher.run()), count_tests(watcher)) == (EVERYBODY, 1)
+    assert (with_token(watcher.run()), count_tests(watcher)) == (SERVERS, 2)
 
 
 @pytest.mark.ci
 def test_clients_without_acls_are_polled_without_the_token(watch):
     watcher = watch(MANAGER, without_acls=EVERYBODY.split()).run()
 
-    assert watcher.names == EVERYBODY
+    assert with_token(watcher) == EVERYBODY
     assert watcher.tokens[CLIENT] == {None}
 
 
@@ -182,15 +191,15 @@ def test_servers_decide_whether_there_are_acls_if_the_seed_is_a_client(watch, fi
 
     file.write_text(HARMLESS.reveal())
 
-    assert watcher.run().tokens[OTHER_CLIENT] == {HARMLESS}
+    assert watcher.run().tokens[OTHER_CLIENT] == {None, HARMLESS}
 
 
 @pytest.mark.ci
 def test_client_that_is_the_seed_stays_monitored(watch):
     watcher = watch(MANAGER, CLIENT).run()
 
-    assert watcher.names == f"{SERVERS} c1"
-    assert OTHER_CLIENT not in watcher.tokens
+    assert with_token(watcher) == f"{SERVERS} c1"
+    assert watcher.tokens[OTHER_CLIENT] == {None}
 
 
 @pytest.mark.ci
@@ -210,7 +219,7 @@ def test_servers_test_the_token_if_a_proxy_blocks_the_test_at_the_seed(watch):
     watcher = watch(HARMLESS)
     watcher.tamper = lambda _, reply: Reply(403, b"Forbidden") if watcher.requests[-1] == (SEED, POLICY) else reply
 
-    assert watcher.run().names == EVERYBODY
+    assert with_token(watcher.run()) == EVERYBODY
 
 
 @pytest.mark.ci
@@ -218,33 +227,75 @@ def test_token_is_not_tested_if_no_client_is_wanted(watch):
     assert count_tests(watch(HARMLESS, servers_only=True).run()) == 0
 
 
+def probes_of(watcher, name):
+    return [json.loads(watcher.get(f"/health/{each}?agent={name}").body)["reason"] for each in ("live", "ready")]
+
+
+def test_client_without_the_token_fails_its_probes_only_if_it_is_dead(watch):
+    watcher = watch(MANAGER).run()
+    assert watcher.get("/health/ready?cluster=default").status_code == 200
+
+    watcher.cluster.kill("c1")
+    watcher.run(2)
+
+    assert probes_of(watcher, "c1") == ["unresponsive", "unresponsive"]
+    assert probes_of(watcher, "c2") == ["ok", "ok"]
+
+    watcher.cluster.start("c1")
+
+    assert probes_of(watcher.run(), "c1") == ["ok", "ok"]
+    assert not watcher.store.get("c1").snapshot.history.may_have_restarted
+
+
 @pytest.mark.ci
-@pytest.mark.parametrize(
-    ("path", "status"),
-    [
-        ("/health/ready?cluster=default", 503),
-        ("/health/ready?agent=c1", 503),
-        ("/health/ready?agent=s1", 200),
-        ("/health/live?cluster=default", 200),
-        ("/health/live?agent=c1", 200),
-    ],
-)
-def test_refused_clients_are_not_ready_and_cause_no_restart(watch, path, status):
-    assert watch(MANAGER).run().get(path).status_code == status
+def test_cut_off_client_without_the_token_stays_live_but_is_not_ready(watch):
+    watcher = watch(MANAGER).run()
+    watcher.cluster.disconnect("c1")
+
+    assert probes_of(watcher.run(2), "c1") == ["ok", "servers_unreachable"]
+    assert probes_of(watcher.run(32), "c1") == ["ok", "servers_unreachable"]
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("dead", [["s2", "s3"], ["s1", "s2", "s3"]], ids=["no leader", "no server"])
+def test_outdated_list_of_nodes_makes_no_client_without_the_token_ready(watch, dead):
+    watcher = watch(MANAGER).run()
+    for name in dead:
+        watcher.cluster.kill(f"{name}.global")
+
+    assert probes_of(watcher.run(), "c1") == ["ok", "not_discovered"]
+    assert [problem for problem in watcher.faults() if problem.name == "c1"] == []
+
+    for name in dead:
+        watcher.cluster.start(f"{name}.global")
+
+    assert probes_of(watcher.run(2), "c1") == ["ok", "ok"]
+
+
+@pytest.mark.ci
+def test_reinstalled_client_without_the_token_replaces_its_dead_node(watch):
+    watcher = watch(MANAGER).run()
+    watcher.join("c1", CLIENT)
+    watcher.run(3)
+
+    assert watcher.store.get("c1").snapshot.agent.id == "new-c1"
+    assert probes_of(watcher, "c1") == ["ok", "ok"]
 
 
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("arguments", "code", "states"),
     [
-        (["ready"], 3, ["UNKNOWN c1", "UNKNOWN c2", "OK s1", "OK s2", "OK s3"]),
-        (["live", "--agent=c1"], 3, ["UNKNOWN discovery"]),
+        (["ready"], 2, ["CRITICAL c1", "OK s1", "OK s2", "OK s3", "OK c2"]),
+        (["live", "--agent=c1"], 2, ["CRITICAL c1"]),
+        (["live", "--agent=c2"], 0, ["OK c2"]),
         (["ready", "--agent=s1"], 0, ["OK s1"]),
         (["quorum", "--agent=s1"], 0, ["OK s1"]),
     ],
 )
-def test_check_says_nothing_good_about_clients_that_it_may_not_ask(watch, monkeypatch, capsys, arguments, code, states):
+def test_check_asks_clients_without_the_token(watch, monkeypatch, capsys, arguments, code, states):
     watcher = watch(MANAGER).run()
+    watcher.cluster.kill("c1")
     monkeypatch.setattr(Transport, "get", lambda own, *rest, **options: watcher.wire(own.agent).get(*rest, **options))
     monkeypatch.setattr(Transport, "token", property(lambda own: watcher.wire(own.agent).token))
     monkeypatch.setenv("NOMAD_TOKEN", MANAGER.reveal())
@@ -253,7 +304,7 @@ def test_check_says_nothing_good_about_clients_that_it_may_not_ask(watch, monkey
     assert entry.command().main(["check", *arguments, *flags, "--timeout=20s"], standalone_mode=False) == code
     reports = [line for line in capsys.readouterr().out.splitlines() if not line.startswith(" ")]
     assert [" ".join(line.split()[:2]) for line in reports] == states
-    assert CLIENT not in watcher.tokens
+    assert watcher.tokens[CLIENT] == {None}
 
 
 @pytest.mark.ci
