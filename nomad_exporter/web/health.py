@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping
 from typing import Any
 
 import msgspec
@@ -23,6 +23,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.http_server.http import JSON, Request, Response
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.output.reports.report import to_dict
+from nomad_exporter.problems.situation.missing_clients import Expected, find_expected
 from nomad_exporter.problems.situation.unmonitored_servers import advise_unmonitored
 from nomad_exporter.problems.situation.verdicts import judge_clusters, judge_with_advice
 from nomad_exporter.web.resting_clients import without_outdated
@@ -60,7 +61,11 @@ def _verdict(question: Question, site: Site, request: Request, now: Instant) -> 
     if site.pacer and question is not Question.QUORUM and "agent" in request.query_params:
         judged_agents = without_outdated(judged_agents, site.pacer)
     if judged_agents:
-        report = _report(judged_agents, question, now, site.store.shared_names)
+        expected = Expected(judged_agents)
+        if question is Question.READY and "agent" not in request.query_params:
+            discoveries = site.discoveries_of(clusters or ())
+            expected = find_expected(judged_agents, discoveries, site.nodes(now), site.last_known_nodes())
+        report = _report(expected, question, now, site.store.shared_names)
     elif gap:
         report = to_dict(build_gap_report(gap))
     else:
@@ -107,15 +112,15 @@ def json_response(status: int, document: Mapping[str, Any], age: float | None) -
     return Response(status, body, JSON, headers)
 
 
-def _report(
-    judged_agents: Sequence[JudgedAgent], question: Question, now: Instant, shared_names: Container[str]
-) -> Mapping[str, Any]:
+def _report(expected: Expected, question: Question, now: Instant, shared_names: Container[str]) -> Mapping[str, Any]:
     """Return the report on a single agent. For several agents, return a summary and the first failing agents."""
-    if len(judged_agents) == 1:
+    judged_agents, missing = expected
+    if len(judged_agents) == 1 and not missing:
         return to_dict(build_report(judged_agents[0], question, now, shared=shared_names))
     failing = [judged for judged in judged_agents if not judged.verdicts[question].ok]
     reports = [build_report(judged, question, now, shared=shared_names) for judged in failing[:MAX_FAILING]]
-    summary = summarize(question, len(judged_agents), len(judged_agents) - len(failing), reports)
+    reports += [client.report(shared_names) for client in missing[: MAX_FAILING - len(reports)]]
+    summary = summarize(question, len(judged_agents) + len(missing), len(judged_agents) - len(failing), reports)
     partly_checked = [
         unique_name(judged.snapshot.agent.key, shared_names)
         for judged in judged_agents

@@ -22,6 +22,7 @@ from nomad_exporter.cluster.nodes.judge.texts import describe_node, node_remedy
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
 from nomad_exporter.http_server.http import HTTPError, Request
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.situation.missing_clients import find_unjudged
 from nomad_exporter.problems.situation.silent_clients import node_id_of
 from nomad_exporter.web.site import Entries, Site
 
@@ -202,7 +203,7 @@ def find_selection_gap(question: Question, site: Site, request: Request) -> Verd
         # The known agents decide "live". A failed liveness probe causes a restart, so missing agents must not fail it.
         if question is Question.LIVE and site.store.size:
             return None
-        return find_gap(question, discoveries)
+        return find_gap(question, discoveries) or find_unjudged(discoveries, site.last_known_nodes())
     unknown_names = [name for name in names if not _find_agents(site, name, clusters)]
     if not unknown_names:
         return None

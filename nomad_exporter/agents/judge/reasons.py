@@ -142,7 +142,8 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     VerdictReason.UNRESPONSIVE: ReasonRow(
         (Question.LIVE, Question.READY),
         "The agent refuses or closes connections, or its polls time out. One failed poll makes the agent not ready. "
-        "After --verdict.failure-threshold failed polls in a row, it is not live. If discovery has the wrong address, "
+        "After --verdict.failure-threshold failed polls in a row, it is not live. A lost or disconnected client "
+        "keeps this reason after it is no longer polled. If discovery has the wrong address, "
         f"{LIST_THE_AGENT}",
         "Check the agent's process (systemctl status nomad). Start the agent if it is down, and restart it if it "
         "hangs. If it works on its own machine, do not restart it, but check the network.",

@@ -1,18 +1,21 @@
-"""What a check says about nodes, from the list that discovery has read. It never changes the state of the check.
+"""What a check says about nodes, from the list that discovery has read.
 
-A single read of that list does not show when a node went down. So a node whose replacement registered before the loss
-can count as lost here, although a running exporter calls it replaced.
+That list does not show when a node went down. So without the histories of the nodes, a node whose replacement
+registered before the loss counts as lost.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
 
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import format_list
 from nomad_exporter.cluster.discovery.cluster import Discovery
+from nomad_exporter.cluster.discovery.round import DiscoveryError, RoundContext
 from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
 from nomad_exporter.cluster.nodes.judge.conditions import GONE, MISSING, NodeCondition
 from nomad_exporter.cluster.nodes.judge.ephemeral import EphemeralNodes
@@ -23,6 +26,8 @@ from nomad_exporter.cluster.nodes.judge.texts import (
     node_remedy,
 )
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.cluster.nodes.read.history import HistorySearch, plan_search
+from nomad_exporter.cluster.nodes.read.history_source import continue_search
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH
@@ -39,9 +44,31 @@ _CUT_OFF_REMEDY = Remedy(
 
 ListedNodes = Mapping[RegionKey, JudgedNodes]
 
+Histories = Mapping[RegionKey, HistorySearch]
+
+
+def read_histories(discoveries: Iterable[Discovery], nodes: ListedNodes, context: RoundContext) -> Histories:
+    """Return the histories in each region with missing ``nodes``, as far as a seed tells them in time."""
+    histories = {}
+    for discovery in discoveries:
+        for name in discovery.regions:
+            region = RegionKey(discovery.cluster, name)
+            seeds = [seed for seed in discovery.seeds_of(name) if seed.address not in discovery.failed_seeds]
+            if not seeds or region not in nodes or not nodes[region].with_condition(*MISSING):
+                continue
+            search = plan_search(nodes[region].listed)
+            with context.connect(seeds[0].seed.agent) as wire, suppress(DiscoveryError):
+                histories[region] = context.ask(wire, partial(continue_search, search))
+    return histories
+
 
 def list_nodes(
-    discoveries: Iterable[Discovery], ephemeral: EphemeralNodes, now: float, *, only_current: bool = True
+    discoveries: Iterable[Discovery],
+    histories: Histories,
+    ephemeral: EphemeralNodes,
+    now: float,
+    *,
+    only_current: bool = True,
 ) -> ListedNodes:
     """Return the judged nodes of each region at the Unix time ``now``.
 
@@ -51,8 +78,10 @@ def list_nodes(
     for discovery in discoveries:
         for name, region in discovery.regions.items():
             if region.inventory.is_current or not only_current:
-                listed = Nodes(region.inventory.clients.nodes, names=region.node_names)
-                nodes[RegionKey(discovery.cluster, name)] = judge_nodes(listed, None, now, ephemeral)
+                key = RegionKey(discovery.cluster, name)
+                history = histories.get(key, HistorySearch())
+                listed = Nodes(region.inventory.clients.nodes, names=region.node_names, history=history)
+                nodes[key] = judge_nodes(listed, None, now, ephemeral)
     return nodes
 
 

@@ -44,7 +44,15 @@ def run_check(
         agents = agents_to_poll(question, names, search.agents)
         fleet = collect.poll_agents(agents, search.agents, sources, seconds_left, warn_once)
         result = reports.check(
-            question, fleet, names, clock.now(), thresholds, search.agents, nodes=search.nodes, discovered=discovered
+            question,
+            fleet,
+            names,
+            clock.now(),
+            thresholds,
+            search.agents,
+            nodes=search.nodes,
+            discovered=discovered,
+            find_expected=search.find_expected,
         )
         return replace(result, notes=list(note_lines(search.nodes, names, fleet)))
 

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import replace
 
+from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.report import build_gap_report
 from nomad_exporter.agents.judge.verdict import Verdict
@@ -16,7 +17,7 @@ from nomad_exporter.base.clock import Instant, now
 from nomad_exporter.base.text import format_list, list_known
 from nomad_exporter.cli.check.left_servers import with_left_servers
 from nomad_exporter.cli.check.names import ask_for_names
-from nomad_exporter.cli.check.nodes import ListedNodes, explain_unpolled, list_nodes
+from nomad_exporter.cli.check.nodes import Histories, ListedNodes, explain_unpolled, list_nodes, read_histories
 from nomad_exporter.cluster.discovery.cluster import Discovery, by_cluster, with_seeds
 from nomad_exporter.cluster.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.cluster.discovery.gaps import find_failures, find_gap, find_refusals
@@ -31,6 +32,7 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.output.reports.report import Report
+from nomad_exporter.problems.situation.missing_clients import Expected, find_expected
 
 DISCOVERY_SHARE = 0.5
 """The share of an attempt's time that finding the agents may take. The polls get the rest."""
@@ -64,6 +66,8 @@ class Search:
         # ``live`` and ``health`` need the same discovery as ``ready``, because all three depend only on the selected
         # agents. Only the quorum depends on other agents.
         self._question = Question.QUORUM if question == Question.QUORUM else Question.READY
+        self._needs_histories = question == Question.READY and not names
+        self._histories: Histories = {}
         self._given_names = names
         self._ephemeral = ephemeral
         self._seeds = tuple(seeds)
@@ -115,9 +119,16 @@ class Search:
         )
         if self._question is Question.QUORUM:
             self._discover_for_quorum(context)
-        else:
-            self._discover(self._seeds, context)
-            self.nodes = list_nodes(self._distinct, self._ephemeral, now().wall)
+            return
+        self._discover(self._seeds, context)
+        self._histories = {}
+        self.nodes = self._list_nodes()
+        if self._needs_histories and (histories := read_histories(self._distinct, self.nodes, context)):
+            self._histories = histories
+            self.nodes = self._list_nodes()
+
+    def _list_nodes(self, *, only_current: bool = True) -> ListedNodes:
+        return list_nodes(self._distinct, self._histories, self._ephemeral, now().wall, only_current=only_current)
 
     def _discover_for_quorum(self, context: RoundContext) -> None:
         """Discover the servers, and no more clients than it takes to find the named agents."""
@@ -185,9 +196,13 @@ class Search:
             return None
         return build_gap_report(gap)
 
+    def find_expected(self, judged_agents: Sequence[JudgedAgent]) -> Expected:
+        """Return what counts for ``ready``, given the verdicts about all ``agents``."""
+        return find_expected(judged_agents, self._distinct, self.nodes, self._list_nodes(only_current=False))
+
     def _explain_unknown(self, name: str) -> Verdict:
         """Return a verdict with the most likely reason why no agent has this name."""
-        nodes = list_nodes(self._distinct, self._ephemeral, now().wall, only_current=False)
+        nodes = self._list_nodes(only_current=False)
         gone = explain_unpolled(self._question, nodes, name)
         if gone:
             return gone

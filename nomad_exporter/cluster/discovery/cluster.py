@@ -42,6 +42,12 @@ class Region:
     """The addresses that nodes have left, and at which a clone runs or may run."""
     has_outdated_selection: bool = False
     """Whether a reload has changed which clients are wanted, and no round has tried to select them since."""
+    removed_selection: frozenset[str] = frozenset()
+    """The IDs of the lost nodes that were selected until Nomad removed them, so that no filter can select them now."""
+
+    def selects(self, node_id: str) -> bool:
+        """Return whether the node with this ID is among the clients that the seed asks for."""
+        return node_id in self.inventory.clients.selected or node_id in self.removed_selection
 
     @property
     def servers(self) -> list[DiscoveredAgent]:

@@ -20,6 +20,8 @@ from nomad_exporter.cluster.discovery.seed_addresses import SeedAddressSearch
 from nomad_exporter.cluster.discovery.seeds import SeedInfo, server_identifiers
 from nomad_exporter.cluster.discovery.server_search import ServerSearch
 from nomad_exporter.cluster.discovery.trust import has_token_of_clients
+from nomad_exporter.cluster.nodes.judge.conditions import MISSING
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.regions.listing import confirmed_id
 from nomad_exporter.nomad.agent import Agent, Secret
@@ -95,7 +97,16 @@ def _next_region(before: Discovery, name: str, region: Region, answers: SeedAnsw
         former_addresses = (*find_moves(region.roster, roster, presence, now), *former_addresses)
     grant = inventory.client_token.grant
     former_addresses = check_former_addresses(former_addresses, roster, first_seed, grant, context)
-    return Region(inventory, roster, last_success, former_addresses=former_addresses)
+    removed = _find_removed_selection(region, inventory.clients, nodes.judgement) if nodes else frozenset()
+    return Region(inventory, roster, last_success, former_addresses=former_addresses, removed_selection=removed)
+
+
+def _find_removed_selection(before: Region, clients: Clients, nodes: JudgedNodes) -> frozenset[str]:
+    """Return the IDs of the missing ``nodes`` that were selected ``before``, and are no longer among the clients."""
+    selected = frozenset(filter(before.selects, (judged.node.id for judged in nodes.with_condition(*MISSING))))
+    if not selected:
+        return selected
+    return selected.difference(node.id for node in clients.nodes)
 
 
 def _require_usable_seed(before: Discovery, name: str, region: Region, answers: SeedAnswers) -> None:

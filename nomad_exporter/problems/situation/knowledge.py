@@ -65,6 +65,12 @@ class Knowledge:
         """Return the judged nodes of each region whose list of nodes is recent enough to be shown."""
         return self.regions.fresh_judgements(NODES, now)
 
+    def last_known_nodes(self) -> Mapping[RegionKey, JudgedNodes]:
+        """Return the newest judged nodes of each discovered region, however old they are."""
+        regions = [RegionKey(each.cluster, name) for each in self.discoveries for name in each.regions]
+        listings = (self.regions.get(region, NODES) for region in regions)
+        return {listing.region: listing.judgement for listing in listings if listing}
+
     def discoveries_of(self, clusters: Collection[str]) -> list[Discovery]:
         """Return the discoveries of these clusters, or all discoveries if ``clusters`` is empty."""
         return [discovery for discovery in self.discoveries if not clusters or discovery.cluster in clusters]

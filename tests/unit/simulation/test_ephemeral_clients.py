@@ -33,3 +33,5 @@ def test_dead_and_cut_off_clients_are_no_fault_but_are_never_called_ready(config
         assert exporter.get_page("/health/ready?agent=c1") is None
         assert exporter.get_page("/health/ready?agent=c2") is None
         assert exporter.get_page("/health/ready?agent=c3")
+        # A listed client is expected until the configuration lacks it.
+        assert bool(exporter.get_page("/health/ready?cluster=default")) is ("discover" in config)

@@ -77,13 +77,13 @@ def read_nodes(session: Session, previous: Nodes | None) -> Nodes | Failure:
         return nodes
     search = previous.history if previous else plan_search(nodes.listed)
     if search.pending:
-        search = _continue_search(search, session)
+        search = continue_search(search, session)
     if search is nodes.history:
         return nodes
     return replace(nodes, history=search)
 
 
-def _continue_search(search: HistorySearch, session: Session) -> HistorySearch:
+def continue_search(search: HistorySearch, session: Session) -> HistorySearch:
     """Look up the pending nodes. Stop after half of the time that is left, so that the last request can succeed."""
     reserved_seconds = session.seconds_left / 2
     session.request_timeout = reserved_seconds
