@@ -89,8 +89,13 @@ class Tokens:
 
 
 def _log_excess(cluster: str, excess: Excess) -> None:
-    fields = {"detail": f"the token {excess.finding}", "risk": excess.risk, "remedy": excess.remedy}
-    _log.warning("the token that clients receive may do too much", nomad_cluster=cluster, **fields)
+    _log.warning(
+        "the token that clients receive may do too much",
+        nomad_cluster=cluster,
+        detail=f"the token {excess.finding}",
+        risk=excess.risk,
+        remedy=excess.remedy,
+    )
 
 
 def _log_use(region: RegionKey, kind: TokenKind, token: Secret, send: Send, seconds: float) -> None:
