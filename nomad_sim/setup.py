@@ -39,6 +39,9 @@ class Setup:
     version: Version = NEWEST
     bootstrap_expect: int = 0
     nonvoter: bool = False
+    heartbeat_grace: float = 0.0
+    """The seconds that this server uses while it leads. Here and in the next field, 0 leaves it to the ``Timing``."""
+    failover_heartbeat_ttl: float = 0.0
     servers: tuple[str, ...] = ()
     """The RPC addresses of a client's initial servers."""
     retry_join: tuple[str, ...] = ()

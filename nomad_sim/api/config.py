@@ -82,7 +82,9 @@ def _telemetry(setup: Setup) -> dict[str, Any]:
 
 
 def _server(setup: Setup) -> dict[str, Any]:
+    durations = {"HeartbeatGrace": setup.heartbeat_grace, "FailoverHeartbeatTTL": setup.failover_heartbeat_ttl}
     return {
+        **{key: round(seconds * 1e9) for key, seconds in durations.items() if seconds},
         "BootstrapExpect": setup.bootstrap_expect,
         "Enabled": setup.server,
         "NonVotingServer": setup.nonvoter,

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from nomad_sim.model import nodes, raft_loop
 from nomad_sim.model.messages import LogMessage
+from nomad_sim.model.timing import Timing
 from nomad_sim.model.world import World
+from nomad_sim.setup import Setup
 
 
 def start(world: World) -> None:
@@ -14,15 +18,26 @@ def start(world: World) -> None:
 
 def expire(world: World, leader: str) -> None:
     """Change the status of the nodes whose heartbeats are overdue."""
-    region = world.agents[leader].setup.region
+    setup = world.agents[leader].setup
+    region = setup.region
     leader_since = world.server(leader).autopilot.leader_since
-    expired = nodes.expired(world.nodes[region], world.now, leader_since, world.timing)
+    expired = nodes.expired(world.nodes[region], world.now, leader_since, _timing_of(setup, world.timing))
     if not expired:
         return
     messages = [LogMessage("warn", "node TTL expired", (("node_id", id_),)) for id_ in expired]
     world.log(leader, "nomad.heartbeat", messages)
     index = raft_loop.propose(world, leader, len(expired))
     world.put_nodes(region, nodes.mark_silent(world.nodes[region], expired, index, world.now, world.timing))
+
+
+def _timing_of(leader: Setup, timing: Timing) -> Timing:
+    if not leader.heartbeat_grace and not leader.failover_heartbeat_ttl:
+        return timing
+    return replace(
+        timing,
+        heartbeat_grace=leader.heartbeat_grace or timing.heartbeat_grace,
+        failover_heartbeat_ttl=leader.failover_heartbeat_ttl or timing.failover_heartbeat_ttl,
+    )
 
 
 def collect_garbage(world: World, leader: str, threshold: float) -> None:

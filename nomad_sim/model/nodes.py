@@ -117,19 +117,17 @@ def is_ready(nodes: Nodes, setup: Setup, docker: Health = Health.HEALTHY) -> boo
 def expired(nodes: Nodes, now: float, leader_since: float, timing: Timing) -> tuple[str, ...]:
     """Return the IDs of the nodes that are not down, and whose heartbeat TTL and grace period are over.
 
-    A node without a heartbeat since ``leader_since`` has the failover TTL, counted from then. The TTL of a
-    disconnected node begins again with each missed heartbeat.
+    A node without a heartbeat since ``leader_since`` has the failover TTL, counted from then, and no grace. The TTL
+    of a disconnected node begins again with each missed heartbeat.
     """
 
-    def ttl_end(node: Node) -> float:
+    def deadline(node: Node) -> float:
         began = max(node.last_heartbeat, node.last_missed)
         if began >= leader_since:
-            return began + node.ttl
+            return began + node.ttl + timing.heartbeat_grace
         return leader_since + timing.failover_heartbeat_ttl
 
-    return tuple(
-        name for name, node in nodes.items() if node.status != DOWN and now > ttl_end(node) + timing.heartbeat_grace
-    )
+    return tuple(name for name, node in nodes.items() if node.status != DOWN and now > deadline(node))
 
 
 def mark_silent(nodes: Nodes, names: tuple[str, ...], index: int, now: float, timing: Timing) -> Nodes:

@@ -78,9 +78,9 @@ def test_node_expires_after_ttl_and_grace() -> None:
     assert expired(KNOWN, 122.1, LEADER_SINCE, TIMING) == ("id-c1",)
 
 
-def test_node_has_failover_ttl_under_a_new_leader() -> None:
-    assert expired(KNOWN, 420.0, 110.0, TIMING) == ()
-    assert expired(KNOWN, 420.1, 110.0, TIMING) == ("id-c1",)
+def test_node_has_failover_ttl_and_no_grace_under_a_new_leader() -> None:
+    assert expired(KNOWN, 410.0, 110.0, TIMING) == ()
+    assert expired(KNOWN, 410.1, 110.0, TIMING) == ("id-c1",)
 
 
 def test_down_node_does_not_expire_again() -> None:
