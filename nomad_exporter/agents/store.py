@@ -75,7 +75,8 @@ class Store(Generic[R]):
                 return ()
             former_leadership = entry.snapshot.leadership if use_former_leader else None
             committed_index = self._committed_index(agent, reading, former_leadership)
-            snapshot, changes = apply(entry.snapshot, reading, committed_index)
+            other_servers = self._other_servers(entry.snapshot)
+            snapshot, changes = apply(entry.snapshot, reading, committed_index, other_servers)
             self._put(snapshot, reading.source, entry)
             if snapshot.is_polled and not entry.snapshot.is_polled:
                 self._first_polls.record(agent)
@@ -83,6 +84,12 @@ class Store(Generic[R]):
 
     def _is_enabled(self, source: Source[Any]) -> bool:
         return self._enabled_sources is None or source in self._enabled_sources
+
+    def _other_servers(self, snapshot: Snapshot) -> list[AgentSelf]:
+        """Return the last answers of the other servers in the region of a server. A client has none."""
+        region = snapshot.server_region
+        servers = self._servers.servers_of(region) if region else []
+        return [each.server_answer for each in servers if each.server_answer and each.agent != snapshot.agent]
 
     def _committed_index(
         self, agent: Agent, reading: Reading[Any], former_leadership: Leadership | None

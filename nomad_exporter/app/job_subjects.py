@@ -45,7 +45,7 @@ FindChecks = Callable[[RegionKey], RegionChecks]
 """Returns what is known now about the service checks of a region."""
 
 FindSilentNodes = Callable[[RegionKey], SilentNodes]
-"""Returns the nodes of a region whose death the leader may be too new to notice."""
+"""Returns the nodes of a region whose death the leader may not have noticed yet."""
 
 REFRESH_INTERVALS = 1.5
 """After how many intervals a client is asked again about passing checks. That is in every second read."""

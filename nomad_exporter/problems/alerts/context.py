@@ -19,6 +19,7 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey
 from nomad_exporter.problems.finders.failed_polls import find_unreadable_regions
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import ExportedProblem, PendingAllClear, Problem, ProblemKey, SymptomGroupKey
+from nomad_exporter.problems.situation.detection import Detection, find_detection
 from nomad_exporter.problems.situation.region_nodes import last_known_nodes
 from nomad_exporter.problems.situation.situation import Situation
 
@@ -86,6 +87,10 @@ class Context:
             return self._nodes_by_name.get((problem.region.cluster, problem.name))
         nodes = self.nodes_of(problem.region)
         return nodes.by_id.get(problem.about.node_id) if nodes else None
+
+    def detection_of(self, region: RegionKey) -> Detection:
+        """Return which deaths of clients the servers of a region have had the time to notice."""
+        return self._detections.get(region) or find_detection((), None)
 
     def count_clients(self, region: RegionKey) -> int:
         """Return how many clients of a region are polled."""
@@ -168,6 +173,14 @@ class Context:
     def unreadable_regions(self) -> frozenset[RegionKey]:
         """The regions whose state is unknown because polls fail."""
         return find_unreadable_regions(self.situation)
+
+    @cached_property
+    def _detections(self) -> Mapping[RegionKey, Detection]:
+        detections = {}
+        for region in self.clusters:
+            nodes = self.nodes_of(region)
+            detections[region] = find_detection(self.servers_of(region), nodes.answer.restored_at if nodes else None)
+        return detections
 
     @cached_property
     def _regions_with_answers(self) -> frozenset[RegionKey]:

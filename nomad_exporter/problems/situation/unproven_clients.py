@@ -1,42 +1,33 @@
-"""The clients that may have died although the servers list them as ready, because their leader is new.
-
-An exporter cannot ask how long a leader has led. So after the exporter's start, every leader counts as new. So does
-a leader that has just restored a snapshot, because it waits for the heartbeats of all nodes anew.
-"""
+"""The clients that may have died although the servers list them as ready, because their leader is new or patient."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import Any
 
-from nomad_exporter.agents.failover import FAILOVER_SECONDS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.cluster.jobs.read.options import SilentNode, SilentNodes
-from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.cluster.nodes.subject import NODES
-from nomad_exporter.cluster.regions.listing import Listing
 from nomad_exporter.cluster.regions.store import RegionStore
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.problems.situation.silent_clients import deaths_noticed_until, has_proven_heartbeats, node_id_of
+from nomad_exporter.nomad.sources import HEALTH
+from nomad_exporter.problems.situation.detection import find_detection
+from nomad_exporter.problems.situation.silent_clients import node_id_of
 
 
 def find_unproven_nodes(region: RegionKey, agents: Store[Any], regions: RegionStore[Any]) -> SilentNodes:
     """Return the nodes whose agents do not respond, and whose heartbeats nothing has proven since.
 
-    Return none if the leader has led for long enough to notice a dead client itself.
+    Return none if the leader would promptly notice a dead client itself.
     """
-    servers = agents.servers_of(region)
     listing = regions.get(region, NODES)
-    is_restored = listing is not None and _is_just_restored(listing)
-    if _is_failover_complete(servers) and not is_restored:
+    detection = find_detection(agents.servers_of(region), listing.answer.restored_at if listing else None)
+    if detection.is_prompt:
         return {}
-    # A restore can bring back a node that the leader had found dead, so it voids every proof.
-    noticed_until = None if is_restored else deaths_noticed_until(servers)
     snapshots = _agents_in(region, agents)
-    unproven = [each for each in snapshots if _is_silent(each) and not has_proven_heartbeats(each, noticed_until)]
+    unproven = [each for each in snapshots if _is_silent(each) and not detection.has_proven_heartbeats(each)]
     names = {node_id_of(snapshot): snapshot.agent.name for snapshot in unproven if node_id_of(snapshot)}
     if listing is None:
         return {node_id: SilentNode(name) for node_id, name in names.items()}
@@ -68,19 +59,6 @@ def can_find_unproven_nodes(
     if not any(_is_silent(snapshot) and _is_unidentified(snapshot) for snapshot in snapshots):
         return True
     return regions.get(region, NODES) is not None or any(server[NODES].failure for server in agents.servers_of(region))
-
-
-def _is_failover_complete(servers: Sequence[Snapshot]) -> bool:
-    """Return whether the newest answer of a server shows that the present leader has led for long enough."""
-    answering = [server for server in servers if server[SELF].failure is None]
-    newest_term = max((server.failover.term or 0 for server in answering), default=0)
-    in_newest_term = [server for server in answering if (server.failover.term or 0) == newest_term]
-    return any(server.failover.complete_at == server[SELF].answered for server in in_newest_term)
-
-
-def _is_just_restored(listing: Listing[Nodes, Any]) -> bool:
-    restored_at = listing.answer.restored_at
-    return restored_at is not None and listing.requested.since(restored_at) < FAILOVER_SECONDS
 
 
 def _agents_in(region: RegionKey, agents: Store[Any]) -> list[Snapshot]:

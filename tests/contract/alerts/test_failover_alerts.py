@@ -1,4 +1,6 @@
-"""The alerts about jobs and clients during an outage of the servers, and in the minutes after an election."""
+"""The alerts about jobs and clients during an outage of the servers, after an election, and with a long grace."""
+
+from dataclasses import replace
 
 import pytest
 
@@ -6,7 +8,7 @@ from nomad_sim.job_faults import behave
 from nomad_sim.model.jobs.specs import Behavior
 from tests.simulation.jobs import DB
 from tests.simulation.stories import SERVER, Once, Story, alert_minutes, deviations, restart
-from tests.simulation.watched import discovering, machines
+from tests.simulation.watched import discovering, listing, machines
 
 pytestmark = [
     pytest.mark.slow,
@@ -125,3 +127,36 @@ def test_notification_has_the_deadline_of_templates_only_if_no_server_responds()
     assert none_left["summary"].endswith(
         "After five minutes without any server, tasks stop if their templates read Nomad variables or services."
     )
+
+
+def slow_story(clients, minutes):
+    """Return a cluster whose server has a grace of so many minutes."""
+    return Story(machines(servers=1, clients=clients, heartbeat_grace=60.0 * minutes), discovering())
+
+
+def test_dead_client_is_not_live_until_the_long_grace_ends_even_across_a_restart():
+    with slow_story(clients=2, minutes=20) as story:
+        config = discovering(has_jobs=False)
+        story.start("steady", config)
+        story.watch_until(2)
+        story.cluster.kill("c1")
+        story.watch_until(8)
+        story.start("restarted", config)
+        story.watch_until(30)
+
+    scrapes = story.scrapes()
+    expected = {"NomadAgentNotLive c1": Once(7, 22, ends_within=5), "NomadNodeDown c1": Once(27, 30)}
+    for watcher in (scrapes.steady, restart(scrapes.steady, scrapes.restarted)):
+        assert not deviations(alert_minutes(watcher), expected)
+
+
+@pytest.mark.parametrize("is_listed", [False, True])
+def test_client_behind_a_firewall_is_unreachable_once_it_has_outlasted_the_long_grace(is_listed):
+    with slow_story(clients=2, minutes=10) as story:
+        story.start("steady", listing(story.setups) if is_listed else discovering(has_jobs=False))
+        story.watch_until(1)
+        story.cluster.block_http("c1")
+        story.watch_until(24)
+
+    expected = {"NomadAgentNotLive c1": Once(6, 12, ends_within=4), "NomadClientsUnreachable": Once(23, 24)}
+    assert not deviations(alert_minutes(story.scrapes().steady), expected)

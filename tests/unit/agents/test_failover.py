@@ -2,7 +2,7 @@
 
 import pytest
 
-from nomad_exporter.agents.failover import FAILOVER_SECONDS, seconds_to_notice
+from nomad_exporter.agents.failover import FAILOVER_SECONDS, patience_of, seconds_to_notice
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.nomad.models import AgentSelf, Role
@@ -18,15 +18,15 @@ def answer(term, leader=1, **stats):
 
 
 def complete_at(answers):
-    """Return the second of ``complete_at`` after the only server has given these answers, by their seconds."""
+    """Return the last second of the complete tenure after the only server has given these answers, by their seconds."""
     snapshot = Snapshot(agent("s1"))
     for second, (term, leader, stats) in answers.items():
         numbers = {"nomad.leader": int(leader == 1), "raft.term": term, "raft.commit_index": second + 1}
         numbers |= {f"raft.{name}": value for name, value in stats.items()}
         reading = Reading(SELF, self_answer(1, raft(1), leader, numbers=numbers), START + second, 0.0)
         snapshot, _ = apply(snapshot, reading)
-    instant = snapshot.failover.complete_at
-    return instant.since(START) if instant else None
+    tenure = snapshot.failover.complete
+    return tenure.seen_at.since(START) if tenure else None
 
 
 @pytest.mark.parametrize(
@@ -46,20 +46,25 @@ def test_only_a_leader_that_has_worked_for_longer_than_the_failover_counts(answe
 
 
 @pytest.mark.parametrize(
-    ("settings", "client_ttl", "expected"),
+    ("settings", "expected"),
     [
-        pytest.param([], 0, 360, id="no answers"),
-        pytest.param([{}], 15, 360, id="defaults"),
-        pytest.param([{}], 200, 460, id="defaults in a large fleet"),
-        pytest.param([{"heartbeat_grace": 1, "failover_heartbeat_ttl": 30}], 0, 360, id="short settings"),
-        pytest.param([{"heartbeat_grace": 120}], 0, 360, id="grace is not added to the failover"),
-        pytest.param([{"heartbeat_grace": 3600}], 0, 3680, id="grace is added to the TTL"),
-        pytest.param([{"heartbeat_grace": 240}], 100, 500, id="grace in a large fleet"),
-        pytest.param([{"min_heartbeat_ttl": 600}], 0, 1260, id="long TTL"),
-        pytest.param([{}, {"failover_heartbeat_ttl": 900}, {"heartbeat_grace": 600}], 0, 960, id="servers differ"),
+        pytest.param([], 360, id="no answers"),
+        pytest.param([{}], 360, id="defaults"),
+        pytest.param([{"heartbeat_grace": 1, "failover_heartbeat_ttl": 30}], 360, id="short settings"),
+        pytest.param([{"heartbeat_grace": 120}], 360, id="grace is not added to the failover"),
+        pytest.param([{"heartbeat_grace": 3600}], 3680, id="grace is added to the TTL"),
+        pytest.param([{"min_heartbeat_ttl": 600}], 1260, id="long TTL"),
+        pytest.param([{}, {"failover_heartbeat_ttl": 900}, {"heartbeat_grace": 600}], 960, id="servers differ"),
     ],
 )
-def test_longest_wait_of_any_server_counts(settings, client_ttl, expected):
+def test_longest_wait_of_any_server_counts(settings, expected):
     servers = [AgentSelf(frozenset({Role.SERVER}), **each) for each in settings]
 
-    assert seconds_to_notice(servers, client_ttl) == expected
+    assert seconds_to_notice(servers) == expected
+
+
+@pytest.mark.parametrize(("grace", "client_ttl", "expected"), [(0, 15, 360), (0, 200, 460), (240, 100, 500)])
+def test_grace_is_added_to_the_long_ttl_of_a_large_fleet(grace, client_ttl, expected):
+    patience = patience_of([AgentSelf(frozenset({Role.SERVER}), heartbeat_grace=grace)])
+
+    assert patience.after_death(client_ttl) == expected

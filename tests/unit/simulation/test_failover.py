@@ -1,4 +1,4 @@
-"""Jobs in the minutes after an election, in which Nomad lists the allocations of a dead client as running."""
+"""Jobs after an election or with a long grace, while Nomad lists the allocations of a dead client as running."""
 
 import json
 from dataclasses import replace
@@ -117,6 +117,7 @@ def test_client_behind_a_firewall_is_doubted_only_until_it_has_proven_its_heartb
         watched.watch(1.5)
         elect_another_leader(watched)
         assert states_of_db(watched, exporter, 3) == {"ok"}
+        assert status_of(exporter, client) == ("client_unreachable", False)  # The new leader would not notice a death.
 
 
 @pytest.mark.ci
@@ -146,8 +147,105 @@ def test_restored_snapshot_voids_the_proof_of_heartbeats_for_six_minutes():
         world.put_nodes(client.region, restored)
         watched.watch(0.75)
         assert states_of_db(watched, exporter, 5) == {SILENT}
+        assert status_of(exporter, client) == ("client_silent", False)
         watched.watch(1.5)
         assert states(exporter)["db"] == "running"
+
+
+def slow_machines(*names, **settings):
+    """Return the usual machines, of which the named servers have these settings."""
+    return [replace(setup, **settings) if setup.name in names else setup for setup in machines()]
+
+
+def status_of(exporter, client):
+    """Return the kind of a client's problem, and whether its texts claim that the client runs."""
+    problems = json.loads(respond(exporter.process, exporter.clock, "/health/problems").body)["problems"]
+    [problem] = [each for each in problems if each["kind"].startswith("client_") and client.name in each["title"]]
+    return problem["kind"], "sends heartbeats" in problem["message"] or "Do not restart" in problem["remedy"]
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_client_that_dies_under_an_old_leader_with_a_long_grace_never_counts_as_running(is_restarted):
+    with WatchedCluster(slow_machines("s1", "s2", "s3", heartbeat_grace=900.0)) as watched:
+        client = start_db(watched)
+        exporter = watched.start_exporter()
+        watched.watch(7)
+        watched.cluster.kill(client.full_name)
+        if is_restarted:
+            exporter.start()
+        watched.watch(1)
+
+        assert states_of_db(watched, exporter, 13.5) == {SILENT}
+        assert status_of(exporter, client) == ("client_silent", False)
+        assert states(exporter)[LOG_SHIPPER.key.id] == "running"
+        watched.watch(2)
+        assert states(exporter)["db"] == "running"
+        assert watched.cluster.jobs_of_first_region().job(DB.key).live[0].node_id != client.id
+
+
+@pytest.mark.ci
+def test_long_failover_counts_only_from_the_election():
+    with WatchedCluster(slow_machines("s1", "s2", "s3", failover_heartbeat_ttl=600.0)) as watched:
+        client = start_db(watched)
+        exporter = watched.start_exporter()
+        watched.watch(1)
+        watched.cluster.block_http(client.full_name)
+        watched.watch(1)
+
+        assert states_of_db(watched, exporter, 8.5) == {SILENT}
+        watched.watch(1.5)
+        assert states(exporter)["db"] == "running"
+        assert status_of(exporter, client) == ("client_unreachable", True)
+
+
+@pytest.mark.ci
+def test_grace_of_a_leader_that_no_longer_answers_still_counts():
+    with WatchedCluster() as watched:
+        name = leader(watched.cluster)
+        agents = watched.cluster.world.agents
+        agents[name] = agents[name]._replace(setup=replace(agents[name].setup, heartbeat_grace=3600.0))
+        client = start_db(watched)
+        exporter = watched.start_exporter()
+        watched.watch(1)
+        watched.cluster.block_http(name)
+        watched.cluster.kill(client.full_name)
+        watched.watch(20)
+
+        assert states(exporter)["db"] == SILENT
+
+
+@pytest.mark.ci
+def test_shorter_grace_does_not_turn_the_time_under_the_long_grace_into_proof():
+    with WatchedCluster(slow_machines("s1", heartbeat_grace=3600.0)) as watched:
+        client = start_db(watched)
+        exporter = watched.start_exporter()
+        watched.watch(1)
+        watched.cluster.block_http(client.full_name)
+        watched.watch(8)
+        servers = [setup for setup in watched.setups if setup.server]
+        for setup in servers:
+            watched.cluster.kill(setup.full_name)
+        for setup in servers:
+            watched.cluster.start(setup.full_name, replace(setup, heartbeat_grace=0.0))
+        watched.watch(1)
+
+        assert states_of_db(watched, exporter, 4.5) == {SILENT}
+        watched.watch(2)
+        assert states(exporter)["db"] == "running"
+
+
+@pytest.mark.ci
+def test_client_that_has_outlasted_a_long_grace_is_unreachable_but_may_have_died_since():
+    with WatchedCluster(slow_machines("s1", heartbeat_grace=600.0)) as watched:
+        client = start_db(watched)
+        exporter = watched.start_exporter()
+        watched.watch(1)
+        watched.cluster.block_http(client.full_name)
+        watched.watch(12.5)
+
+        assert states(exporter)["db"] == "running"
+        assert status_of(exporter, client) == ("client_unreachable", False)
 
 
 @pytest.mark.ci

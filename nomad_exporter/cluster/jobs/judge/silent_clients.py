@@ -10,7 +10,7 @@ from nomad_exporter.cluster.jobs.judge.verdict import JobVerdict
 from nomad_exporter.cluster.jobs.read.model import Job, SilentAllocations
 from nomad_exporter.cluster.jobs.read.silent_nodes import without_allocations
 
-_NO_PROOF = "the leader may be too new to notice a dead client"
+_NO_PROOF = "the servers may not have noticed a death yet"
 
 
 def with_silent_clients(verdict: JobVerdict, job: Job, now: float) -> JobVerdict:

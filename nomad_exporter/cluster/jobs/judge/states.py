@@ -292,9 +292,10 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     JobState.ON_SILENT_CLIENT: StateRow(
         (Condition.UNKNOWN,),
         "A service or a system job seems ok, but needs its allocations on a client that does not respond. The leader "
-        "may be too new to have noticed that this client is dead.",
-        "Check the client's machine (systemctl status nomad). A new leader notices a dead client only after five "
-        "minutes. If the client runs, wait until the exporter has seen one leader for six minutes.",
+        "may be too new, or its heartbeat_grace too long, to have noticed that this client is dead.",
+        "Check the client's machine (systemctl status nomad). If the client runs, check the firewall of its HTTP port. "
+        "Nomad notices a death only after heartbeat_grace, or after failover_heartbeat_ttl (five minutes by default) "
+        "if its leader is new.",
     ),
 }
 """The meaning of every state. The documentation's table of states is generated from it."""

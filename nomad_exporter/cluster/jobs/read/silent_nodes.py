@@ -1,7 +1,7 @@
 """What runs on the nodes whose clients do not respond.
 
-A new leader lists a dead client as ready for five minutes, and its allocations as running. So the jobs on a silent
-client are read before their counts are believed.
+A new leader, or a leader with a long grace, lists a dead client as ready for minutes, and its allocations as running.
+So the jobs on a silent client are read before their counts are believed.
 
 No job can be read during an outage of the servers. So a small region keeps the placements on all nodes, from which the
 notification about a client that dies meanwhile names its jobs.

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
-from nomad_exporter.agents.failover import FAILOVER_SECONDS, Failover
+from nomad_exporter.agents.failover import FAILOVER_SECONDS, Failover, Tenure
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
 from nomad_exporter.cluster.nodes.read.node import Drain
@@ -185,7 +185,8 @@ def test_outdated_list_proves_heartbeats_only_if_the_servers_had_time_to_notice_
     silent_since = run.now + STEP
     gap = NodesGap(outdated=listed(node("c1")), read_at=silent_since.wall + read_after)
     servers = cluster(3)
-    servers["s2"] = structs.replace(servers["s2"], failover=Failover(complete_at=silent_since + led_for))
+    tenure = Tenure(began=silent_since, seen_at=silent_since + led_for)
+    servers["s2"] = structs.replace(servers["s2"], failover=Failover(complete=tenure))
 
     assert run.see_twice(with_nodes(gap, servers, c1=SILENT_CLIENT), UNREACHABLE_SECONDS).due.keys() == alerts
 

@@ -482,7 +482,7 @@ PERIODIC_JOBS = {
 }
 
 ON_C2 = SilentAllocations(("c2",), (("app", 1),))
-NO_PROOF = "the leader may be too new to notice a dead client"
+NO_PROOF = "the servers may not have noticed a death yet"
 NEEDS_C2 = f"according to Nomad; the job needs the client c2, which does not respond, and {NO_PROOF}"
 
 ON_SILENT_CLIENTS = {
