@@ -42,7 +42,10 @@ class Alert(NamedTuple):
     """Whether the exporter's first look has found the problem, so that a predecessor may have called the alert due."""
 
     labels: Labels = ()
-    """The labels of its series, which stay once it has begun. Before that, only an old alert has labels."""
+    """The labels of its series, which stay once it has begun, except for the ``scope`` of a job's alert.
+
+    Before that, only an old alert has labels.
+    """
 
     due_at: float = 0.0
     """The Unix time at which the exporter last saw the fault, or that its all-clear is not due."""

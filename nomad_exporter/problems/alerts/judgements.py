@@ -10,6 +10,10 @@ The exporter judges the alerts of a row in a region if all of this holds:
 - It can see what the alerts are about. Without a leader, for example, it cannot see the nodes.
 - It has decided about those old faults. A fault that still waits for its alert is not decided.
 - It holds no such alert about a job that has become unknown. Its own judgement would end that alert.
+
+If the servers are slow to notice a death, a job on a silent client can stay unknown for hours. The alerts of the other
+jobs must not wait for that. So in such a region, the alerts of unknown jobs move to a scope of their own, and only that
+scope waits. A successor cannot tell which jobs had an alert, so the scope is the same for all unknown jobs.
 """
 
 from __future__ import annotations
@@ -70,7 +74,19 @@ def find_judgements(seen: Iterable[Place], alerts: Mapping[AlertKey, Alert], con
     """Return the judgements for the ``seen`` places, except where the exporter is blind or in doubt."""
     visible = {(row, region) for row, region in seen if row.can_be_seen(context, region)}
     judged = visible.difference(_find_doubts(alerts, context))
-    return sorted(_to_judgements(judged, context)) if judged else []
+    if not judged:
+        return []
+    slow_regions = {region for region in context.regions if context.detection_of(region).is_slow}
+    undecided = {region for region in slow_regions if _has_undecided_jobs(region, alerts, context)}
+    judgements = list(_to_judgements(judged, context))
+    if undecided:
+        judgements = [each for each in judgements if (each.topic, each.scope) != (Topic.JOBS, EVERYTHING)]
+    judgements += [
+        AlertJudgement(row.name, row.topic, region.cluster, _scope_of_unknown_jobs(region))
+        for row, region in judged
+        if row in JOB_ALERTS and region in slow_regions - undecided
+    ]
+    return sorted(judgements)
 
 
 def find_last_clear(
@@ -134,6 +150,33 @@ def is_job_unknown(key: AlertKey, alert: Alert, context: Context) -> bool:
     return symptom is not None and symptom.kind is Kind.JOB_UNREAD
 
 
+def with_scope_of_job(key: AlertKey, alert: Alert, context: Context) -> Alert:
+    """Return an alert with the scope that fits what is known about its job now. Other alerts keep their scope."""
+    if key.row not in JOB_ALERTS or not alert.has_begun:
+        return alert
+    scope = scope_of(key.row, key.region, context)
+    if is_job_unknown(key, alert, context) and context.detection_of(key.region).is_slow:
+        scope = _scope_of_unknown_jobs(key.region)
+    labels = dict(alert.labels) | {"scope": scope}
+    return alert._replace(labels=tuple(labels.items()))
+
+
+def _scope_of_unknown_jobs(region: RegionKey) -> str:
+    return f"region {region.name}, unknown jobs"
+
+
+def _has_undecided_jobs(region: RegionKey, alerts: Mapping[AlertKey, Alert], context: Context) -> bool:
+    """Return whether a job is unknown for the time being, or has a fault that still waits for its alert."""
+    if any(each.awaits_heartbeats or each.wait != NEVER for each in context.present(region, Kind.JOB_UNREAD)):
+        return True
+    for key, alert in alerts.items():
+        if key.region == region and key.row in JOB_ALERTS:
+            is_waiting = not alert.has_begun and alert.problem.severity is not Severity.NOTICE
+            if is_waiting or is_job_unknown(key, alert, context):
+                return True
+    return False
+
+
 def _is_switched_off(row: AlertRow, region: RegionKey, context: Context) -> bool:
     return row.topic is Topic.JOBS and context.jobs.get(region) in (SWITCHED_OFF, NOT_SWITCHED_ON)
 
@@ -170,7 +213,9 @@ def _awaits_first_answers(row: AlertRow, region: RegionKey, context: Context) ->
         return True
     if row.topic is Topic.JOBS:
         unread = context.present(region, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN)
-        return any(each.awaits_heartbeats or (not each.is_confirmed and each.wait != NEVER) for each in unread)
+        if any(each.awaits_heartbeats for each in unread) and not context.detection_of(region).is_slow:
+            return True
+        return any(not each.is_confirmed and each.wait != NEVER for each in unread)
     if row.topic is Topic.AGENTS:
         undiscovered = context.present(RegionKey(region.cluster, UNKNOWN_REGION), Kind.NOT_DISCOVERED)
         return bool(undiscovered) or context.has_unpolled_agents
@@ -180,7 +225,7 @@ def _awaits_first_answers(row: AlertRow, region: RegionKey, context: Context) ->
 def _find_doubts(alerts: Mapping[AlertKey, Alert], context: Context) -> Iterator[Place]:
     """Yield the places with an alert that this exporter cannot confirm or name, including those of a predecessor."""
     for key, alert in alerts.items():
-        if alert.has_begun and is_job_unknown(key, alert, context):
+        if alert.has_begun and is_job_unknown(key, alert, context) and not context.detection_of(key.region).is_slow:
             yield key.row, key.region
         if alert.is_old:
             for row in _rows_in_doubt(key, alert, context):

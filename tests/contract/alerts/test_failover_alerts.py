@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from nomad_sim.job_faults import behave
-from nomad_sim.model.jobs.specs import Behavior
+from nomad_sim.model.jobs.specs import Behavior, Key
 from tests.simulation.jobs import DB
-from tests.simulation.stories import SERVER, Once, Story, alert_minutes, deviations, restart
+from tests.simulation.stories import SERVER, Once, Story, alert_minutes, deviations, move, restart
 from tests.simulation.watched import discovering, listing, machines
 
 pytestmark = [
@@ -160,3 +160,53 @@ def test_client_behind_a_firewall_is_unreachable_once_it_has_outlasted_the_long_
 
     expected = {"NomadAgentNotLive c1": Once(6, 12, ends_within=4), "NomadClientsUnreachable": Once(23, 24)}
     assert not deviations(alert_minutes(story.scrapes().steady), expected)
+
+
+@pytest.fixture(scope="module")
+def long_doubt():
+    """Return the scrapes of two broken jobs, of which db is repaired just as its client falls silent for 22 minutes.
+
+    The other job is removed while no exporter runs. A third job breaks and is repaired later.
+    """
+    gone = replace(DB, key=Key("default", "gone"))
+    later = replace(DB, key=Key("default", "later"))
+    with slow_story(clients=1, minutes=20) as story:
+        jobs = story.cluster.jobs_of(SERVER)
+        for spec in (DB, gone, later):
+            jobs.run(spec)
+        story.start("steady")
+        story.start("first")
+        story.watch_until(1)
+        behave(DB.key, Behavior.EXITS)(jobs)
+        behave(gone.key, Behavior.EXITS)(jobs)
+        story.watch_until(4)
+        story.cluster.block_http("c1")
+        story.watch(0.75)
+        jobs.purge(DB.key)
+        jobs.run(DB)
+        story.watch_until(8)
+        story.exporters["first"].stop(is_target=False)
+        jobs.purge(gone.key)
+        story.start("restarted")
+        story.watch_until(12)
+        behave(later.key, Behavior.EXITS)(jobs)
+        story.watch_until(16)
+        jobs.purge(later.key)
+        story.watch_until(35)
+    return story.scrapes()
+
+
+@pytest.mark.parametrize(("watcher", "proven_at"), [("steady", 25), ("restarted", 29), ("moved", 29)])
+def test_long_doubt_about_a_client_holds_only_the_alerts_of_its_jobs(long_doubt, watcher, proven_at):
+    scrapes = {
+        "steady": long_doubt.steady,
+        "restarted": restart(long_doubt.first, long_doubt.restarted),
+        "moved": move(long_doubt.first, long_doubt.restarted),
+    }
+
+    expected = {
+        "NomadJobDown db": Once(3, proven_at, ends_within=4),
+        "NomadJobDown gone": Once(3, 8, ends_within=4),
+        "NomadJobDown later": Once(15, 16),
+    }
+    assert not deviations(about_jobs(alert_minutes(scrapes[watcher])), expected)
