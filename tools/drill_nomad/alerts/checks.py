@@ -228,7 +228,10 @@ FROZEN_CLIENT = Scenario(
     (
         *_around_outage("nomad", "frozen"),
         AlertIncident(
-            "client-freezes", ExpectedMessages(), (pause(_OUTAGE_AT), freeze("frozen")), repair=(thaw("frozen"),)
+            "client-freezes",
+            ExpectedMessages({TICKETS: ("frozen does not respond",)}, within=300.0),
+            (pause(_OUTAGE_AT), freeze("frozen")),
+            repair=(thaw("frozen"),),
         ),
     ),
     minutes=10,
