@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-import math
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.app.open_files import raise_file_limit
-from nomad_exporter.base.clock import Clock
+from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.budget import plan_budget
 from nomad_exporter.cli.check.jobs.election import Asker
-from nomad_exporter.cli.check.polls import MAX_THREADS, poll_once
+from nomad_exporter.cli.check.polls import GRACE_SECONDS
+from nomad_exporter.cli.check.threads import run_until
 from nomad_exporter.cluster.discovery.client_search import read_clients
 from nomad_exporter.cluster.discovery.inventory import Clients
 from nomad_exporter.cluster.discovery.round import DiscoveryError
@@ -21,13 +22,18 @@ from nomad_exporter.cluster.discovery.trust import Refusal, Seed
 from nomad_exporter.cluster.jobs.report.doubt import UnprovenClient
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, advertised_address
-from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Health, Role
-from nomad_exporter.nomad.session import Read, T
+from nomad_exporter.nomad.session import Read, Session, T
 from nomad_exporter.nomad.sources import HEALTH
 
 Findings = Mapping[str, UnprovenClient | None]
 """Why each client may be dead, by the ID of its node. None if the client has answered."""
+
+_MAX_THREADS = 64
+"""How many clients are polled at a time. Far more threads hold each other up, until living clients time out."""
+
+_OUT_OF_TIME = Failure(FailureReason.TIMEOUT, "the check had too little time; raise --timeout")
 
 _NODES_SHARE = 0.5
 """The share of the time that the addresses may take. The polls get the rest."""
@@ -55,7 +61,7 @@ class ClientPoller:
         users = Counter(addresses.values())
         wanted = list(filter(is_wanted, clients.nodes))
         targets = {node.id: _admit(node, seed, addresses.get(node.id), users) for node in wanted}
-        outcomes = self._poll_all([each for each in targets.values() if isinstance(each, Agent)], asker.seconds_left)
+        outcomes = self._poll_all([each for each in targets.values() if isinstance(each, Agent)], asker.deadline)
         findings = {}
         for node in wanted:
             target = targets[node.id]
@@ -73,12 +79,18 @@ class ClientPoller:
         seed = Seed(replace(agent, credentials=Credentials()), allow=allow)
         return SeedInfo(seed, region, advertised or agent.address, DEFAULT_PORT_OFFSET)
 
-    def _poll_all(self, agents: Collection[Agent], seconds_left: float) -> Mapping[Agent, Health | Failure]:
+    def _poll_all(self, agents: Collection[Agent], deadline: Instant) -> Mapping[Agent, Health | Failure]:
+        outcomes: dict[Agent, Health | Failure] = dict.fromkeys(agents, _OUT_OF_TIME)
+
+        def poll(agent: Agent) -> None:
+            seconds = round(min(self.poll_timeout, deadline.since(self.clock())), 2)
+            if seconds > 0:
+                outcomes[agent] = HEALTH.poll(Session(self.open_wire(agent).get, self.clock, seconds))
+
         budget = plan_budget(self.poll_timeout, len(agents), raise_file_limit())
-        turns = math.ceil(len(agents) / min(MAX_THREADS, budget.max_threads))
-        wires = {agent: self.open_wire(agent) for agent in agents}
-        readings = poll_once(wires, (HEALTH,), self.clock, min(turns * self.poll_timeout, seconds_left), budget)
-        return {agent: readings[agent][HEALTH].outcome for agent in agents}
+        polls = [partial(poll, agent) for agent in agents]
+        run_until(deadline + GRACE_SECONDS, self.clock, polls, min(_MAX_THREADS, budget.max_threads))
+        return dict(outcomes)  # A thread that is still busy must not change the result.
 
 
 def _read_clients(asker: Asker, seed: SeedInfo) -> Clients | Failure:
