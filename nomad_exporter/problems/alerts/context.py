@@ -17,7 +17,7 @@ from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey
 from nomad_exporter.problems.finders.failed_polls import find_unreadable_regions
-from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.kinds import MISSING_NODES, Kind
 from nomad_exporter.problems.problem import ExportedProblem, PendingAllClear, Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.situation.detection import Detection, find_detection
 from nomad_exporter.problems.situation.region_nodes import last_known_nodes
@@ -173,6 +173,12 @@ class Context:
     def unreadable_regions(self) -> frozenset[RegionKey]:
         """The regions whose state is unknown because polls fail."""
         return find_unreadable_regions(self.situation)
+
+    @cached_property
+    def uncleared_losses(self) -> frozenset[str]:
+        """The IDs of the nodes that were lost or disconnected, and whose all-clear is not due."""
+        losses = [loss for region in self.clusters for loss in self.uncleared(region, *MISSING_NODES)]
+        return frozenset(loss.about.node.id for loss in losses if loss.about.node)
 
     @cached_property
     def _detections(self) -> Mapping[RegionKey, Detection]:

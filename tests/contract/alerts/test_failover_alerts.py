@@ -140,12 +140,18 @@ def test_dead_client_is_not_live_until_the_long_grace_ends_even_across_a_restart
         story.start("steady", config)
         story.watch_until(2)
         story.cluster.kill("c1")
-        story.watch_until(8)
+        story.watch_until(12)
         story.start("restarted", config)
         story.watch_until(30)
+        # The servers hear from the repaired client before the exporter does.
+        story.cluster.start("c1")
+        story.cluster.block_http("c1")
+        story.watch(0.75)
+        story.cluster.unblock_http("c1")
+        story.watch(4.25)
 
     scrapes = story.scrapes()
-    expected = {"NomadAgentNotLive c1": Once(7, 22, ends_within=5), "NomadNodeDown c1": Once(27, 30)}
+    expected = {"NomadAgentNotLive c1": Once(7, 22, ends_within=5), "NomadNodeDown c1": Once(27, 30, ends_within=4)}
     for watcher in (scrapes.steady, restart(scrapes.steady, scrapes.restarted)):
         assert not deviations(alert_minutes(watcher), expected)
 
