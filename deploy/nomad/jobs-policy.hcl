@@ -5,3 +5,8 @@
 namespace "*" {
   capabilities = ["list-jobs", "read-job"]
 }
+
+# With these reads, nomad-exporter check finds a dead client that a new leader still lists as ready.
+agent    { policy = "read" }
+node     { policy = "read" }
+operator { policy = "read" }
