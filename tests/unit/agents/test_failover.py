@@ -2,7 +2,7 @@
 
 import pytest
 
-from nomad_exporter.agents.failover import FAILOVER_SECONDS, patience_of, seconds_to_notice
+from nomad_exporter.agents.failover import FAILOVER_SECONDS, patience_of
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.nomad.models import AgentSelf, Role
@@ -60,7 +60,7 @@ def test_only_a_leader_that_has_worked_for_longer_than_the_failover_counts(answe
 def test_longest_wait_of_any_server_counts(settings, expected):
     servers = [AgentSelf(frozenset({Role.SERVER}), **each) for each in settings]
 
-    assert seconds_to_notice(servers) == expected
+    assert patience_of(servers).seconds_to_notice == expected
 
 
 @pytest.mark.parametrize(("grace", "client_ttl", "expected"), [(0, 15, 360), (0, 200, 460), (240, 100, 500)])

@@ -1,4 +1,4 @@
-"""Whether the leader of a region is too new to have noticed the death of a client."""
+"""Whether the leader of a region is too new, or too patient, to have noticed the death of a client."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import NamedTuple
 
-from nomad_exporter.agents.failover import seconds_to_notice
+from nomad_exporter.agents.failover import FAILOVER_SECONDS, patience_of
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cluster.jobs.read.options import JobOptions
@@ -57,13 +57,15 @@ def _send_with_jobs_token(
     return send(path, seconds, body_limit, accepts_gzip=accepts_gzip, with_jobs_token=True)
 
 
-class Election(NamedTuple):
-    """The election of the present leader."""
+class BlindSpot(NamedTuple):
+    """The time in which a client can have died without the leader noticing. Wall times are the leader's."""
 
-    at: Instant
-    """Its wall time is that of the leader's clock."""
+    began: Instant
+    """A sign of life counts only from then on."""
     noticed_at: Instant
-    """When the leader has noticed every client that was dead at the election."""
+    """When the leader has noticed every client that was dead at the election, or at the start of the check."""
+    is_from_grace: bool = False
+    """Whether a long ``heartbeat_grace`` decides when that is, and not the election."""
 
 
 def read_self(asker: Asker) -> AgentSelf | Failure:
@@ -71,12 +73,22 @@ def read_self(asker: Asker) -> AgentSelf | Failure:
     return asker.agent[SELF].answer or asker.read(SELF.poll)
 
 
-def read_election(asker: Asker, agents: Iterable[AgentSelf]) -> Election | Failure:
+def read_blind_spot(asker: Asker, agents: Iterable[AgentSelf], check_began: Instant) -> BlindSpot | Failure:
     """Ask autopilot for the election. Nomad's default settings count unless one of the ``agents`` has longer ones."""
     elected = asker.read(partial(_read_time, asker.clock))
     if isinstance(elected, Failure):
         return elected
-    return Election(elected, elected + seconds_to_notice(agents))
+    patience = patience_of(agents)
+    if patience.after_death() <= FAILOVER_SECONDS:
+        return BlindSpot(elected, elected + patience.seconds_to_notice)
+    # Such a leader is never old enough. A sign of life is then believed for as long as after a usual election.
+    age = asker.clock().since(elected)
+    seconds_by_grace = check_began.since(elected) + patience.after_death()
+    return BlindSpot(
+        began=elected + max(0.0, age - FAILOVER_SECONDS),
+        noticed_at=elected + max(patience.seconds_to_notice, seconds_by_grace),
+        is_from_grace=seconds_by_grace > patience.seconds_to_notice,
+    )
 
 
 def _read_time(clock: Clock, session: Session) -> Instant | Failure:

@@ -1,7 +1,8 @@
 """The proofs that clients live, which a yes needs while the leader is too new to have noticed a death.
 
 A client has proven that it lives if, since the election, it has reported on an allocation, or has answered this check.
-With an older leader, only the leader's age is read. If no token has a read that the proofs need, no client is doubted.
+With an older leader, only the leader's age is read, unless its ``heartbeat_grace`` hides a death for as long as an
+election does. If no token has a read that the proofs need, no client is doubted.
 
 ``/v1/client/stats`` is not used, because a server passes the token of that request on to the client.
 """
@@ -18,7 +19,7 @@ from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.client_health import ClientPoller, Findings
-from nomad_exporter.cli.check.jobs.election import Asker, Election, read_election, read_self
+from nomad_exporter.cli.check.jobs.election import Asker, BlindSpot, read_blind_spot, read_self
 from nomad_exporter.cli.check.jobs.reads import job_options
 from nomad_exporter.cli.check.jobs.regions import RegionAccess
 from nomad_exporter.cluster.jobs.read.endpoints.client_reports import (
@@ -56,8 +57,8 @@ class _Inquiry(NamedTuple):
     asker: Asker
     own: AgentSelf | None
     """What the asked agent says about itself."""
-    elected: Instant | None
-    """None if autopilot has not answered. Only an answer of the client is proof then."""
+    since: Instant | None
+    """From when a sign of life counts. None if autopilot has not answered, so that only a new answer is proof."""
     doubt: Doubt
     """The doubt, still without its clients."""
 
@@ -69,6 +70,7 @@ class Prover:
         self._poller = poller
         self._connect = connect
         self._clock = clock
+        self._began = clock()
         self._answered: dict[str, Instant] = {}
         """When each client has last answered, by the ID of its node."""
         self._doubt_ends = -math.inf
@@ -112,20 +114,25 @@ class Prover:
         outcome = read_self(quick_asker)
         own = None if isinstance(outcome, Failure) else outcome
         answers = [own, *(agent[SELF].answer for agent in access.agents)]
-        election = read_election(quick_asker, filter(None, answers))
+        blind_spot = read_blind_spot(quick_asker, filter(None, answers), self._began)
         doubt = Doubt(not_checked=_DEFAULTS_ASSUMED if is_token_at_fault(outcome) else "")
-        if isinstance(election, Election):
-            seconds_left = election.noticed_at.since(began)
+        if isinstance(blind_spot, BlindSpot):
+            seconds_left = blind_spot.noticed_at.since(began)
             if seconds_left <= 0:
                 return doubt
             self._remember_agents(access.agents)
-            doubt = replace(doubt, ends_at=election.noticed_at.wall, seconds_left=seconds_left)
-            return _Inquiry(asker, own, election.at, doubt)
-        if is_token_at_fault(election):
+            doubt = replace(
+                doubt,
+                ends_at=blind_spot.noticed_at.wall,
+                seconds_left=seconds_left,
+                is_from_grace=blind_spot.is_from_grace,
+            )
+            return _Inquiry(asker, own, blind_spot.began, doubt)
+        if is_token_at_fault(blind_spot):
             return Doubt(not_checked=_NOT_CHECKED.format("operator:read"))
-        if election.status == 404:  # A proxy may pass on only some paths.
+        if blind_spot.status == 404:  # A proxy may pass on only some paths.
             return Doubt(not_checked=_NOT_CHECKED.format("/v1/operator/autopilot/health"))
-        return _Inquiry(asker, own, None, replace(doubt, why_no_end=describe_failure(election)))
+        return _Inquiry(asker, own, None, replace(doubt, why_no_end=describe_failure(blind_spot)))
 
     def _remember_agents(self, agents: Iterable[Snapshot]) -> None:
         """Note the clients among the agents that have answered at their configured addresses, as through a tunnel."""
@@ -136,13 +143,13 @@ class Prover:
 
     def _has_answered(self, node_id: str, inquiry: _Inquiry) -> bool:
         answered = self._answered.get(node_id)
-        return answered is not None and inquiry.elected is not None and answered.since(inquiry.elected) >= 0
+        return answered is not None and inquiry.since is not None and answered.since(inquiry.since) >= 0
 
     def _prove(self, inquiry: _Inquiry, node_ids: set[str], reports: Sequence[ClientReport] | None) -> Doubt:
         """Return the doubt that is left about these nodes. ``reports`` are theirs, if they have been read already."""
         unproven = {node_id for node_id in node_ids if not self._has_answered(node_id, inquiry)}
-        if unproven and inquiry.elected:
-            unproven = _without_reporting(inquiry.asker, unproven, inquiry.elected.wall, reports)
+        if unproven and inquiry.since:
+            unproven = _without_reporting(inquiry.asker, unproven, inquiry.since.wall, reports)
         if not unproven:
             return inquiry.doubt
         findings = self._poller.poll(inquiry.asker, inquiry.own, lambda node: node.id in unproven)
@@ -177,18 +184,18 @@ class Prover:
 
 
 def _without_reporting(
-    asker: Asker, node_ids: set[str], elected: float, known: Sequence[ClientReport] | None
+    asker: Asker, node_ids: set[str], since: float, known: Sequence[ClientReport] | None
 ) -> set[str]:
-    """Return those of the nodes that have reported on no allocation since the Unix time ``elected``."""
+    """Return those of the nodes that have reported on no allocation since the Unix time ``since``."""
 
     def read(request: JobRequest[list[ClientReport]]) -> list[ClientReport]:
         outcome = asker.with_share(_STEP_SHARE).get(request)
         return [] if isinstance(outcome, Failure) else outcome
 
     reports = read(reports_of_nodes(node_ids)) if known is None else known
-    unproven = node_ids - {report.node_id for report in reports if report.reported > elected}
+    unproven = node_ids - {report.node_id for report in reports if report.reported > since}
     # The events of tasks are long, so they are read only where they can prove something.
-    modified = [report.id for report in reports if report.node_id in unproven and report.modified > elected]
+    modified = [report.id for report in reports if report.node_id in unproven and report.modified > since]
     if modified:
-        unproven -= {report.node_id for report in read(reports_with_tasks(modified)) if report.reported > elected}
+        unproven -= {report.node_id for report in read(reports_with_tasks(modified)) if report.reported > since}
     return unproven

@@ -38,6 +38,8 @@ class Doubt:
     """The Unix time by which the leader has noticed every dead client. None if the leader's age is not known."""
     seconds_left: float = 0.0
     """The time until ``ends_at``."""
+    is_from_grace: bool = False
+    """Whether the doubt lasts until then because of a long ``heartbeat_grace``, and not because of an election."""
     why_no_end: str = ""
     """A fragment that says why the leader's age is not known."""
     not_checked: str = ""
@@ -72,7 +74,8 @@ def explain(report: Report, doubt: Doubt, leader: str = "The leader") -> Report:
         age = f"{leader} may be new, because its age is not known ({doubt.why_no_end})."
     else:
         end = format_time(math.ceil(doubt.ends_at / _MINUTE) * _MINUTE)
-        age = f"{leader} is new, and may list a dead client as ready until {end}."
+        cause = "has a long heartbeat_grace" if doubt.is_from_grace else "is new"
+        age = f"{leader} {cause}, and may list a dead client as ready until {end}."
     return report._replace(message=f"{report.message} {age} No sign of life from {clients}.")
 
 

@@ -169,15 +169,46 @@ def test_old_leader_costs_one_request(nomad):
     ] == [AUTOPILOT]
 
 
-@pytest.mark.parametrize("setting", ["HeartbeatGrace", "FailoverHeartbeatTTL"])
-def test_leader_is_new_for_as_long_as_the_servers_wait(nomad, setting):
+def set_one_hour(nomad, setting):
     own = json.loads(respond(nomad.api, S1, "GET /v1/agent/self").body)
     own["config"]["Server"][setting] = 3600 * 10**9
     nomad.faults[S1] = {"/v1/agent/self": json_reply(own)}
-    nomad.elected = START - 3000
+
+
+@pytest.mark.parametrize(("age", "expected"), [(3000, DOUBTED), (4000, YES)])
+def test_leader_is_new_for_as_long_as_the_servers_wait(nomad, age, expected):
+    set_one_hour(nomad, "FailoverHeartbeatTTL")
+    nomad.elected = START - age
     nomad.stop("n1")
 
-    assert outcome(nomad.ask(S1)) == DOUBTED
+    assert outcome(nomad.ask(S1)) == expected
+
+
+def test_old_leader_with_a_long_grace_is_believed_only_after_that_grace(nomad):
+    set_one_hour(nomad, "HeartbeatGrace")
+    nomad.elected = START - 86400
+    assert outcome(nomad.ask(S1)) == YES
+
+    nomad.stop("n1")
+    nomad.jobs.now += 400
+    report = nomad.ask(S1)
+
+    assert outcome(report) == DOUBTED
+    assert "The leader has a long heartbeat_grace, and may list a dead client as ready until" in report.answer.message
+
+    nomad.jobs.now += 3600
+
+    assert outcome(nomad.ask(S1)) == YES
+
+
+@pytest.mark.parametrize(("seconds_ago", "expected"), [(60, YES), (600, DOUBTED)])
+def test_only_a_recent_report_is_proof_under_a_long_grace(nomad, seconds_ago, expected):
+    set_one_hour(nomad, "HeartbeatGrace")
+    nomad.elected = START - 86400
+    nomad.place("web", "n1", created=START - seconds_ago, modified=START - seconds_ago)
+    nomad.stop("n1")
+
+    assert outcome(nomad.ask(S1)) == expected
 
 
 @pytest.mark.parametrize("selected", [{}, {"job": "web"}])
