@@ -1,7 +1,7 @@
-"""Finds the servers that ``--agent`` names although they have left gossip, or have failed and were replaced.
+"""Finds the servers that ``--agent`` names although they have left or failed, and are not known to be missing.
 
-Autopilot does that to a server that has died or is cut off. A running exporter remembers such a server. A check has no
-memory, so its discovery takes the server for one that was removed on purpose.
+Autopilot removes a server that has died or is cut off. A running exporter remembers such a server. A check has no
+memory, so unless the region lacks just that server, its discovery takes it for one that was removed on purpose.
 """
 
 from __future__ import annotations

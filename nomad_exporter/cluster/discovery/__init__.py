@@ -19,7 +19,8 @@ requests, all under one deadline. ``refresh.py`` is the round itself, which take
 2. ``identity.py`` checks that each seed still leads to the known cluster.
 3. ``client_search.py`` reads the clients of each region.
 4. ``server_search.py`` finds the servers. Together with the clients, they form the ``Inventory`` of ``inventory.py``.
-   ``renames.py`` leaves out the old names of renamed servers.
+   ``renames.py`` leaves out the old names of renamed servers, and ``missing_servers.py`` decides which dead servers the
+   region still needs.
    ``client_token.py`` then lets a server test the token that clients are to receive.
    ``seed_addresses.py`` adds which of these agents answer only at the address of a seed.
 5. ``roster.py`` builds the roster, whose entries are defined in ``discovered_agent.py``. ``retention.py`` decides which

@@ -29,11 +29,7 @@ LOST_SECONDS = 900.0
 def kept_servers(
     before: Roster, inventory: Inventory, region: str, presence: Presence, now: float
 ) -> Iterator[DiscoveredAgent]:
-    """Yield the servers in gossip, except those that have left and are not missed, or were removed long ago.
-
-    After autopilot has removed a dead server from Raft, Nomad 1 lists it as "left", and Nomad 2 as "failed". A failed
-    server counts as removed only when enough others are alive.
-    """
+    """Yield the servers that run or are missing, and those that the exporter has recently seen die."""
     servers = inventory.servers
     for member, discovered_address in servers.by_name.values():
         registration = server_registration(member)
@@ -47,32 +43,24 @@ def kept_servers(
             # A server that leaves on purpose may stop responding now. But force-leave gives a dead server this status,
             # too. So the time before decides whether the server is dropped as soon as it has left.
             yield server._replace(is_alive=previous is None or previous.is_alive)
+        elif member.status == "left" and servers.has_voter(registration):
+            # The server has left gossip, but the quorum still counts on its vote.
+            yield server._replace(is_alive=previous is not None and previous.is_alive)
         elif servers.has_lost_vote(member) and not servers.is_removed(member):
-            # A server that was found dead may have been replaced long ago, so it goes as soon as it is not missed.
             yield server._replace(is_alive=False, drop_at=previous.drop_at if previous else now)
-        elif not servers.is_removed(member):
+        elif not servers.is_removed(member) or servers.has_voter(registration):
             is_alive = member.status != "failed" and address not in presence.unresponsive
             yield server._replace(is_alive=is_alive)
-        elif servers.has_voter(registration):
-            # The server has left gossip, but the quorum still counts on its vote.
-            was_alive = previous is not None and previous.is_alive
-            yield server._replace(is_alive=was_alive)
-        elif previous and address in presence.unexpected_servers and servers.is_short:
-            # The machine was rebuilt, and its new server has not joined.
-            yield previous._replace(registration=registration, is_alive=False)
-        elif previous and _is_recently_lost_server(member, previous, before, servers, now):
+        elif previous and _has_died(member, previous) and not _is_replaced(previous, before, servers, now):
             drop_at = min(previous.drop_at, now + LOST_SECONDS)
-            yield previous._replace(registration=registration, is_alive=False, drop_at=drop_at)
+            if now < drop_at:
+                yield previous._replace(registration=registration, is_alive=False, drop_at=drop_at)
 
 
-def _is_recently_lost_server(
-    member: Member, server: DiscoveredAgent, before: Roster, servers: Servers, now: float
-) -> bool:
-    """Return whether a removed server has died or is missed, was removed not long ago, and was not replaced."""
+def _has_died(member: Member, previous: DiscoveredAgent) -> bool:
+    """Return whether the exporter has seen a server die, which the region now does without."""
     # Autopilot marks a dead server as "left", too. But a server that leaves on purpose responds until it has left.
-    if member.status == "left" and server.is_alive and not servers.is_short:
-        return False
-    return now < server.drop_at and not _is_replaced(server, before, servers, now)
+    return not (member.status == "left" and previous.is_alive)
 
 
 def _is_replaced(server: DiscoveredAgent, before: Roster, servers: Servers, now: float) -> bool:

@@ -13,6 +13,7 @@ from nomad_exporter.agents.attribution import is_answer_of
 from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cluster.discovery.inventory import Server, Servers, server_registration
+from nomad_exporter.cluster.discovery.missing_servers import with_missing_servers
 from nomad_exporter.cluster.discovery.presence import Presence
 from nomad_exporter.cluster.discovery.renames import find_old_names
 from nomad_exporter.cluster.discovery.round import MAX_SERVERS, RoundContext
@@ -23,7 +24,7 @@ from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role, is_
 from nomad_exporter.nomad.sources import MEMBERS, SELF
 
 FAILED_SERVER_TIMEOUT = 1.0
-"""How many seconds a failed server without a vote has to show that it runs."""
+"""How many seconds a failed or left server without a vote has to show that it runs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,13 +69,17 @@ class ServerSearch:
         # Most failed servers are dead, and their timeouts must leave time for the rest of the round.
         hurried = replace(self.context.with_half_the_time(), timeout=FAILED_SERVER_TIMEOUT)
         found = replace(self, context=hurried).with_cut_off_servers(found)
-        return found.with_replaced(self.previous)
+        listed = {name for name, server in found.by_name.items() if self._listed_agent(*server)}
+        return with_missing_servers(found, self.previous, listed)
 
     def with_cut_off_servers(self, found: Servers) -> Servers:
-        """Return the servers, after asking the failed servers without a vote whether they are only cut off."""
+        """Return the servers, after asking those that have lost their votes whether they are only cut off."""
         polled_addresses = {snapshot.agent.address for snapshot in self.context.polled}
         by_name = dict(found.by_name)
         for name, server in found.by_name.items():
+            may_be_missing = found.is_short and name not in self.previous.replaced
+            if server.member.status == "left" and not may_be_missing:
+                continue
             if found.has_lost_vote(server.member) and server.address not in polled_addresses:
                 answer = self._ask_server(server)
                 if answer and answer.member:

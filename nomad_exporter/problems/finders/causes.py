@@ -114,6 +114,12 @@ def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
     return lost_voters or doubtful or non_voters
 
 
+def _unnamed_servers(problem: Problem, index: _ProblemIndex) -> Problem | None:
+    """Return the problem of the servers that a region lacks, if discovery cannot tell which they are."""
+    missing = index.find([Kind.VOTERS_MISSING], problem.region)
+    return missing if missing and missing.reason is VerdictReason.NOT_DISCOVERED else None
+
+
 def _unseen_server(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of the first agent that may be a server, if no server has ever reported its cluster."""
     if any(cluster.key == problem.region and cluster.quorums for cluster in index.situation.clusters):
@@ -304,6 +310,7 @@ _RULES = (
         [Kind.AGENT_SILENT, Kind.AGENT_NOT_READY],
         _broken_server,
     ),
+    _Rule([Kind.NO_TOLERANCE], [Kind.VOTERS_MISSING], _unnamed_servers),
     _Rule([Kind.AGENT_NOT_READY, Kind.NODES_UNREAD, Kind.JOBS_UNREAD], OUTAGES, _missing_leader),
     _Rule([Kind.AGENT_NOT_READY, *MISSING_NODES], [Kind.LEADER_HANGS], _blocked_leader),
     _Rule([Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD], [Kind.AGENT_SILENT, Kind.AGENT_UNKNOWN], _unseen_server),

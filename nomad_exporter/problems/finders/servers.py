@@ -8,9 +8,11 @@ from dataclasses import replace
 
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.tone import Tone
+from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot, SourceState
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
+from nomad_exporter.cluster.discovery.unnamed_servers import find_unnamed_servers
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources import MEMBERS, SELF, A
@@ -68,6 +70,7 @@ def problems_of_servers(situation: Situation) -> Iterator[Problem]:
     now = situation.now
     all_servers = [server for servers in by_region.values() for server in servers]
     with_key = {server.agent.cluster for server in all_servers if _stat(server, "serf.encrypted", now)}
+    unnamed = dict(find_unnamed_servers(situation.discoveries))
 
     for cluster in situation.clusters:
         servers = by_region.get(cluster.key, ())
@@ -79,7 +82,8 @@ def problems_of_servers(situation: Situation) -> Iterator[Problem]:
                 yield _problem(Kind.GOSSIP_UNENCRYPTED, cluster.key, "Another server encrypts its gossip.", server)
         # While the cluster itself has a problem, these signs only repeat that problem.
         is_repeated = situation.lasting_state(cluster).tone is not Tone.OK
-        for problem in (*_missing_voters(cluster), *_faults_of_gossip(cluster.key, servers, now)):
+        yield from _missing_voters(cluster, unnamed.get(cluster.key), is_repeated=is_repeated)
+        for problem in _faults_of_gossip(cluster.key, servers, now):
             yield replace(problem, is_implied=True) if is_repeated else problem
 
 
@@ -95,12 +99,23 @@ def _flapping(region: RegionKey, servers: Sequence[Snapshot], now: Instant) -> I
         yield _problem(Kind.LEADER_FLAPPING, region, message)
 
 
-def _missing_voters(cluster: ClusterState) -> Iterator[Problem]:
+def _missing_voters(cluster: ClusterState, unnamed: Verdict | None, *, is_repeated: bool) -> Iterator[Problem]:
     # Autopilot removes a dead server within a minute. After that, all remaining voters are healthy.
     quorum = cluster.quorum
-    if quorum and quorum.count.total < (quorum.expected or 0):
+    if quorum is None or quorum.count.total >= (quorum.expected or 0):
+        return
+    if unnamed:
+        # This problem stands for the dead servers, which have no problems of their own.
+        yield replace(
+            _problem(Kind.VOTERS_MISSING, cluster.key, unnamed.message),
+            remedy=unnamed.remedy,
+            reason=unnamed.reason,
+            own_severity=Kind.AGENT_SILENT.value.severity,
+            own_wait=Kind.AGENT_SILENT.value.wait,
+        )
+    else:
         message = f"The cluster has {quorum.count.total} voters, but its bootstrap_expect is {quorum.expected}."
-        yield _problem(Kind.VOTERS_MISSING, cluster.key, message)
+        yield replace(_problem(Kind.VOTERS_MISSING, cluster.key, message), is_implied=is_repeated)
 
 
 def _faults_of_gossip(region: RegionKey, servers: Sequence[Snapshot], now: Instant) -> Iterator[Problem]:

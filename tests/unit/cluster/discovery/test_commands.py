@@ -364,8 +364,8 @@ def test_check_does_not_trust_an_agent_that_rejects_the_token_at_a_dead_voters_a
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize(("status", "code_without_name"), [("left", 0), ("failed", 2)])
-def test_check_finds_a_server_without_a_vote_by_its_name(watcher, capsys, status, code_without_name):
+@pytest.mark.parametrize("status", ["left", "failed"])
+def test_check_finds_a_server_without_a_vote_by_its_name(watcher, capsys, status):
     check = partial(main, "check", *FLAGS, "--timeout=20s")
     watcher.cluster.partition("s3.global", watcher.cluster.world.agents)
     watcher.run(2)
@@ -378,7 +378,7 @@ def test_check_finds_a_server_without_a_vote_by_its_name(watcher, capsys, status
     assert (check("live", "--agent=s3"), check("live", "--agent=s3.global")) == (2, 2)
     assert f"The servers report the agent as {status}." in capsys.readouterr().out
     assert check("quorum", "--agent=s3") != 0
-    assert check("live") == code_without_name
+    assert check("live") == 2
 
     watcher.join("c3", "127.0.1.3")
     watcher.run()

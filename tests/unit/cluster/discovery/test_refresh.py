@@ -76,7 +76,7 @@ def test_dead_machines_are_polled_longer_than_their_alert_needs():
     watcher.run().cluster.force_leave("s1.global", "s3.global")
 
     assert watcher.run(27).names == EVERYONE
-    assert watcher.run(6).names == "s1 s2 c2"
+    assert watcher.run(6).names == "s1 s2 s3 c2", "the region still expects three servers"
 
 
 def test_other_servers_are_asked_when_the_seed_dies():

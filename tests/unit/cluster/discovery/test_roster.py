@@ -8,6 +8,7 @@ import pytest
 
 from nomad_exporter.cluster.discovery.discovered_agent import SUCCESSION_SECONDS
 from nomad_exporter.cluster.discovery.inventory import Clients, Inventory, Server, Servers
+from nomad_exporter.cluster.discovery.missing_servers import with_missing_servers
 from nomad_exporter.cluster.discovery.presence import Presence
 from nomad_exporter.cluster.discovery.retention import LOST_SECONDS
 from nomad_exporter.cluster.discovery.roster import next_roster
@@ -43,7 +44,9 @@ def after(*steps, has_leader=True, voters=()):
         nodes, servers = (tuple(each for each in step if isinstance(each, kind)) for kind in (Node, Server))
         clients = Clients(nodes, frozenset(each.id for each in nodes), details=dict.fromkeys(nodes, NodeDetails()))
         by_name = {each.member.name: each for each in servers}
-        inventory = Inventory(Servers(by_name, voter_keys).with_replaced(inventory.servers), clients, has_leader)
+        inventory = Inventory(
+            with_missing_servers(Servers(by_name, voter_keys), inventory.servers), clients, has_leader
+        )
         roster = next_roster(roster, inventory, SEED, Presence(), now)
     return {found.name: found.address and int(found.address.host[-1]) for found in roster.values()}
 
@@ -139,7 +142,11 @@ def test_failed_server_without_a_vote(later, expected):
         "replaced before a start while its successor is away",
     ],
 )
-def test_failed_server_without_a_vote_counts_while_the_region_is_short(steps, expected):
+@pytest.mark.parametrize("status", ["failed", "left"])
+def test_dead_server_without_a_vote_counts_while_the_region_is_short(steps, expected, status):
+    dead = {FAILED: server("s", 1, status), NEW_FAILED: server("u", 3, status)}
+    steps = [step if isinstance(step, float) else [dead.get(each, each) for each in step] for step in steps]
+
     assert " ".join(after(*steps, voters=[ONE_OF_TWO])) == expected
 
 
