@@ -35,8 +35,8 @@ class DiscoveredAgent(NamedTuple):
     """Whether the agent seems to run, according to the servers and to the exporter's own polls."""
     is_selected: bool = True
     """False for a client that the filter leaves to another exporter. The client still reserves its name."""
-    drop_at: float = inf
-    """When a server that died leaves the roster, once it counts as removed."""
+    was_found_dead: bool = False
+    """Whether a server had died and lost its vote before it came onto the roster, and has not returned since."""
     is_missing: bool = False
     """Whether the newest inventory lacks the agent."""
     name: str = ""

@@ -1,7 +1,8 @@
 """Retention: which agents stay on the roster, and for how long after they have died.
 
-A dead agent must be polled until its alert has fired. An agent that was removed on purpose must go at once, unless it
-is a server that its region still expects.
+A dead client must be polled until its alert has fired. After that, the list of nodes reports it. No such list reports a
+dead server, so it stays until it returns, is replaced, or is neither in gossip nor missing. An agent that was removed
+on purpose must go at once, unless it is a server that its region still expects.
 """
 
 from __future__ import annotations
@@ -23,13 +24,16 @@ from nomad_exporter.cluster.nodes.read.node import DOWN, Node
 from nomad_exporter.nomad.models import Member, Role
 
 LOST_SECONDS = 900.0
-"""How long a dead machine is polled after the servers have given it up. An alert may need ten minutes to fire."""
+"""How long a dead client is polled after the servers have given it up. An alert may need ten minutes to fire."""
+
+REPLACEMENT_SECONDS = 900.0
+"""For how long a new server counts as the replacement of an older server that dies."""
 
 
 def kept_servers(
     before: Roster, inventory: Inventory, region: str, presence: Presence, now: float
 ) -> Iterator[DiscoveredAgent]:
-    """Yield the servers that run or are missing, and those that the exporter has recently seen die."""
+    """Yield the servers that run or are missing, and those that the exporter has seen die without a successor."""
     servers = inventory.servers
     for member, discovered_address in servers.by_name.values():
         registration = server_registration(member)
@@ -47,20 +51,21 @@ def kept_servers(
             # The server has left gossip, but the quorum still counts on its vote.
             yield server._replace(is_alive=previous is not None and previous.is_alive)
         elif servers.has_lost_vote(member) and not servers.is_removed(member):
-            yield server._replace(is_alive=False, drop_at=previous.drop_at if previous else now)
+            yield server._replace(is_alive=False, was_found_dead=previous is None or previous.was_found_dead)
         elif not servers.is_removed(member) or servers.has_voter(registration):
             is_alive = member.status != "failed" and address not in presence.unresponsive
             yield server._replace(is_alive=is_alive)
         elif previous and _has_died(member, previous) and not _is_replaced(previous, before, servers, now):
-            drop_at = min(previous.drop_at, now + LOST_SECONDS)
-            if now < drop_at:
-                yield previous._replace(registration=registration, is_alive=False, drop_at=drop_at)
+            # A region can have more servers than its bootstrap_expect, so it need not be short.
+            yield previous._replace(registration=registration, is_alive=False)
 
 
 def _has_died(member: Member, previous: DiscoveredAgent) -> bool:
     """Return whether the exporter has seen a server die, which the region now does without."""
     # Autopilot marks a dead server as "left", too. But a server that leaves on purpose responds until it has left.
-    return not (member.status == "left" and previous.is_alive)
+    has_left_on_purpose = member.status == "left" and previous.is_alive
+    # A server that was found dead may have been replaced long ago.
+    return not has_left_on_purpose and not previous.was_found_dead
 
 
 def _is_replaced(server: DiscoveredAgent, before: Roster, servers: Servers, now: float) -> bool:
@@ -70,7 +75,7 @@ def _is_replaced(server: DiscoveredAgent, before: Roster, servers: Servers, now:
     for member in servers.alive_members:
         previous = find_previous(before, server_registration(member))
         joined_at = previous.found_at if previous else now
-        if joined_at > server.found_at and joined_at > now - LOST_SECONDS:
+        if joined_at > server.found_at and joined_at > now - REPLACEMENT_SECONDS:
             return True
     return False
 

@@ -567,7 +567,7 @@ def test_alerts_end_with_an_agent_that_is_no_longer_monitored(fault):
 
 
 @full
-def test_dead_server_that_discovery_has_dropped_is_missed_until_its_voter_is_replaced(watched):
+def test_dead_server_that_gossip_has_forgotten_is_missed_until_its_voter_is_replaced(watched):
     exporter = watched.start_exporter(DISCOVERED.config)
     watched.watch(START)
     watched.cluster.kill(S3)
@@ -602,10 +602,8 @@ def test_server_that_nomad_2_has_replaced_leaves_only_the_alert_that_pruning_end
     assert firing(exporter) == set()
 
 
-@pytest.mark.parametrize(
-    ("servers", "is_still_polled", "alert"), [pytest.param(3, True, S3_IS_DEAD, marks=full), (5, False, S3_HAS_FAILED)]
-)
-def test_dead_server_that_nobody_replaces_on_nomad_2_keeps_an_alert(servers, is_still_polled, alert):
+@pytest.mark.parametrize(("servers", "alert"), [pytest.param(3, S3_IS_DEAD, marks=full), (5, S3_HAS_FAILED)])
+def test_dead_server_that_nobody_replaces_on_nomad_2_keeps_an_alert(servers, alert):
     with WatchedCluster(machines(servers, clients=0, bootstrap_expect=3)) as watched:
         exporter = watched.start_exporter(DISCOVERED.config)
         watched.watch(START)
@@ -615,7 +613,7 @@ def test_dead_server_that_nobody_replaces_on_nomad_2_keeps_an_alert(servers, is_
         restarted = watched.start_exporter(DISCOVERED.config, "e2:9441")
         watched.watch(12)
 
-        assert ('nomad_agent_up{agent="s3"' in exporter.get_page("/metrics")) == is_still_polled
+        assert 'nomad_agent_up{agent="s3"' in exporter.get_page("/metrics")
         assert alert in firing(exporter) & firing(restarted)
 
 

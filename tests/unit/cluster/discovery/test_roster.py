@@ -19,6 +19,7 @@ from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources.node import NodeDetails
 from tests.support.discovery import seed
 
+DAY = 24 * 3600.0
 SEED = SeedInfo(seed(), "global", seed().agent.address, -1)
 
 
@@ -87,8 +88,8 @@ STORIES = {
     ),
     "server that was seen leaving goes at once": ([[S1], [LEAVING], [LEFT]], {}),
     "dead server that is forced to leave stays": ([[FAILED], [LEAVING], [LEFT]], {"s": 1}),
-    "removed server is polled for its alert": ([[FAILED], [LEFT], LOST_SECONDS - 1, [LEFT]], {"s": 1}),
-    "removed server goes after that": ([[FAILED], [LEFT], LOST_SECONDS, [LEFT]], {}),
+    "dead server stays although it is not expected": ([[FAILED], [LEFT], DAY, [LEFT]], {"s": 1}),
+    "such a server goes when it is pruned": ([[FAILED, VOTER], [LEFT, VOTER], [VOTER], [VOTER]], {"t": 2}),
     "replaced server goes at once": ([[S1], [FAILED, server("t", 2)], [LEFT, server("t", 2)]], {"t": 2}),
 }
 
@@ -106,13 +107,12 @@ def test_dead_server_stays_while_it_is_a_voter(dead):
 @pytest.mark.parametrize(
     ("later", "expected"),
     [
-        ([LOST_SECONDS - 1, [FAILED, VOTER]], {"s": 1, "t": 2}),
-        ([LOST_SECONDS, [FAILED, VOTER]], {"t": 2}),
+        ([DAY, [FAILED, VOTER]], {"s": 1, "t": 2}),
         ([60.0, [FAILED, VOTER, server("u", 3)]], {"t": 2, "u": 3}),
         ([60.0, [FAILED, VOTER, server("u", 3, expect=3)]], {"s": 1, "t": 2, "u": 3}),
         ([LOST_SECONDS, [FAILED, VOTER], [S1, VOTER]], {"s": 1, "t": 2}),
     ],
-    ids=["polled for its alert", "goes after that", "replaced", "still missed", "returns"],
+    ids=["stays", "replaced", "still missed", "returns"],
 )
 def test_failed_server_without_a_vote(later, expected):
     assert after([S1, VOTER], [FAILED, VOTER], *later, voters=[VOTER]) == expected
