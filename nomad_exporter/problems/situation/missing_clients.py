@@ -1,7 +1,7 @@
 """The clients that count for ``ready`` about all agents. Their nodes decide that, and not whether they are polled.
 
 Discovery stops polling a dead client after a while, which repairs nothing. And it still polls some clients that nobody
-expects back.
+expects back. The servers that a region lacks count, too, even if discovery cannot name them.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.cluster.discovery.cluster import Discovery
+from nomad_exporter.cluster.discovery.unnamed_servers import find_unnamed_servers
 from nomad_exporter.cluster.nodes.judge.conditions import GONE, MISSING
 from nomad_exporter.cluster.nodes.judge.texts import describe_node, node_remedy
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
@@ -48,15 +49,35 @@ class MissingClient(NamedTuple):
         )
 
 
+class UnnamedServers(NamedTuple):
+    """The servers that a region lacks, and that are not polled because nobody knows which they are."""
+
+    region: RegionKey
+    verdict: Verdict
+
+    def report(self, _shared: Container[str] = ()) -> Report:
+        """Return the verdict ``ready``."""
+        verdict = self.verdict
+        return Report(
+            self.region.full_name,
+            CheckState.CRITICAL,
+            verdict.reason,
+            verdict.message,
+            verdict.remedy,
+            labels={"nomad_cluster": self.region.cluster, "nomad_region": self.region.name},
+            failure="servers missing",
+        )
+
+
 class Expected(NamedTuple):
     """All that must be ready for a yes. No client is in both lists."""
 
     agents: Sequence[JudgedAgent]
-    missing: Sequence[MissingClient] = ()
+    missing: Sequence[UnnamedServers | MissingClient] = ()
 
 
 def find_expected(
-    judged_agents: Sequence[JudgedAgent], discoveries: Iterable[Discovery], current: Nodes, last_known: Nodes
+    judged_agents: Sequence[JudgedAgent], discoveries: Sequence[Discovery], current: Nodes, last_known: Nodes
 ) -> Expected:
     """Return what counts for ``ready``, given the verdicts about all agents of these discoveries.
 
@@ -64,8 +85,9 @@ def find_expected(
     """
     retired = {judged.node.id for listed in current.values() for judged in listed.with_condition(*_RETIRED)}
     missing = {client.judged.node.id: client for client in _find_missing(discoveries, last_known)}
+    unnamed = [UnnamedServers(region, verdict) for region, verdict in find_unnamed_servers(discoveries)]
     if not retired and not missing:
-        return Expected(judged_agents)
+        return Expected(judged_agents, unnamed)
     ids_by_key = {(client.region.cluster, client.judged.node.name): id_ for id_, client in missing.items()}
     agents = []
     for judged in judged_agents:
@@ -80,7 +102,7 @@ def find_expected(
             is_counted = not (snapshot.agent.is_discovered_client and node_id in retired)
         if is_counted:
             agents.append(judged)
-    return Expected(agents, list(missing.values()))
+    return Expected(agents, [*unnamed, *missing.values()])
 
 
 def find_unjudged(discoveries: Iterable[Discovery], last_known: Nodes) -> Verdict | None:

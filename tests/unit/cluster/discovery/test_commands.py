@@ -383,3 +383,14 @@ def test_check_finds_a_server_without_a_vote_by_its_name(watcher, capsys, status
     watcher.join("c3", "127.0.1.3")
     watcher.run()
     assert check("live", "--agent=s3") == 3, "another agent's answer must not pass for the server"
+
+
+@pytest.mark.ci
+def test_check_of_all_agents_misses_a_server_that_gossip_has_forgotten(watcher, capsys):
+    watcher.cluster.kill("s3.global")
+    watcher.run(3).cluster.force_leave("s1.global", "s3.global", prune=True)
+    watcher.run()
+
+    assert main("check", *FLAGS, "--timeout=20s", "ready") == 2
+    assert "Gossip does not list 1 of the missing servers." in capsys.readouterr().out
+    assert main("check", *FLAGS, "--timeout=20s", "ready", "--agent=s1") == 0

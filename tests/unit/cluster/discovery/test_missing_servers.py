@@ -96,6 +96,8 @@ def test_restarted_exporter_names_the_candidates_after_three_replacements_and_a_
         "The cluster default/global has 2 alive servers, but its bootstrap_expect is 3. It lacks 1 of s2.global, "
         "s3.global, s4.global, s6.global. Gossip does not tell a dead server from a replaced one."
     )
+    assert restarted.get("/health/ready?cluster=default").status_code == 503
+    assert restarted.get("/health/ready?agent=s1").status_code == 200
     assert restarted.get("/health/quorum?agent=s1").status_code == 503
 
     watcher.cluster.start("s6.global")
