@@ -224,8 +224,8 @@ def test_rejected_jobs_token_is_reported_whatever_the_agent_token_may_read(world
 def test_clients_are_refused_until_the_policy_is_fixed_and_jobs_stay_monitored(world: ClusterWithJobs) -> None:
     exporter = world.start_exporter(COUNTS_TOKEN, JOB_READER, jobs_interval="10s")
     world.pass_time()
-    assert "may list jobs" in exporter.get("/")[1]
-    assert exporter.metrics().agents == ["s1", "s2", "s3"]
+    assert "has the right list-jobs" in exporter.get("/")[1]
+    assert [labels["agent"] for labels, _ in exporter.metrics().samples["nomad_agent_up"]] == ["s1", "s2", "s3"]
     assert exporter.probe("/health/jobs")[0] == 200
 
     world.set_policy(COUNTS_TOKEN, MONITORING)
@@ -234,7 +234,7 @@ def test_clients_are_refused_until_the_policy_is_fixed_and_jobs_stay_monitored(w
         assert exporter.probe("/health/jobs")[0] == 200
 
     page = exporter.get("/")[1]
-    assert "may list jobs" not in page
+    assert "has the right list-jobs" not in page
     assert page.startswith("Status: ok")
     assert agent_verdicts(exporter) == {200}
 
