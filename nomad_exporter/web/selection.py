@@ -22,7 +22,7 @@ from nomad_exporter.cluster.nodes.judge.texts import describe_node, node_remedy
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
 from nomad_exporter.http_server.http import HTTPError, Request
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.problems.situation.missing_clients import find_unjudged
+from nomad_exporter.problems.situation.expected_agents import find_unjudged
 from nomad_exporter.problems.situation.silent_clients import node_id_of
 from nomad_exporter.web.site import Entries, Site
 

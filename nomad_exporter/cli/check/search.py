@@ -32,7 +32,7 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.output.reports.report import Report
-from nomad_exporter.problems.situation.missing_clients import Expected, find_expected
+from nomad_exporter.problems.situation.expected_agents import Expected, find_expected
 
 DISCOVERY_SHARE = 0.5
 """The share of an attempt's time that finding the agents may take. The polls get the rest."""

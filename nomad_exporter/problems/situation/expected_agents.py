@@ -1,4 +1,4 @@
-"""The clients that count for ``ready`` about all agents. Their nodes decide that, and not whether they are polled.
+"""The agents that count for ``ready`` about all agents. For a client, its node decides that, and not its polls.
 
 Discovery stops polling a dead client after a while, which repairs nothing. And it still polls some clients that nobody
 expects back. The servers that a region lacks count, too, even if discovery cannot name them.
