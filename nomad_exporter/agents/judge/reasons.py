@@ -114,7 +114,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         _QUORUM,
         "The agent is a client, and no quorum depends on it. The verdict says nothing about the client's allocations.",
         "If allocations must move first, ask whether they have a place elsewhere (nomad-exporter check drain --agent "
-        "NAME). Then drain the node on its own machine (nomad node drain -enable -self).",
+        "NAME). Then drain the node from your own machine (nomad node drain -enable NODE_ID).",
         yes=_QUORUM,
     ),
     VerdictReason.STARTING: ReasonRow(

@@ -242,7 +242,7 @@ def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[Al
     if problem.kind is Kind.POLL_FAILING and not context.has_answers_from(key.region):
         yield from _AGENT_ROWS  # The predecessor may have been locked out while it ran.
 
-    # Discovery does not find a server that has left.
+    # Discovery may be unable to tell which server is missing.
     if problem.kind is Kind.VOTERS_MISSING and key.region.cluster in context.discoveries:
         yield SERVER_NOT_LIVE
 
