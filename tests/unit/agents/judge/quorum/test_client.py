@@ -142,4 +142,4 @@ def test_remedy_lists_the_voters_also_without_a_leader() -> None:
 
 
 def test_remedy_for_a_client_drains_a_definite_node() -> None:
-    assert "(nomad node drain -enable -self)" in str(quorum({"c1": client()}, "c1").remedy)
+    assert "(nomad node drain -enable NODE_ID)" in str(quorum({"c1": client()}, "c1").remedy)
