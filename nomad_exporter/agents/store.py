@@ -142,7 +142,7 @@ class Store(Generic[R]):
         if old.id != agent.id:
             # The counters go on, but the answers came from the agent's predecessor.
             snapshot = replace(snapshot.cleared(*snapshot.states), other_agent=None)
-        elif agent.is_token_withheld:
+        elif agent.is_token_withheld and agent.is_client:
             snapshot = replace(snapshot.cleared(SELF), other_agent=None, token=None)
         return self._rendered_anew(snapshot)
 

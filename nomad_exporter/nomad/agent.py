@@ -266,7 +266,10 @@ class Agent:
     is_at_seed: bool = False
     """Whether a discovered agent is polled at the address of a seed, which may turn out to be a load balancer."""
     is_token_withheld: bool = False
-    """Whether a discovered client needs a token that it may not receive. Only its health is polled."""
+    """Whether a discovered agent needs a token that may not be sent to its address. Only its health is polled.
+
+    That applies to clients until the token has passed its test, and to a dead server whose address a client may have.
+    """
     direct_chain: Chain = field(default=(), compare=False)
     """The certificates at the discovered address of an agent that is polled at a seed.
 

@@ -119,8 +119,7 @@ def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     check decides.
     """
     if snapshot.agent.is_token_withheld:
-        first_no = _judge_health_poll(snapshot, now, thresholds) or _judge_health(snapshot[HEALTH].answer)
-        return first_no or _judge_node_status(snapshot.agent.registration)
+        return _judge_without_token(snapshot, now, thresholds)
     outdated = find_outdated(snapshot, thresholds.max_leader_contact)
     first_no = (
         _judge_health_poll(snapshot, now, thresholds)
@@ -132,6 +131,22 @@ def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
         or _judge_outdated(snapshot, outdated)
     )
     return first_no or _ready_verdict(snapshot, outdated, now, thresholds)
+
+
+def _judge_without_token(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
+    """Return the verdict about an agent of which only the health is polled."""
+    first_no = (
+        _judge_health_poll(snapshot, now, thresholds)
+        or judge_identity(Question.READY, snapshot)
+        or _judge_health(snapshot[HEALTH].answer)
+    )
+    if first_no:
+        return first_no
+    if snapshot.agent.is_client:
+        return _judge_node_status(snapshot.agent.registration)
+    return _not_ready(
+        VerdictReason.NOT_YET_VOTER, "A server responds at the address of this server, which has no vote."
+    )
 
 
 def _judge_node_status(registration: Registration | None) -> Verdict:

@@ -18,7 +18,9 @@ from nomad_exporter.cluster.discovery.trust import (
     Seed,
     admit_at_seed,
     has_token_of_clients,
+    may_leak_to_client,
     refusal_remedy,
+    without_token,
 )
 from nomad_exporter.cluster.nodes.read.model import OWN_NAMES, NodeNames
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Address, Agent, Secret, name_in_region
@@ -69,7 +71,7 @@ class Region:
         """Return why the agent with one of the ``admissions`` is not contacted, or is polled without its token."""
         if isinstance(admission, Refusal):
             return admission
-        if admission.is_token_withheld and isinstance(self.client_grant, Refusal):
+        if admission.is_token_withheld and admission.is_client and isinstance(self.client_grant, Refusal):
             return self.client_grant
         return None
 
@@ -315,20 +317,21 @@ def _admit(discovery: Discovery, seed: SeedInfo, agent: DiscoveredAgent) -> Agen
             admission = replace(admission, direct_chain=seen.chain)
     else:
         admission = seed.admit(agent.role, agent.address, region.client_grant)
-    is_token_withheld = admission in TOKEN_REFUSALS
-    if is_token_withheld:
+    lacks_grant = admission in TOKEN_REFUSALS
+    if lacks_grant:
         admission = seed.admit(agent.role, agent.address, grant=None)
     if isinstance(admission, Refusal):
         return admission
+    if lacks_grant or (agent.may_have_lost_address and may_leak_to_client(admission)):
+        admission = without_token(admission)
     registration = agent.registration
-    if is_token_withheld and not region.inventory.is_current and not registration.is_given_up:
+    if lacks_grant and not region.inventory.is_current and not registration.is_given_up:
         # Only the status shows that such a client sends heartbeats, and an outdated status shows nothing.
         registration = replace(registration, status="")
     return replace(
         admission,
         name=discovery.agent_name(agent.name, seed.region),
         is_discovered=True,
-        is_token_withheld=is_token_withheld,
         id=registration.id,
         registration=registration,
     )

@@ -37,6 +37,8 @@ class DiscoveredAgent(NamedTuple):
     """False for a client that the filter leaves to another exporter. The client still reserves its name."""
     was_found_dead: bool = False
     """Whether a server had died and lost its vote before it came onto the roster, and has not returned since."""
+    may_have_lost_address: bool = False
+    """Whether a server is dead and has no vote, and no server answers at its address."""
     is_missing: bool = False
     """Whether the newest inventory lacks the agent."""
     name: str = ""

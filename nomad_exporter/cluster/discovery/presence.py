@@ -10,6 +10,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 
 
@@ -27,6 +28,8 @@ class Presence:
     """The addresses at which the monitored agent does not respond."""
     never_reached: frozenset[str] = frozenset()
     """The IDs of the discovered agents that do not respond, and have never responded."""
+    with_server: frozenset[Address] = frozenset()
+    """The addresses at which any server answers its polls of health."""
     unidentified: frozenset[Address] = frozenset()
     """The addresses of the ``expected_agents`` that are polled without their token, and so cannot tell their ID."""
 
@@ -60,6 +63,7 @@ def find_presence(polled: Iterable[Snapshot]) -> Presence:
     unexpected_servers = {}
     unresponsive = set()
     never_reached = set()
+    with_server = set()
     unidentified = set()
     for snapshot in polled:
         agent = snapshot.agent
@@ -71,6 +75,10 @@ def find_presence(polled: Iterable[Snapshot]) -> Presence:
         if not agent.is_discovered or not _does_nomad_respond(snapshot):
             continue
         other_agent = snapshot.other_agent
+        if Role.SERVER in (other_agent.roles if other_agent else snapshot.roles):
+            with_server.add(agent.address)
+        if agent.is_token_withheld and not agent.is_client:
+            continue  # The next round sends the token if a server answers, and the answer to self then shows which.
         if other_agent:
             unexpected_nodes[agent.address] = other_agent.node_id
             if other_agent.member:
@@ -85,6 +93,7 @@ def find_presence(polled: Iterable[Snapshot]) -> Presence:
         unexpected_servers,
         frozenset(unresponsive),
         frozenset(never_reached),
+        frozenset(with_server),
         frozenset(unidentified),
     )
 

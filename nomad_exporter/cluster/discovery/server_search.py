@@ -16,12 +16,12 @@ from nomad_exporter.cluster.discovery.inventory import Server, Servers, server_r
 from nomad_exporter.cluster.discovery.missing_servers import with_missing_servers
 from nomad_exporter.cluster.discovery.presence import Presence
 from nomad_exporter.cluster.discovery.renames import find_old_names
-from nomad_exporter.cluster.discovery.round import MAX_SERVERS, RoundContext
+from nomad_exporter.cluster.discovery.round import MAX_SERVERS, DiscoveryError, RoundContext
 from nomad_exporter.cluster.discovery.seeds import DEFAULT_PORT_OFFSET, SeedInfo
-from nomad_exporter.cluster.discovery.trust import Refusal
+from nomad_exporter.cluster.discovery.trust import Refusal, may_leak_to_client, without_token
 from nomad_exporter.nomad.agent import Address, Agent, advertised_address
 from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role, is_same_server, server_key
-from nomad_exporter.nomad.sources import MEMBERS, SELF
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 
 FAILED_SERVER_TIMEOUT = 1.0
 """How many seconds a failed or left server without a vote has to show that it runs."""
@@ -139,11 +139,27 @@ class ServerSearch:
     def _ask_server(self, server: Server) -> AgentSelf | None:
         """Request ``self`` from a server. Return None if that fails, or if another agent answers."""
         member, address = server
-        agent = self._listed_agent(member, address) or self.first_seed.admit(Role.SERVER, address)
+        listed = self._listed_agent(member, address)
+        agent = listed or self.first_seed.admit(Role.SERVER, address)
+        if not listed and member.status != "alive" and not self._is_safe_to_ask(agent):
+            return None
         answer = self._ask_self(agent)
         if answer and is_answer_of(server_registration(member), answer):
             return answer
         return None
+
+    def _is_safe_to_ask(self, server: Agent | Refusal) -> bool:
+        """Return whether a dead server's token reaches no client. If need be, ask without a token who answers."""
+        if isinstance(server, Refusal):
+            return False
+        if not may_leak_to_client(server):
+            return True
+        with self.context.connect(without_token(server)) as wire:
+            try:
+                health = self.context.with_half_the_time().ask(wire, HEALTH.poll)
+            except DiscoveryError:
+                return False
+        return Role.SERVER in health.roles
 
     def _identify_voter(self, voter: RaftServer) -> Server | None:
         """Ask a voter that gossip lacks to describe itself. Return None if the voter does not answer."""

@@ -2,8 +2,9 @@
 
 Whoever reaches the RPC port or the gossip port of a server can register any address under any name. So an address
 receives a token only if its certificate has a fixed name, if the configuration allows its network, or if it is the
-address of a seed. A client receives only the token that ``client_token.py`` has tested. The password belongs to the
-proxy in front of a seed, and goes to no other address.
+address of a seed. A client receives only the token that ``client_token.py`` has tested. The address of a dead server
+without a vote may have passed to a client, so it receives a token only while a server answers there. The password
+belongs to the proxy in front of a seed, and goes to no other address.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from dataclasses import KW_ONLY, dataclass, replace
 from enum import StrEnum
 from ipaddress import IPv4Network, IPv6Network
 
-from nomad_exporter.nomad.agent import Address, Agent, Secret
+from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.mistakes import LIST_THE_AGENT, RUN_INIT
 from nomad_exporter.nomad.models import Role
 
@@ -124,6 +125,19 @@ def admit(
             return grant
         credentials = replace(credentials, token=grant, token_file=None)
     return replace(agent, credentials=credentials)
+
+
+def may_leak_to_client(server: Agent) -> bool:
+    """Return whether a client would receive the token of a discovered server after taking over its address."""
+    is_verified = server.address.scheme == "https" and not server.tls.skip_verify
+    proves_role = is_verified and server.tls.server_name == certificate_name(Role.SERVER, server.region)
+    return server.credentials.has_token and not proves_role
+
+
+def without_token(agent: Agent) -> Agent:
+    """Return an agent of which only the health is polled, without any token."""
+    credentials = Credentials(basic_auth=agent.credentials.basic_auth)
+    return replace(agent, credentials=credentials, is_token_withheld=True)
 
 
 def admit_at_seed(first_seed: Seed, region: str, role: Role, own_seed: Seed) -> Agent:

@@ -20,6 +20,7 @@ from tests.support.discovery import INTERVAL, Watcher, seed
 HARMLESS, RENEWED, MANAGER, JOB_READER = map(Secret, ("harmless", "renewed", "manager", "job reader"))
 RIGHTS = {HARMLESS: MONITORING, RENEWED: MONITORING, MANAGER: MANAGEMENT, JOB_READER: MONITORING | JOB_READING}
 SEED, CLIENT, OTHER_CLIENT = "127.0.1.1", "127.0.1.101", "127.0.1.102"
+FORMER_SERVER = "127.0.1.3"
 POLICY = "/v1/acl/policy/monitoring?stale"
 SERVERS, EVERYBODY = "s1 s2 s3", "s1 s2 s3 c1 c2"
 
@@ -225,6 +226,40 @@ def test_servers_test_the_token_if_a_proxy_blocks_the_test_at_the_seed(watch):
 @pytest.mark.ci
 def test_token_is_not_tested_if_no_client_is_wanted(watch):
     assert count_tests(watch(HARMLESS, servers_only=True).run()) == 0
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_client_at_the_address_of_a_dead_server_receives_no_token(watch, is_restarted):
+    watcher = watch(MANAGER).run()
+    watcher.cluster.kill("s3.global")
+    watcher.run(4).join("c3", FORMER_SERVER, acl=True)
+    if is_restarted:
+        watcher = Watcher(*watcher.discovery.seeds, cluster=watcher.cluster, acl=watcher.acl)
+    watcher.tokens.clear()
+    watcher.run(3)
+
+    assert watcher.tokens[FORMER_SERVER] == {None}
+    assert probes_of(watcher, "s3")[1] == "several_agents"
+    assert probes_of(watcher, "c3") == ["ok", "ok"]
+    assert watcher.get("/health/quorum?agent=s3").status_code == 503
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("is_cut_off", [False, True])
+def test_dead_server_receives_the_token_again_when_it_answers(watch, is_cut_off):
+    watcher = watch(HARMLESS).run()
+    watcher.cluster.kill("s3.global")
+    assert probes_of(watcher.run(4), "s3") == ["unresponsive", "unresponsive"]
+    assert refusals(watcher) == {}
+    watcher.tokens.clear()
+
+    if is_cut_off:
+        watcher.cluster.partition("s3.global", watcher.cluster.world.agents)
+    watcher.cluster.start("s3.global")
+
+    assert probes_of(watcher.run(2), "s3") == ["ok", "no_leader" if is_cut_off else "ok"]
+    assert HARMLESS in watcher.tokens[FORMER_SERVER]
 
 
 def probes_of(watcher, name):
