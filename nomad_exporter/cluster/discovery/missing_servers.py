@@ -23,6 +23,8 @@ def with_missing_servers(found: Servers, previous: Servers, listed: Set[str] = f
     ``listed`` has the gossip names of the servers that the configuration lists, and so expects.
     """
     dead = {member.name for member in found.members if member.status in ("failed", "left")}
+    dead_before = {member.name for member in previous.members if member.status in ("failed", "left")}
+    found = replace(found, returned=(previous.returned | dead_before) & (found.by_name.keys() - dead))
     without_vote = [member for member in found.members if found.has_lost_vote(member)]
     replaced = previous.replaced & dead
     if not found.is_short:

@@ -12,7 +12,7 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.problems.kinds import Kind
 from nomad_sim.versions import VERSIONS
-from tests.support.clusters import calm_cluster, pass_time
+from tests.support.clusters import calm_cluster, elected_cluster, pass_time, server_setups
 from tests.support.discovery import Watcher
 
 BOTH_STATUSES = pytest.mark.parametrize("version", ["1.10", "2.0"], ids=["left", "failed"])
@@ -138,3 +138,15 @@ def test_dead_server_stays_a_problem_when_gossip_forgets_it(version):
     assert [(each.kind, each.name) for each in root_faults(watcher.run(3))] == [(Kind.AGENT_SILENT, "s3")]
     assert watcher.get("/health/ready?cluster=default").status_code == 503
     assert [each.kind for each in root_faults(Watcher(cluster=watcher.cluster).run())] == [Kind.VOTERS_MISSING]
+
+
+@pytest.mark.ci
+def test_server_that_has_left_and_returned_replaces_no_other_server():
+    setups = [replace(setup, bootstrap_expect=3) for setup in server_setups(5)]
+    watcher = Watcher(cluster=elected_cluster(*setups)).run()
+    watcher.cluster.leave("s5.global")
+    assert "s5" not in watcher.run(2).agents
+    watcher.cluster.start("s5.global")
+    watcher.run(2).cluster.kill("s4.global")
+
+    assert [(each.kind, each.name) for each in root_faults(watcher.run(4))] == [(Kind.AGENT_SILENT, "s4")]
