@@ -74,6 +74,13 @@ def test_second_server_that_blinks_pages_nobody_although_the_first_is_confirmed_
     assert "NomadQuorumLost" in run.see(TWO_DEAD, STEP).due
 
 
+def test_voters_that_are_missing_at_the_start_are_told_almost_as_soon_as_a_dead_server():
+    missing = problem(Kind.VOTERS_MISSING)
+
+    assert "NomadVotersMissing" in Run().see(HEALTHY, 240 + STEP, missing).due
+    assert "NomadVotersMissing" not in settled().see(HEALTHY, 60).see(HEALTHY, 240 + STEP, missing).due
+
+
 def test_implied_problem_raises_its_alert_without_being_listed():
     run = settled().see(ONE_DEAD, 1200 + STEP, problem(Kind.VOTERS_MISSING, is_implied=True))
 
