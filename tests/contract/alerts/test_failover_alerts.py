@@ -134,6 +134,17 @@ def slow_story(clients, minutes):
     return Story(machines(servers=1, clients=clients, heartbeat_grace=60.0 * minutes), discovering())
 
 
+def test_drained_client_raises_no_alert_while_the_long_grace_lasts():
+    with slow_story(clients=3, minutes=20) as story:
+        story.start("steady", discovering(has_jobs=False))
+        story.cluster.drain("c1")
+        story.watch_until(2)
+        story.cluster.kill("c1")
+        story.watch_until(14)
+
+    assert alert_minutes(story.scrapes().steady) == {}
+
+
 def test_dead_client_is_not_live_until_the_long_grace_ends_even_across_a_restart():
     with slow_story(clients=2, minutes=20) as story:
         config = discovering(has_jobs=False)
