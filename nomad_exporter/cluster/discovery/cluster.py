@@ -86,6 +86,9 @@ class Region:
         excess = self.inventory.client_token.excess
         if refusal is Refusal.TOKEN_EXCESS and excess:
             return f"The exporter's token {excess.finding}. {remedy}"
+        failure = self.inventory.client_token.failure
+        if refusal is Refusal.TOKEN_UNTESTED and failure:
+            return f"The test of the exporter's token has failed ({failure.detail}). {remedy}"
         return remedy
 
     @property

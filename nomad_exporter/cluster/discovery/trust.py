@@ -69,8 +69,9 @@ _REFUSAL_REMEDIES: Mapping[Refusal, str] = {
         "everywhere, and delete it."
     ),
     Refusal.TOKEN_UNTESTED: (
-        "Clients receive the token only after a test of its rights, and Nomad has not answered that test. If this "
-        "lasts, check that no proxy in front of the servers blocks /v1/acl/, or /v1/jobs for a workload identity."
+        "Clients receive the token only after a test of its rights. If that test keeps failing, check that no role of "
+        "the token names a deleted policy (nomad acl role list). Then check that no proxy in front of the servers "
+        "blocks /v1/acl/, or /v1/jobs for a workload identity."
     ),
 }
 

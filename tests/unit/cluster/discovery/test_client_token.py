@@ -104,6 +104,7 @@ def test_token_that_cannot_be_tested_reaches_no_client(watch):
     block_test(watcher)
 
     assert refusals(watcher.run())["c1"] is Refusal.TOKEN_UNTESTED
+    assert "/v1/acl/policy/monitoring" in watcher.faults()[0].remedy.advice
     assert watcher.tokens[CLIENT] == {None}
 
 
