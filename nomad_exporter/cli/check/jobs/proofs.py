@@ -33,7 +33,7 @@ from nomad_exporter.cluster.jobs.report.doubt import Doubt, UnprovenClient
 from nomad_exporter.cluster.jobs.report.selection import JobSelection
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF
 
@@ -130,7 +130,8 @@ class Prover:
             return _Inquiry(asker, own, blind_spot.began, doubt)
         if is_token_at_fault(blind_spot):
             return Doubt(not_checked=_NOT_CHECKED.format("operator:read"))
-        if blind_spot.status == 404:  # A proxy may pass on only some paths.
+        # A proxy may pass on only some paths. Autopilot itself never responds in these ways.
+        if blind_spot.status in (404, 405) or blind_spot.reason is FailureReason.REDIRECT:
             return Doubt(not_checked=_NOT_CHECKED.format("/v1/operator/autopilot/health"))
         return _Inquiry(asker, own, None, replace(doubt, why_no_end=describe_failure(blind_spot)))
 

@@ -321,6 +321,8 @@ def test_broken_job_stays_a_no(nomad):
     [
         (AUTOPILOT, DENIED, "operator:read"),
         (AUTOPILOT, Reply(404, b"no route"), AUTOPILOT),
+        (AUTOPILOT, Reply(302, b""), AUTOPILOT),
+        (AUTOPILOT, Reply(405, b""), AUTOPILOT),
         ("/v1/nodes", DENIED, "node:read"),
         (REPORTS, DENIED, "read-job"),
     ],
