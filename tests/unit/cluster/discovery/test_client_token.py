@@ -242,6 +242,7 @@ def test_client_at_the_address_of_a_dead_server_receives_no_token(watch, is_rest
 
     assert watcher.tokens[FORMER_SERVER] == {None}
     assert probes_of(watcher, "s3")[1] == "several_agents"
+    assert 'nomad_agent_up{agent="s3",nomad_cluster="default"} 0.0' in watcher.get("/metrics").body.decode()
     assert probes_of(watcher, "c3") == ["ok", "ok"]
     assert watcher.get("/health/quorum?agent=s3").status_code == 503
 
