@@ -67,6 +67,8 @@ def _shrink(play: Play) -> None:
     for machine in (*play.followers[:2], play.leader):
         play.start(machine, expect=3)
         play.settle()
+    for machine in removed:
+        play.remove_if_listed(machine)
     play.expect(voters=3)
 
 

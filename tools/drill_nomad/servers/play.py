@@ -80,6 +80,12 @@ class Play:
         # The other servers go on probing it for up to a minute, and each failed probe raises a health score.
         time.sleep(WATCH_SECONDS)
 
+    def remove_if_listed(self, name: str) -> None:
+        """Remove a stopped server from gossip, unless the servers have forgotten it in their restarts."""
+        for machine in self._names:
+            if any(member["Name"] == f"{name}.global" for member in self._members_known_to(machine)):
+                self._run(f"NOMAD_ADDR={self.cluster.url_of(machine)} nomad server force-leave -prune {name}.global")
+
     def follow_remedy(self, name: str) -> None:
         """Wait until a problem has the command that removes an old name from gossip, and run that command."""
         commands: list[str] = []
@@ -121,26 +127,25 @@ class Play:
     def expect(self, *, voters: int, problems: Collection[str] = (), dead: Collection[str] = ()) -> None:
         """Let Nomad settle, and require that both exporters soon give these answers, and keep giving them.
 
-        ``voters`` is the number of expected voters. The manual says that a ``dead`` server is polled for 15 minutes
-        after Nomad has given it up. Only the old exporter can know such a server, and it must report the server.
+        ``voters`` is the number of expected voters. The region lacks each ``dead`` server, so even the new exporter
+        must report that server.
         """
         self.settle()
         # The list of problems leaves out a failed member while the cluster itself has a problem.
         if self.has_failed_member() and "no_tolerance" not in problems:
             problems = [*problems, "servers_failed"]
         names = self._names.values()
-        from_new = {f"expects {voters}", *(f"monitors {name}" for name in names), *problems}
+        expected = {f"expects {voters}", *(f"monitors {name}" for name in (*names, *dead)), *problems}
         if len(names) > 2:  # Two servers need each other.
-            from_new |= {f"may stop {name}" for name in names}
-        from_old = from_new | {f"monitors {name}" for name in dead}
+            expected |= {f"may stop {name}" for name in names}
         if dead:
-            from_old.add("agent_silent")
+            expected.add("agent_silent")
         new_exporter = Exporter(self._command, self.cluster, self._seed, _NEW_EXPORTER, "127.0.0.201")
         misses: list[str] = []
 
         def is_wrong() -> bool:
-            misses[:] = _differences("old", self._answers(self._exporter), from_old)
-            misses.extend(_differences("new", self._answers(new_exporter), from_new))
+            misses[:] = _differences("old", self._answers(self._exporter), expected)
+            misses.extend(_differences("new", self._answers(new_exporter), expected))
             if not problems:
                 misses.extend(f"the old exporter has the alert {alert}" for alert in _alerts(self._exporter))
             return bool(misses)
