@@ -231,7 +231,7 @@ OF_SERVERS = (
     AlertRow(
         "NomadVotersMissing", Topic.SERVERS, [Kind.VOTERS_MISSING],
         needs="servers", texts=say.VOTERS_MISSING, fault=_SERVERS, wait=_wait_of(Kind.VOTERS_MISSING),
-        wait_at_start=240,
+        wait_at_start=240, begins=when.has_had_its_own_wait,
     ),
     AlertRow(
         "NomadServerFailed", Topic.SERVERS, [Kind.SERVERS_FAILED], about.failed_members,

@@ -399,7 +399,9 @@ def test_servers_that_return_from_a_power_failure_end_their_alerts_although_a_vo
     exporter.start("new:9441")
     watched.watch(5)
 
-    assert firing(exporter) == {S3_IS_DEAD}
+    # Gossip has forgotten s3, so the new exporter can only say that a voter is missing.
+    assert "Gossip does not list 1 of the missing servers." in exporter.get_page("/")
+    assert firing(exporter) == {S3_IS_DEAD, "NomadVotersMissing servers"}
 
 
 def test_page_about_a_seed_that_never_responded_ends_when_it_responds(watched):

@@ -74,11 +74,11 @@ def test_second_server_that_blinks_pages_nobody_although_the_first_is_confirmed_
     assert "NomadQuorumLost" in run.see(TWO_DEAD, STEP).due
 
 
-def test_voters_that_are_missing_at_the_start_are_told_almost_as_soon_as_a_dead_server():
-    missing = problem(Kind.VOTERS_MISSING)
+def test_unnamed_voters_that_are_missing_at_the_start_are_told_almost_as_soon_as_a_dead_server():
+    unnamed = problem(Kind.VOTERS_MISSING, own_wait=REBOOT)
 
-    assert "NomadVotersMissing" in Run().see(HEALTHY, 240 + STEP, missing).due
-    assert "NomadVotersMissing" not in settled().see(HEALTHY, 60).see(HEALTHY, 240 + STEP, missing).due
+    assert "NomadVotersMissing" in Run().see(HEALTHY, 240 + STEP, unnamed).due
+    assert "NomadVotersMissing" not in Run().see(HEALTHY, 240 + STEP, problem(Kind.VOTERS_MISSING)).due
 
 
 def test_implied_problem_raises_its_alert_without_being_listed():
