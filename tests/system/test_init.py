@@ -65,10 +65,10 @@ def test_prometheus_scrapes_each_agent_of_two_regions_once(tmp_path, flags):
 
 
 def test_odd_names_are_accepted_without_a_cluster_or_a_token(tmp_path):
-    name = "a: [b] (c | \\d* #'\"é&"
+    name = "a: [b] (c | \\d*#'\"é&"
     with refusing() as first, refusing() as second:
         seed = {"address": f"https://{first.host_port}", "cluster": name, "token_file": "missing"}
-        agent = {"address": f"https://{second.host_port}", "cluster": name, "name": name}
+        agent = {"address": f"https://{second.host_port}", "cluster": name, "name": f"{name} #"}
         other = {"address": str(second), "cluster": "007"}
         (tmp_path / "exporter.yml").write_text(json.dumps({"discover": [seed, other], "agents": [agent]}))
 
