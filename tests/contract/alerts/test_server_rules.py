@@ -372,7 +372,7 @@ TEXTS = {
     },
     "most clients dead": {"NomadClientsNotReady": ("3 of 4 clients of default/global", "Among them: c")},
     "dead server": {"NomadVotersMissing": ("has 2 voters, but its bootstrap_expect is 3", "First look:")},
-    "client outside the allowed networks": {"NomadAgentsRefused": ("poll 1 of the agents", "First look:")},
+    "client outside the allowed networks": {"NomadAgentsRefused": ("refuses 1 of the agents", "First look:")},
     "isolated server": {"NomadServersNotConverging": ("knows 2 alive servers", "4648")},
     "overloaded server": {"NomadGossipUnhealthy": ("misses gossip probes", "score is 3, and 0")},
     "server that starts its own cluster": {"NomadTwoLeaders": ("2 servers of default/global", "Stop no server")},
