@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
@@ -212,6 +212,10 @@ class Problem:
         if self.kind is Kind.AGENT_NOT_READY:
             return self.cause is not None and self.cause.about.node is not None
         return self.kind is Kind.CLIENT_SILENT and self.cause is not None
+
+    def repeats_one_of(self, faults: Container[SymptomGroupKey]) -> bool:
+        """Return whether the problem is only another view of one of the ``faults``."""
+        return self.cause is not None and self.repeats_its_cause and self.cause.symptom_group_key in faults
 
     @property
     def awaits_heartbeats(self) -> bool:

@@ -222,6 +222,7 @@ def _left_open(
     """Return the ``absent`` problems that have not ended, although no finder reports them now."""
     unread = {problem.region for problem in problems if problem.kind is Kind.JOBS_UNREAD}
     recurring = {problem.symptom_group_key for problem in problems if problem.returns}
+    present = {problem.symptom_group_key for problem in problems}
     left_open = {}
     for key, ongoing in absent.items():
         cause = ongoing.problem.cause
@@ -229,6 +230,8 @@ def _left_open(
             left_open[key] = ongoing  # The fault of a job does not end because its region cannot be read.
         elif cause and cause.symptom_group_key in recurring:
             left_open[key] = ongoing._replace(paused_at=ongoing.paused_at or now)  # It comes back with its cause.
+        elif ongoing.problem.repeats_one_of(present):
+            left_open[key] = ongoing  # The fault of a lost client does not end because discovery stops its polls.
     return left_open
 
 

@@ -5,10 +5,11 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.problems.kinds import REBOOT, Kind
-from nomad_exporter.problems.problem import Since
+from nomad_exporter.problems.problem import About, Since
 from nomad_exporter.problems.record import recurrence
 from nomad_exporter.problems.record.exported import RECURRING, cause_label
 from nomad_exporter.problems.record.record import FIRST_LOOK_SECONDS, KEEP_SECONDS, MAX_ENDED
+from tests.support.node_lists import node
 from tests.support.pages import NOW
 from tests.unit.problems.record.recording import NOT_READY, SILENT, STEP, UNREAD, Recording, of_job, problem
 
@@ -231,6 +232,19 @@ def test_lost_client_has_one_name_and_does_not_end_when_its_polls_do():
     recording = Recording().run(20, silent).run(900, lost, replace(silent, cause=lost)).run(60, lost)
 
     assert (recording.events, recording.ended) == ([("problem_confirmed", "node_lost")], [])
+
+
+@pytest.mark.parametrize("kind", [Kind.CLIENT_SILENT, Kind.AGENT_NOT_READY])
+def test_fault_of_a_client_that_was_confirmed_before_its_node_was_lost_ends_only_with_that_loss(kind):
+    """After an election, the servers notice a death later than the exporter does."""
+    lost = problem(Kind.NODE_LOST, "c1", about=About(node=node("c1")), is_confirmed=True)
+    fault = problem(kind, "c1")
+
+    recording = Recording().run(300, fault).run(900, lost, replace(fault, cause=lost)).run(60, lost)
+
+    assert recording.ended == []
+    assert [each.problem.kind for each in recording.record.exported] == [Kind.NODE_LOST]
+    assert dict(recording.run(STEP).ended) == {kind: 1260, Kind.NODE_LOST: 960}
 
 
 def test_memory_of_absent_problems_is_limited(monkeypatch):
