@@ -192,6 +192,10 @@ class Credentials:
         """Whether there is an agent token or a jobs token."""
         return bool(self.token or self.token_file or self.jobs_token_file)
 
+    def without_tokens(self) -> Credentials:
+        """Return only the password for a proxy."""
+        return Credentials(basic_auth=self.basic_auth)
+
 
 @dataclass(frozen=True, slots=True)
 class Proxy:

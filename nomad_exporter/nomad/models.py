@@ -63,6 +63,11 @@ class Member:
         """The number in ``expect``; None if the tag is missing or invalid."""
         return int(self.expect) if re.fullmatch(r"[0-9]{1,4}", self.expect) else None
 
+    @property
+    def is_given_up(self) -> bool:
+        """Whether the server has failed or left according to gossip."""
+        return self.status in ("failed", "left")
+
 
 @dataclass(frozen=True, slots=True)
 class AgentSelf:

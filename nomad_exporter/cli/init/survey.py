@@ -15,7 +15,7 @@ from nomad_exporter.cluster.discovery.round import DiscoveryError, RoundContext
 from nomad_exporter.cluster.discovery.seeds import ask_first_that_fits, tls_attempts
 from nomad_exporter.cluster.discovery.trust import Seed, required_server_name
 from nomad_exporter.config.model import Config
-from nomad_exporter.nomad.agent import Agent, Credentials, Tls
+from nomad_exporter.nomad.agent import Agent, Tls
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
@@ -111,7 +111,7 @@ def _context_without_tokens(timeout: float) -> RoundContext:
     network = Network()
 
     def connect(agent: Agent) -> closing[Transport]:
-        credentials = Credentials(basic_auth=agent.credentials.basic_auth)
+        credentials = agent.credentials.without_tokens()
         return closing(Transport(replace(agent, credentials=credentials), files, network))
 
     return RoundContext(connect=connect, clock=now, timeout=timeout, deadline=now() + TIMEOUTS * timeout)

@@ -22,9 +22,10 @@ def with_missing_servers(found: Servers, previous: Servers, listed: Set[str] = f
     A server that was replaced in the ``previous`` round stays replaced when another server dies.
     ``listed`` has the gossip names of the servers that the configuration lists, and so expects.
     """
-    dead = {member.name for member in found.members if member.status in ("failed", "left")}
-    dead_before = {member.name for member in previous.members if member.status in ("failed", "left")}
-    found = replace(found, returned=(previous.returned | dead_before) & (found.by_name.keys() - dead))
+    dead = {member.name for member in found.members if member.is_given_up}
+    dead_before = {member.name for member in previous.members if member.is_given_up}
+    running = frozenset(found.by_name) - dead
+    found = replace(found, returned=running & (previous.returned | dead_before))
     without_vote = [member for member in found.members if found.has_lost_vote(member)]
     replaced = previous.replaced & dead
     if not found.is_short:

@@ -15,7 +15,7 @@ from dataclasses import KW_ONLY, dataclass, replace
 from enum import StrEnum
 from ipaddress import IPv4Network, IPv6Network
 
-from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
+from nomad_exporter.nomad.agent import Address, Agent, Secret
 from nomad_exporter.nomad.mistakes import LIST_THE_AGENT, RUN_INIT
 from nomad_exporter.nomad.models import Role
 
@@ -137,8 +137,7 @@ def may_leak_to_client(server: Agent) -> bool:
 
 def without_token(agent: Agent) -> Agent:
     """Return an agent of which only the health is polled, without any token."""
-    credentials = Credentials(basic_auth=agent.credentials.basic_auth)
-    return replace(agent, credentials=credentials, is_token_withheld=True)
+    return replace(agent, credentials=agent.credentials.without_tokens(), is_token_withheld=True)
 
 
 def admit_at_seed(first_seed: Seed, region: str, role: Role, own_seed: Seed) -> Agent:

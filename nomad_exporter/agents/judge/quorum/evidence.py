@@ -198,7 +198,7 @@ def _find_given_up(leaderless: View, lookup: ServerLookup) -> dict[RaftServer, L
     """Return the voters without a view that have failed or left according to a server that has no leader."""
     if leaderless.is_unproven:
         return {}
-    given_up = keys_of(member for member in leaderless.members if member.status in ("failed", "left"))
+    given_up = keys_of(member for member in leaderless.members if member.is_given_up)
     voters = [voter for voter in leaderless.voters if server_key(voter) in given_up and not lookup.views_of(voter)]
     return dict.fromkeys(voters, Loss.UNRESPONSIVE)
 
