@@ -58,7 +58,7 @@ def _up(agent: AgentAtScrape) -> Samples:
     snapshot = agent.snapshot
     state = snapshot[SELF]
     if snapshot.agent.is_token_withheld and not snapshot.agent.is_client and agent.is_polled:
-        return one(0)  # The server is dead, which is why nobody at its address is asked for self.
+        return one(0)  # The token is withheld only from a dead server, so no poll of self will show its death.
     if state.last is None:
         return ()
     # If a client stops responding during its rest, the next poll of self may be minutes away.

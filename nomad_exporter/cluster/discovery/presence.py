@@ -29,7 +29,7 @@ class Presence:
     never_reached: frozenset[str] = frozenset()
     """The IDs of the discovered agents that do not respond, and have never responded."""
     with_server: frozenset[Address] = frozenset()
-    """The addresses at which any server answers its polls of health."""
+    """The addresses at which a server responds, even if it is not the server that discovery expects."""
     unidentified: frozenset[Address] = frozenset()
     """The addresses of the ``expected_agents`` that are polled without their token, and so cannot tell their ID."""
 
@@ -78,7 +78,8 @@ def find_presence(polled: Iterable[Snapshot]) -> Presence:
         if Role.SERVER in (other_agent.roles if other_agent else snapshot.roles):
             with_server.add(agent.address)
         if agent.is_token_withheld and not agent.is_client:
-            continue  # The next round sends the token if a server answers, and the answer to self then shows which.
+            # Without a token, a server cannot say who it is. If one responds, the next round sends the token.
+            continue
         if other_agent:
             unexpected_nodes[agent.address] = other_agent.node_id
             if other_agent.member:

@@ -149,7 +149,10 @@ class ServerSearch:
         return None
 
     def _is_safe_to_ask(self, server: Agent | Refusal) -> bool:
-        """Return whether a dead server's token reaches no client. If need be, ask without a token who answers."""
+        """Return whether the token may be sent to the address of a dead server.
+
+        If a client may have taken over that address, first ask for its health without a token, to see its role.
+        """
         if isinstance(server, Refusal):
             return False
         if not may_leak_to_client(server):

@@ -94,7 +94,7 @@ def _follow_unlisted(
         if problem.about.is_muted or (pending.is_listed and problem.about.job_key and problem.region in unread):
             continue
         if symptom is None and problem.repeats_one_of(symptoms):
-            continue  # The problem of its node lasts, and has an all-clear of its own.
+            continue  # The client's node is still missing, and the all-clear for that node will cover both.
         if symptom is None or _ends_outage(symptom, problem) or _only_awaits_leader(symptom):
             yield pending._replace(is_listed=False, repaired_at=pending.repaired_at or _time_of_repair(problem, now))
         elif not symptom.is_confirmed and symptom.kind is not Kind.JOB_UNREAD:
