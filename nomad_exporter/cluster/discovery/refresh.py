@@ -14,7 +14,7 @@ from nomad_exporter.cluster.discovery.cluster import Discovery, Region, region_n
 from nomad_exporter.cluster.discovery.identity import OTHER_CLUSTER, SeedAnswers, ask_seeds, known_servers
 from nomad_exporter.cluster.discovery.inventory import Clients, Inventory, Servers
 from nomad_exporter.cluster.discovery.presence import Presence, find_presence
-from nomad_exporter.cluster.discovery.roster import next_roster
+from nomad_exporter.cluster.discovery.roster import next_roster, with_lost_addresses
 from nomad_exporter.cluster.discovery.round import MAX_SERVERS, Ask, DiscoveryError, RoundContext
 from nomad_exporter.cluster.discovery.seed_addresses import SeedAddressSearch
 from nomad_exporter.cluster.discovery.seeds import SeedInfo, server_identifiers
@@ -54,7 +54,9 @@ def refresh(before: Discovery, context: RoundContext) -> Discovery:
         except DiscoveryError as error:
             # If a seed leads to another cluster, report that. It is the likely cause of any other failure.
             failure = answers.conflicts.get(name, error.failure)
-            regions[name] = replace(region, inventory=replace(region.inventory, failure=failure))
+            # A dead server that has returned may be the only one that can answer, and needs its token for that.
+            roster = with_lost_addresses(region.roster, region.inventory.servers, find_presence(context.polled))
+            regions[name] = replace(region, inventory=replace(region.inventory, failure=failure), roster=roster)
     rebuilds = before.rebuilds + len(answers.rebuilt_regions)
     after = Discovery(before.seeds, answers.infos, regions, answers.failures, rebuilds)
     return with_admissions(after, before)

@@ -39,11 +39,7 @@ def kept_servers(
         registration = server_registration(member)
         address = inventory.seed_addresses.get(member.id, discovered_address)
         is_at_seed = member.id in inventory.seed_addresses
-        may_have_lost_address = servers.has_lost_vote(member) and not is_at_seed and address not in presence.with_server
-        name = member.name.removesuffix(f".{region}")
-        server = DiscoveredAgent(
-            registration, name, address, is_at_seed=is_at_seed, may_have_lost_address=may_have_lost_address
-        )
+        server = DiscoveredAgent(registration, member.name.removesuffix(f".{region}"), address, is_at_seed=is_at_seed)
         previous = before.get(server.key)
         if presence.is_answering(member.id, address):
             yield server
@@ -61,9 +57,7 @@ def kept_servers(
             yield server._replace(is_alive=is_alive)
         elif previous and _has_died(member, previous) and not _is_replaced(previous, before, servers, now):
             # A region can have more servers than its bootstrap_expect, so it need not be short.
-            yield previous._replace(
-                registration=registration, is_alive=False, may_have_lost_address=may_have_lost_address
-            )
+            yield previous._replace(registration=registration, is_alive=False)
 
 
 def _has_died(member: Member, previous: DiscoveredAgent) -> bool:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from nomad_exporter.cluster.discovery.agent_names import with_likely_successors, with_names
 from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent, Roster
-from nomad_exporter.cluster.discovery.inventory import Inventory
+from nomad_exporter.cluster.discovery.inventory import Inventory, Servers
 from nomad_exporter.cluster.discovery.presence import Presence
 from nomad_exporter.cluster.discovery.retention import kept_clients, kept_servers, kept_without_report
 from nomad_exporter.cluster.discovery.seeds import SeedInfo
@@ -28,7 +28,20 @@ def next_roster(before: Roster, inventory: Inventory, seed: SeedInfo, presence: 
     distinct = _resolve_shared_addresses(agents.values(), presence)
     named = with_names(distinct, before, now)
     servers_first = sorted(named, key=lambda agent: (agent.role is Role.CLIENT, agent.name))
-    return {agent.key: agent for agent in servers_first}
+    return with_lost_addresses({agent.key: agent for agent in servers_first}, inventory.servers, presence)
+
+
+def with_lost_addresses(roster: Roster, servers: Servers, presence: Presence) -> Roster:
+    """Return the roster with ``may_have_lost_address`` set according to the newest polls."""
+    updated = dict(roster)
+    for key, agent in roster.items():
+        if agent.role is Role.CLIENT:
+            break  # The servers come first.
+        known = servers.by_name.get(agent.registration.name)
+        has_lost_vote = servers.has_lost_vote(known.member) if known else agent.may_have_lost_address
+        has_server = agent.is_at_seed or agent.address in presence.with_server
+        updated[key] = agent._replace(may_have_lost_address=has_lost_vote and not has_server)
+    return updated
 
 
 def _resolve_shared_addresses(agents: Iterable[DiscoveredAgent], presence: Presence) -> Iterator[DiscoveredAgent]:

@@ -264,6 +264,22 @@ def test_dead_server_receives_the_token_again_when_it_answers(watch, is_cut_off)
     assert HARMLESS in watcher.tokens[FORMER_SERVER]
 
 
+@pytest.mark.ci
+def test_token_follows_a_dead_server_although_no_other_server_answers(watch):
+    watcher = watch(HARMLESS).run()
+    watcher.cluster.kill("s3.global")
+    watcher.run(4)
+    watcher.cluster.kill("s1.global")
+    watcher.cluster.kill("s2.global")
+    assert watcher.run().discovery.failure
+    watcher.tokens.clear()
+
+    watcher.cluster.start("s3.global")
+
+    assert probes_of(watcher.run(2), "s3") == ["ok", "no_leader"]
+    assert HARMLESS in watcher.tokens[FORMER_SERVER]
+
+
 def probes_of(watcher, name):
     return [json.loads(watcher.get(f"/health/{each}?agent={name}").body)["reason"] for each in ("live", "ready")]
 
