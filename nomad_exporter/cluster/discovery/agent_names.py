@@ -36,10 +36,14 @@ def with_likely_successors(roster: Roster, presence: Presence, now: float) -> Ro
     return updated
 
 
-def with_names(agents: Iterable[DiscoveredAgent], before: Roster, now: float) -> Iterator[DiscoveredAgent]:
+def with_names(
+    agents: Iterable[DiscoveredAgent], before: Roster, now: float, returned: Container[str]
+) -> Iterator[DiscoveredAgent]:
     """Yield each agent with a unique name, and with the time at which it was found.
 
     Servers choose first, so that no client takes the name of a server. Then come the clients whose names are settled.
+    ``returned`` has the gossip names of the servers that have just come back. They are not new, even if ``before``
+    lacks them, so they cannot count as the replacement of another server.
     """
     # A name is settled unless the agent may be a successor. A successor loses the appended ID when the old node goes.
     settled_names = {}
@@ -61,7 +65,12 @@ def with_names(agents: Iterable[DiscoveredAgent], before: Roster, now: float) ->
         if name is None:
             continue  # All choices are taken only if agents imitate the names and IDs of other agents.
         taken.add(name)
-        found_at = previous.found_at if previous else found_now
+        if previous:
+            found_at = previous.found_at
+        elif agent.role is Role.SERVER and agent.registration.name in returned:
+            found_at = LONG_AGO
+        else:
+            found_at = found_now
         yield agent._replace(name=name, found_at=found_at)
 
 

@@ -26,7 +26,7 @@ def next_roster(before: Roster, inventory: Inventory, seed: SeedInfo, presence: 
         agents.setdefault(agent.key, agent)
 
     distinct = _resolve_shared_addresses(agents.values(), presence)
-    named = with_names(distinct, before, now)
+    named = with_names(distinct, before, now, inventory.servers.returned)
     servers_first = sorted(named, key=lambda agent: (agent.role is Role.CLIENT, agent.name))
     return with_lost_addresses({agent.key: agent for agent in servers_first}, inventory.servers, presence)
 

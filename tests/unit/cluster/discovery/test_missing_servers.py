@@ -150,3 +150,27 @@ def test_server_that_has_left_and_returned_replaces_no_other_server():
     watcher.run(2).cluster.kill("s4.global")
 
     assert [(each.kind, each.name) for each in root_faults(watcher.run(4))] == [(Kind.AGENT_SILENT, "s4")]
+
+
+@pytest.mark.ci
+def test_new_server_replaces_an_old_one_although_it_has_rebooted():
+    setups = server_setups(3)
+    watcher = Watcher(cluster=elected_cluster(*setups)).run()
+    watcher.cluster.add(replace(setups[1], name="s4", id="new-s4", host="127.0.1.4"))
+    watcher.run(2).cluster.kill("s4.global")
+    watcher.run(3).cluster.start("s4.global")
+    watcher.run(3).cluster.kill("s3.global")
+
+    assert watcher.run(4).names == "s1 s2 s4"
+
+
+@pytest.mark.ci
+def test_new_server_with_the_name_of_one_that_has_left_replaces_another_server():
+    setups = [replace(setup, bootstrap_expect=3) for setup in server_setups(4)]
+    watcher = Watcher(cluster=elected_cluster(*setups)).run()
+    watcher.cluster.leave("s4.global")
+    assert "s4" not in watcher.run(2).agents
+    watcher.cluster.add(replace(setups[3], id="new-s4", host="127.0.1.5"))
+    watcher.run(3).cluster.kill("s3.global")
+
+    assert watcher.run(4).names == "s1 s2 s4"
