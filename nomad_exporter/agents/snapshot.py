@@ -265,7 +265,10 @@ class Snapshot(Struct, frozen=True):
         roles = self.roles
         if not roles:
             return self
-        return self.cleared(*(source for source in self.states if not source.applies_to(roles)))
+        outdated = [source for source in self.states if not source.applies_to(roles)]
+        if self.agent.is_token_withheld and self[SELF].last and Role.SERVER not in roles:
+            outdated.append(SELF)  # A client has the address of a dead server, and no new poll replaces the last one.
+        return self.cleared(*outdated)
 
     def cleared(self, *sources: Source[Any]) -> Snapshot:
         """Return the snapshot without what is known from ``sources``, except for the numbers of polls."""

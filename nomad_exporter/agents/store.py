@@ -144,6 +144,9 @@ class Store(Generic[R]):
             snapshot = replace(snapshot.cleared(*snapshot.states), other_agent=None)
         elif agent.is_token_withheld and agent.is_client:
             snapshot = replace(snapshot.cleared(SELF), other_agent=None, token=None)
+        elif agent.is_token_withheld:
+            # Only an answer to self could show that another agent has gone again, and none will come.
+            snapshot = replace(snapshot, other_agent=None)
         return self._rendered_anew(snapshot)
 
     def render_with(self, render: Render[R]) -> None:

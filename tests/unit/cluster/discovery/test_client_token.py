@@ -242,6 +242,7 @@ def test_client_at_the_address_of_a_dead_server_receives_no_token(watch, is_rest
 
     assert watcher.tokens[FORMER_SERVER] == {None}
     assert probes_of(watcher, "s3")[1] == "several_agents"
+    assert 'nomad_exporter_poll_failing{agent="s3"' not in watcher.get("/metrics").body.decode()
     assert 'nomad_agent_up{agent="s3",nomad_cluster="default"} 0.0' in watcher.get("/metrics").body.decode()
     assert probes_of(watcher, "c3") == ["ok", "ok"]
     assert watcher.get("/health/quorum?agent=s3").status_code == 503
@@ -262,6 +263,22 @@ def test_dead_server_receives_the_token_again_when_it_answers(watch, is_cut_off)
 
     assert probes_of(watcher.run(2), "s3") == ["ok", "no_leader" if is_cut_off else "ok"]
     assert HARMLESS in watcher.tokens[FORMER_SERVER]
+
+
+@pytest.mark.ci
+def test_only_running_server_gets_its_address_back_from_a_client_that_took_it_at_once(watch):
+    """If the client were monitored, its own polls would show that a server is back."""
+    watcher = watch(HARMLESS, servers_only=True).run()
+    watcher.cluster.kill("s3.global")
+    watcher.join("c3", FORMER_SERVER, acl=True)
+    watcher.poll()
+    watcher.run(4)
+    for name in ("c3", "s1.global", "s2.global"):
+        watcher.cluster.kill(name)
+
+    watcher.cluster.start("s3.global")
+
+    assert probes_of(watcher.run(3), "s3") == ["ok", "no_leader"]
 
 
 @pytest.mark.ci
