@@ -8,7 +8,7 @@ The old node must go down within 10 minutes after the new node has appeared. Oth
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator, Mapping
 
 from nomad_exporter.cluster.discovery.discovered_agent import LONG_AGO, DiscoveredAgent, Roster, find_previous
 from nomad_exporter.cluster.discovery.presence import Presence
@@ -37,13 +37,12 @@ def with_likely_successors(roster: Roster, presence: Presence, now: float) -> Ro
 
 
 def with_names(
-    agents: Iterable[DiscoveredAgent], before: Roster, now: float, returned: Container[str]
+    agents: Iterable[DiscoveredAgent], before: Roster, now: float, found_earlier: Mapping[str, float]
 ) -> Iterator[DiscoveredAgent]:
     """Yield each agent with a unique name, and with the time at which it was found.
 
     Servers choose first, so that no client takes the name of a server. Then come the clients whose names are settled.
-    ``returned`` has the gossip names of the servers that have just come back. They are not new, even if ``before``
-    lacks them, so they cannot count as the replacement of another server.
+    An agent that returns onto the roster gets the time that ``found_earlier`` has for its ID.
     """
     # A name is settled unless the agent may be a successor. A successor loses the appended ID when the old node goes.
     settled_names = {}
@@ -65,12 +64,7 @@ def with_names(
         if name is None:
             continue  # All choices are taken only if agents imitate the names and IDs of other agents.
         taken.add(name)
-        if previous:
-            found_at = previous.found_at
-        elif agent.role is Role.SERVER and agent.registration.name in returned:
-            found_at = LONG_AGO
-        else:
-            found_at = found_now
+        found_at = previous.found_at if previous else found_earlier.get(agent.registration.id, found_now)
         yield agent._replace(name=name, found_at=found_at)
 
 

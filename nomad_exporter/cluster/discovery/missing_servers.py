@@ -23,7 +23,6 @@ def with_missing_servers(found: Servers, previous: Servers, listed: Set[str] = f
     ``listed`` has the gossip names of the servers that the configuration lists, and so expects.
     """
     dead = {member.name for member in found.members if member.is_given_up}
-    found = replace(found, returned=_find_returned(found, previous))
     without_vote = [member for member in found.members if found.has_lost_vote(member)]
     replaced = previous.replaced & dead
     if not found.is_short:
@@ -41,12 +40,6 @@ def with_missing_servers(found: Servers, previous: Servers, listed: Set[str] = f
     if len(candidates) <= vacancies:
         return replace(servers, candidates=frozenset())
     return servers
-
-
-def _find_returned(found: Servers, previous: Servers) -> frozenset[str]:
-    """Return the names of the servers that were dead in the ``previous`` round, and now run with the same ID."""
-    dead_before = {(member.name, member.id) for member in previous.members if member.is_given_up}
-    return frozenset(member.name for member in found.alive_members if (member.name, member.id) in dead_before)
 
 
 def _count_vacancies(servers: Servers) -> int:

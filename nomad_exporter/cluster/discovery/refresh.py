@@ -14,7 +14,7 @@ from nomad_exporter.cluster.discovery.cluster import Discovery, Region, region_n
 from nomad_exporter.cluster.discovery.identity import OTHER_CLUSTER, SeedAnswers, ask_seeds, known_servers
 from nomad_exporter.cluster.discovery.inventory import Clients, Inventory, Servers
 from nomad_exporter.cluster.discovery.presence import Presence, find_presence
-from nomad_exporter.cluster.discovery.roster import next_roster, with_lost_addresses
+from nomad_exporter.cluster.discovery.roster import next_roster, with_lost_addresses, with_times_found
 from nomad_exporter.cluster.discovery.round import MAX_SERVERS, Ask, DiscoveryError, RoundContext
 from nomad_exporter.cluster.discovery.seed_addresses import SeedAddressSearch
 from nomad_exporter.cluster.discovery.seeds import SeedInfo, server_identifiers
@@ -149,7 +149,7 @@ def _read_inventory(
         presence=presence,
         context=context,
     )
-    servers = search.run(report.gossip)
+    servers = with_times_found(search.run(report.gossip), region.inventory.servers, region.roster)
     client_token = region.inventory.client_token
     if report.token and has_token_of_clients(report.agent, seeds[0].seed):
         agents = _agents_for_test(report.agent, seeds, servers)

@@ -73,10 +73,8 @@ def _is_replaced(server: DiscoveredAgent, before: Roster, servers: Servers, now:
     if servers.is_short:
         return False
     for member in servers.alive_members:
-        if member.name in servers.returned:
-            continue
         previous = find_previous(before, server_registration(member))
-        joined_at = previous.found_at if previous else now
+        joined_at = previous.found_at if previous else servers.found_at.get(member.id, now)
         if joined_at > server.found_at and joined_at > now - REPLACEMENT_SECONDS:
             return True
     return False

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from nomad_exporter.cluster.discovery.agent_names import with_likely_successors, with_names
-from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent, Roster
+from nomad_exporter.cluster.discovery.discovered_agent import LONG_AGO, DiscoveredAgent, Roster
 from nomad_exporter.cluster.discovery.inventory import Inventory, Servers
 from nomad_exporter.cluster.discovery.presence import Presence
 from nomad_exporter.cluster.discovery.retention import kept_clients, kept_servers, kept_without_report
@@ -26,9 +27,19 @@ def next_roster(before: Roster, inventory: Inventory, seed: SeedInfo, presence: 
         agents.setdefault(agent.key, agent)
 
     distinct = _resolve_shared_addresses(agents.values(), presence)
-    named = with_names(distinct, before, now, inventory.servers.returned)
+    named = with_names(distinct, before, now, inventory.servers.found_at)
     servers_first = sorted(named, key=lambda agent: (agent.role is Role.CLIENT, agent.name))
     return with_lost_addresses({agent.key: agent for agent in servers_first}, inventory.servers, presence)
+
+
+def with_times_found(servers: Servers, previous: Servers, before: Roster) -> Servers:
+    """Return the servers with their ``found_at``, so that a server that leaves and returns does not count as new."""
+    # A dead server that was never on the roster may have run for any time.
+    times = {member.id: LONG_AGO for member in servers.members if member.is_given_up}
+    times.update(previous.found_at)
+    times.update({agent.registration.id: agent.found_at for agent in before.values() if agent.role is Role.SERVER})
+    listed_ids = {member.id for member in servers.members if member.id}
+    return replace(servers, found_at={raft_id: times[raft_id] for raft_id in listed_ids & times.keys()})
 
 
 def with_lost_addresses(roster: Roster, servers: Servers, presence: Presence) -> Roster:

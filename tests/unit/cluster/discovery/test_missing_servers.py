@@ -153,11 +153,12 @@ def test_server_that_has_left_and_returned_replaces_no_other_server():
 
 
 @pytest.mark.ci
-def test_new_server_replaces_an_old_one_although_it_has_rebooted():
+@pytest.mark.parametrize("stop", ["kill", "leave"])
+def test_new_server_replaces_an_old_one_although_it_has_rebooted(stop):
     setups = server_setups(3)
     watcher = Watcher(cluster=elected_cluster(*setups)).run()
     watcher.cluster.add(replace(setups[1], name="s4", id="new-s4", host="127.0.1.4"))
-    watcher.run(2).cluster.kill("s4.global")
+    getattr(watcher.run(2).cluster, stop)("s4.global")
     watcher.run(3).cluster.start("s4.global")
     watcher.run(3).cluster.kill("s3.global")
 
@@ -174,3 +175,17 @@ def test_new_server_with_the_name_of_one_that_has_left_replaces_another_server()
     watcher.run(3).cluster.kill("s3.global")
 
     assert watcher.run(4).names == "s1 s2 s4"
+
+
+@pytest.mark.ci
+def test_server_that_has_left_and_returned_is_not_replaced_by_an_older_server():
+    setups = server_setups(3)
+    watcher = Watcher(cluster=elected_cluster(*setups)).run()
+    for number in (4, 5):
+        watcher.cluster.add(replace(setups[1], name=f"s{number}", id=f"new-s{number}", host=f"127.0.1.{number}"))
+        watcher.run(2)
+    watcher.cluster.leave("s5.global")
+    watcher.run(2).cluster.start("s5.global")
+    watcher.run(2).cluster.kill("s5.global")
+
+    assert [(each.kind, each.name) for each in root_faults(watcher.run(4))] == [(Kind.AGENT_SILENT, "s5")]
