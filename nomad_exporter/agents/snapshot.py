@@ -330,6 +330,13 @@ class Snapshot(Struct, frozen=True):
         return frozenset()
 
     @property
+    def is_address_taken(self) -> bool:
+        """Whether an agent other than the discovered one answers at the address."""
+        # An answer to health has no ID, but it shows if a client answers in place of a discovered server.
+        has_other_role = self.agent.is_discovered and not self.agent.is_client and self.roles == {Role.CLIENT}
+        return self.other_agent is not None or has_other_role
+
+    @property
     def known_roles(self) -> frozenset[Role]:
         """The roles by which the agent is labelled and counted. Empty if they are not known.
 

@@ -84,7 +84,7 @@ def _doubts_about_agents(agents: Sequence[Snapshot], roles: Collection[Role], sh
     without_address = []
     for snapshot in agents:
         # The target that Prometheus has for such an agent is known to be wrong, so Prometheus must not keep it.
-        if snapshot.other_agent:
+        if snapshot.is_address_taken:
             continue
         name = unique_name(snapshot.agent.key, shared)
         role = target_role(snapshot)

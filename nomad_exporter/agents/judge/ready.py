@@ -240,9 +240,7 @@ def judge_identity(question: Question, snapshot: Snapshot) -> Verdict | None:
     agent = snapshot.agent
     if is_rebuilt(snapshot):
         return _rebuilt_verdict(question, snapshot)
-    # An answer to health has no ID, but it shows if a client answers in place of a discovered server.
-    has_other_role = agent.is_discovered and not agent.is_client and snapshot.roles == {Role.CLIENT}
-    if snapshot.other_agent or has_other_role:
+    if snapshot.is_address_taken:
         message = f"Another agent than {agent.name} answers at {agent.address}."
         return Verdict(question, VerdictReason.SEVERAL_AGENTS, message, Remedy(failure_remedy(OTHER_AGENT)))
     if snapshot.identity.has_several:

@@ -36,7 +36,7 @@ def target_address(snapshot: Snapshot) -> Address | None:
 
     That is either the address that the exporter polls, or the address that the agent advertises.
     """
-    if snapshot.other_agent:
+    if snapshot.is_address_taken:
         return None  # Prometheus would store the telemetry of another agent under this name.
     agent = snapshot.agent
     if is_scraped_at_polled_address(agent):
