@@ -139,14 +139,13 @@ class Store(Generic[R]):
         if old.address != agent.address:
             return self._rendered_anew(Snapshot(agent))
         snapshot = replace(before.snapshot, agent=agent)
-        if old.id != agent.id:
-            # The counters go on, but the answers came from the agent's predecessor.
+        # Without a token, no answer to self can show that the other agent at a dead server's address has gone again.
+        has_lost_address = agent.is_token_withheld and not agent.is_client and snapshot.other_agent is not None
+        if old.id != agent.id or has_lost_address:
+            # The counters go on, but the answers came from an agent that is no longer at the address.
             snapshot = replace(snapshot.cleared(*snapshot.states), other_agent=None)
         elif agent.is_token_withheld and agent.is_client:
             snapshot = replace(snapshot.cleared(SELF), other_agent=None, token=None)
-        elif agent.is_token_withheld:
-            # Only an answer to self could show that another agent has gone again, and none will come.
-            snapshot = replace(snapshot, other_agent=None)
         return self._rendered_anew(snapshot)
 
     def render_with(self, render: Render[R]) -> None:

@@ -245,6 +245,7 @@ def test_client_at_the_address_of_a_dead_server_receives_no_token(watch, is_rest
     assert 'nomad_exporter_poll_failing{agent="s3"' not in watcher.get("/metrics").body.decode()
     assert 'nomad_agent_up{agent="s3",nomad_cluster="default"} 0.0' in watcher.get("/metrics").body.decode()
     assert probes_of(watcher, "c3") == ["ok", "ok"]
+    assert "s3" not in [target["labels"]["__meta_nomad_agent"] for target in json.loads(watcher.get("/sd").body)]
     assert watcher.get("/health/quorum?agent=s3").status_code == 503
 
 
@@ -279,6 +280,24 @@ def test_only_running_server_gets_its_address_back_from_a_client_that_took_it_at
     watcher.cluster.start("s3.global")
 
     assert probes_of(watcher.run(3), "s3") == ["ok", "no_leader"]
+
+
+@pytest.mark.ci
+def test_old_answers_of_a_dead_server_bring_no_token_back_to_its_address(watch):
+    watcher = watch(MANAGER, servers_only=True).run()
+    [server] = [agent for agent in watcher.shown.agents if agent.name == "s3"]
+    watcher.cluster.kill("s3.global")
+    watcher.join("c3", FORMER_SERVER, acl=True)
+    watcher.poller().poll(server, SELF)  # From now on, the client's answers to health are not recorded.
+    pass_time(watcher.cluster, 4 * INTERVAL)
+    watcher.poll()
+    watcher.discover()
+    watcher.tokens.clear()
+
+    watcher.discover()
+    watcher.poll()
+
+    assert watcher.tokens[FORMER_SERVER] == {None}
 
 
 @pytest.mark.ci
