@@ -267,7 +267,8 @@ class Snapshot(Struct, frozen=True):
             return self
         outdated = [source for source in self.states if not source.applies_to(roles)]
         if self.agent.is_token_withheld and self[SELF].last and Role.SERVER not in roles:
-            outdated.append(SELF)  # A client has the address of a dead server, and no new poll replaces the last one.
+            # A client has taken the address of a dead server. Without a token, self is not polled again.
+            outdated.append(SELF)
         return self.cleared(*outdated)
 
     def cleared(self, *sources: Source[Any]) -> Snapshot:

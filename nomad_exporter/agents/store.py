@@ -139,7 +139,7 @@ class Store(Generic[R]):
         if old.address != agent.address:
             return self._rendered_anew(Snapshot(agent))
         snapshot = replace(before.snapshot, agent=agent)
-        # Without a token, no answer to self can show that the other agent at a dead server's address has gone again.
+        # Only an answer to self resets other_agent, and self is not polled without a token. So reset it here.
         has_lost_address = agent.is_token_withheld and not agent.is_client and snapshot.other_agent is not None
         if old.id != agent.id or has_lost_address:
             # The counters go on, but the answers came from an agent that is no longer at the address.

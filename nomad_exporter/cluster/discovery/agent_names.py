@@ -42,7 +42,7 @@ def with_names(
     """Yield each agent with a unique name, and with the time at which it was found.
 
     Servers choose first, so that no client takes the name of a server. Then come the clients whose names are settled.
-    An agent that returns onto the roster gets the time that ``found_earlier`` has for its ID.
+    ``found_earlier`` says when each known server was first found, by its ID. A server that returns keeps that time.
     """
     # A name is settled unless the agent may be a successor. A successor loses the appended ID when the old node goes.
     settled_names = {}

@@ -54,7 +54,7 @@ def refresh(before: Discovery, context: RoundContext) -> Discovery:
         except DiscoveryError as error:
             # If a seed leads to another cluster, report that. It is the likely cause of any other failure.
             failure = answers.conflicts.get(name, error.failure)
-            # A dead server that has returned may be the only one that can answer, and needs its token for that.
+            # If a dead server is back and no other server responds, the next round can succeed only with its token.
             roster = with_lost_addresses(region.roster, region.inventory.servers, find_presence(context.polled))
             regions[name] = replace(region, inventory=replace(region.inventory, failure=failure), roster=roster)
     rebuilds = before.rebuilds + len(answers.rebuilt_regions)

@@ -140,10 +140,15 @@ def test_dead_server_stays_a_problem_when_gossip_forgets_it(version):
     assert [each.kind for each in root_faults(Watcher(cluster=watcher.cluster).run())] == [Kind.VOTERS_MISSING]
 
 
+def watch_servers(count):
+    """Return a watcher of ``count`` servers that expect three, and their setups."""
+    setups = [replace(setup, bootstrap_expect=3) for setup in server_setups(count)]
+    return Watcher(cluster=elected_cluster(*setups)).run(), setups
+
+
 @pytest.mark.ci
 def test_server_that_has_left_and_returned_replaces_no_other_server():
-    setups = [replace(setup, bootstrap_expect=3) for setup in server_setups(5)]
-    watcher = Watcher(cluster=elected_cluster(*setups)).run()
+    watcher, _ = watch_servers(5)
     watcher.cluster.leave("s5.global")
     assert "s5" not in watcher.run(2).agents
     watcher.cluster.start("s5.global")
@@ -155,8 +160,7 @@ def test_server_that_has_left_and_returned_replaces_no_other_server():
 @pytest.mark.ci
 @pytest.mark.parametrize("stop", ["kill", "leave"])
 def test_new_server_replaces_an_old_one_although_it_has_rebooted(stop):
-    setups = server_setups(3)
-    watcher = Watcher(cluster=elected_cluster(*setups)).run()
+    watcher, setups = watch_servers(3)
     watcher.cluster.add(replace(setups[1], name="s4", id="new-s4", host="127.0.1.4"))
     getattr(watcher.run(2).cluster, stop)("s4.global")
     watcher.run(3).cluster.start("s4.global")
@@ -167,8 +171,7 @@ def test_new_server_replaces_an_old_one_although_it_has_rebooted(stop):
 
 @pytest.mark.ci
 def test_new_server_with_the_name_of_one_that_has_left_replaces_another_server():
-    setups = [replace(setup, bootstrap_expect=3) for setup in server_setups(4)]
-    watcher = Watcher(cluster=elected_cluster(*setups)).run()
+    watcher, setups = watch_servers(4)
     watcher.cluster.leave("s4.global")
     assert "s4" not in watcher.run(2).agents
     watcher.cluster.add(replace(setups[3], id="new-s4", host="127.0.1.5"))
@@ -179,8 +182,7 @@ def test_new_server_with_the_name_of_one_that_has_left_replaces_another_server()
 
 @pytest.mark.ci
 def test_server_that_has_left_and_returned_is_not_replaced_by_an_older_server():
-    setups = server_setups(3)
-    watcher = Watcher(cluster=elected_cluster(*setups)).run()
+    watcher, setups = watch_servers(3)
     for number in (4, 5):
         watcher.cluster.add(replace(setups[1], name=f"s{number}", id=f"new-s{number}", host=f"127.0.1.{number}"))
         watcher.run(2)
