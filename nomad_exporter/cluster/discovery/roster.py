@@ -34,9 +34,10 @@ def next_roster(before: Roster, inventory: Inventory, seed: SeedInfo, presence: 
 
 def with_times_found(servers: Servers, previous: Servers, before: Roster) -> Servers:
     """Return the servers with their ``found_at``, so that a server that leaves and returns does not count as new."""
-    # A dead server that was never on the roster may have run for any time.
-    times = {member.id: LONG_AGO for member in servers.members if member.is_given_up}
-    times.update(previous.found_at)
+    if not before:
+        # The servers of the first round may have run for any time, including those that have left.
+        return replace(servers, found_at={member.id: LONG_AGO for member in servers.members if member.id})
+    times = dict(previous.found_at)
     times.update({agent.registration.id: agent.found_at for agent in before.values() if agent.role is Role.SERVER})
     listed_ids = {member.id for member in servers.members if member.id}
     return replace(servers, found_at={raft_id: times[raft_id] for raft_id in listed_ids & times.keys()})

@@ -191,3 +191,16 @@ def test_server_that_has_left_and_returned_is_not_replaced_by_an_older_server():
     watcher.run(2).cluster.kill("s5.global")
 
     assert [(each.kind, each.name) for each in root_faults(watcher.run(4))] == [(Kind.AGENT_SILENT, "s5")]
+
+
+@pytest.mark.ci
+def test_server_that_has_left_when_it_is_first_seen_is_not_replaced_by_an_older_server():
+    watcher, setups = watch_servers(3)
+    watcher.cluster.add(replace(setups[1], name="s4", id="new-s4", host="127.0.1.4"))
+    watcher.run(4).cluster.add(replace(setups[1], name="s5", id="new-s5", host="127.0.1.5"))
+    pass_time(watcher.cluster, 3)
+    watcher.cluster.leave("s5.global")
+    watcher.run(2).cluster.start("s5.global")
+    watcher.run(2).cluster.kill("s5.global")
+
+    assert [(each.kind, each.name) for each in root_faults(watcher.run(4))] == [(Kind.AGENT_SILENT, "s5")]
