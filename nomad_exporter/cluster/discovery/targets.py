@@ -39,6 +39,8 @@ def target_address(snapshot: Snapshot) -> Address | None:
     if snapshot.is_address_taken:
         return None  # Prometheus would store the telemetry of another agent under this name.
     agent = snapshot.agent
+    if agent.is_token_withheld and not agent.is_client and snapshot[SELF].answer is None:
+        return None  # The server is dead, and no answer shows that the address is still its own.
     if is_scraped_at_polled_address(agent):
         return agent.address
     answer = snapshot[SELF].answer or _EMPTY_ANSWER

@@ -245,7 +245,7 @@ def test_client_at_the_address_of_a_dead_server_receives_no_token(watch, is_rest
     assert 'nomad_exporter_poll_failing{agent="s3"' not in watcher.get("/metrics").body.decode()
     assert 'nomad_agent_up{agent="s3",nomad_cluster="default"} 0.0' in watcher.get("/metrics").body.decode()
     assert probes_of(watcher, "c3") == ["ok", "ok"]
-    assert "s3" not in [target["labels"]["__meta_nomad_agent"] for target in json.loads(watcher.get("/sd").body)]
+    assert "s3" not in targets_of(watcher)
     assert watcher.get("/health/quorum?agent=s3").status_code == 503
 
 
@@ -292,6 +292,7 @@ def test_old_answers_of_a_dead_server_bring_no_token_back_to_its_address(watch):
     pass_time(watcher.cluster, 4 * INTERVAL)
     watcher.poll()
     watcher.discover()
+    assert targets_of(watcher) == ["s1", "s2"]
     watcher.tokens.clear()
 
     watcher.discover()
@@ -314,6 +315,10 @@ def test_token_follows_a_dead_server_although_no_other_server_answers(watch):
 
     assert probes_of(watcher.run(2), "s3") == ["ok", "no_leader"]
     assert HARMLESS in watcher.tokens[FORMER_SERVER]
+
+
+def targets_of(watcher):
+    return [target["labels"]["__meta_nomad_agent"] for target in json.loads(watcher.get("/sd").body)]
 
 
 def probes_of(watcher, name):
