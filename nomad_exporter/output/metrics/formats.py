@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from functools import lru_cache
+from hashlib import sha256
 from operator import itemgetter
 from typing import Generic, NamedTuple
 
@@ -27,6 +28,15 @@ The two formats together have about 300 headers. Unknown stats can add 400.
 
 MAX_SUMMARIES = 256
 """The size of the cache of ``render_summary``. A region needs about 25 entries."""
+
+MAX_LABEL_BYTES = 2048
+"""The maximum length of a label's value, in bytes of UTF-8.
+
+Prometheus rejects the whole scrape if one value exceeds the ``label_value_length_limit`` of its scrape job.
+By default, Mimir accepts values of up to this length.
+"""
+
+_MAX_CHARACTER_BYTES = 4
 
 Labels = Mapping[str, str]
 
@@ -95,12 +105,29 @@ def format_header(header: Header, format: Format) -> bytes:
 
 
 def format_samples(name: str, label_names: Sequence[str], samples: Iterable[Sample], labels: Labels) -> bytes:
-    """Return one line for each sample. Each line has the ``labels``, and the sample's values for ``label_names``."""
+    """Return one line for each sample. Each line has the ``labels``, and the sample's values for ``label_names``.
+
+    A value of more than ``MAX_LABEL_BYTES`` is cut. Values that differ stay different.
+    """
     metric = GaugeMetricFamily(name, "", labels=(*labels, *label_names))
     for label_values, value in samples:
-        metric.add_metric((*labels.values(), *label_values), value)
+        metric.add_metric([_fit_label(text) for text in (*labels.values(), *label_values)], value)
     _, lines = _encode_apart(metric, Format.TEXT)
     return lines
+
+
+def _fit_label(text: str) -> str:
+    """Return ``text`` if it fits into ``MAX_LABEL_BYTES``, or else its beginning with a hash of the whole text."""
+    if len(text) * _MAX_CHARACTER_BYTES <= MAX_LABEL_BYTES:
+        return text
+    encoded = text.encode()
+    if len(encoded) <= MAX_LABEL_BYTES:
+        return text
+    # Without the hash, two names with the same beginning would give a duplicate series, which fails the scrape.
+    suffix = f"… {sha256(encoded).hexdigest()[:32]}"
+    beginning = encoded[: MAX_LABEL_BYTES - len(suffix.encode())]
+    # The cut may split the last character.
+    return beginning.decode(errors="ignore") + suffix
 
 
 def format_series(name: str, values: Mapping[LabelPairs, Number]) -> bytes:

@@ -6,11 +6,14 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
+from prometheus_client.parser import text_string_to_metric_families
 
 from nomad_exporter.output.metrics.family import Family, Sample
 from nomad_exporter.output.metrics.formats import (
+    MAX_LABEL_BYTES,
     Format,
     encode,
+    format_samples,
     format_series,
     render_family,
     render_table,
@@ -58,6 +61,22 @@ def test_series_of_one_family_may_have_different_labels():
     series = {(("b", "1"),): 1, (("b", "2"),): 2, (("c", "3"), ("b", "4")): 3, (): 4}
 
     assert lines_of(format_series("a", series)) == ['a{b="1"} 1', 'a{b="2"} 2', 'a{b="4",c="3"} 3', "a 4"]
+
+
+@pytest.mark.parametrize("character", ["a", "é", "語", "🔥"])
+def test_long_labels_are_cut_to_the_limit_in_bytes_and_stay_different(character):
+    longest = character * (MAX_LABEL_BYTES // len(character.encode()))
+    texts = [longest, longest + character, f"{longest}{character}2"]
+
+    lines = format_samples("a", ["own"], [((text,), 1) for text in texts], {"agent": texts[1]})
+
+    samples = [sample for family in text_string_to_metric_families(lines.decode()) for sample in family.samples]
+    whole, first, second = (sample.labels["own"] for sample in samples)
+    assert whole == longest
+    assert first != second
+    assert first.startswith(character * 500)
+    assert max(len(first.encode()), len(second.encode())) <= MAX_LABEL_BYTES
+    assert {sample.labels["agent"] for sample in samples} == {first}
 
 
 def test_first_of_duplicate_samples_wins():
