@@ -11,6 +11,8 @@ scrape_configs:
   - job_name: nomad
     # Otherwise a label of the target, such as role, would replace the exporter's label of that name.
     honor_labels: true
+    # A lower global limit would fail the scrape as soon as a fault begins, because a remedy is a long label.
+    label_value_length_limit: 4096
     static_configs:
       - targets: ["localhost:9441"]
 

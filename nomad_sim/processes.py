@@ -132,7 +132,12 @@ def _prometheus_config(options: Options, credentials: Credentials) -> dict[str, 
             {"source_labels": [f"__meta_nomad_{name}"], "target_label": label} for name, label in labels.items()
         ],
     }
-    own = {"job_name": "nomad", "honor_labels": True, "static_configs": [{"targets": [exporter]}]}
+    own = {
+        "job_name": "nomad",
+        "honor_labels": True,
+        "label_value_length_limit": 4096,
+        "static_configs": [{"targets": [exporter]}],
+    }
     return {
         "global": dict.fromkeys(("scrape_interval", "scrape_timeout", "evaluation_interval"), f"{milliseconds}ms"),
         "rule_files": alerts.RULE_FILES,

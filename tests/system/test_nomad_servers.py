@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from nomad_exporter.cli.init.prometheus import LABEL_VALUE_LENGTH_LIMIT
 from tests.support.add_probes import added_fields
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
@@ -80,6 +81,7 @@ def test_pod_monitor_of_the_documents_finds_the_exporters() -> None:
     template = one(TLS, "StatefulSet")["spec"]["template"]
     assert monitor["spec"]["selector"]["matchLabels"] == template["metadata"]["labels"]
     assert monitor["spec"]["podMetricsEndpoints"] == [{"port": sidecar(TLS)["ports"][0]["name"], "honorLabels": True}]
+    assert monitor["spec"]["labelValueLengthLimit"] == LABEL_VALUE_LENGTH_LIMIT
 
 
 @pytest.mark.parametrize("probe", ["livenessProbe", "readinessProbe"])

@@ -16,6 +16,9 @@ from nomad_exporter.nomad.agent import Tls
 
 SCRAPE_INTERVAL = "15s"
 
+LABEL_VALUE_LENGTH_LIMIT = 4096
+"""The limit of the exporter's scrape job, in bytes. No label of the exporter has more than ``MAX_LABEL_BYTES``."""
+
 PASSWORD_FILE = "exporter-password"  # noqa: S105  # This is the name of a file.
 """The file beside ``prometheus.yml`` into which the user puts the password for the exporter."""
 
@@ -62,6 +65,8 @@ def _exporter_config(endpoint: Endpoint) -> dict[str, Any]:
         "job_name": "nomad",
         # Otherwise a label of the target, such as role, would replace ours, by which rules and dashboards select.
         "honor_labels": True,
+        # A lower global limit would fail the scrape as soon as a fault begins, because a remedy is a long label.
+        "label_value_length_limit": LABEL_VALUE_LENGTH_LIMIT,
         "scheme": endpoint.scheme,
         "metrics_path": endpoint.metrics_path,
         **_authentication(endpoint),

@@ -21,6 +21,7 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cli import entry
+from nomad_exporter.cli.init.prometheus import LABEL_VALUE_LENGTH_LIMIT
 from nomad_exporter.config.model import Config
 from nomad_exporter.nomad import failures
 from nomad_exporter.nomad.agent import Address, Agent
@@ -326,10 +327,20 @@ def test_recovery_guide_is_a_link() -> None:
     assert "outage recovery guide (<https://developer.hashicorp.com/nomad/docs/manage/outage-recovery>)" in text
 
 
-def test_only_the_scrape_jobs_of_the_exporter_honor_its_labels() -> None:
+def shown_scrape_jobs() -> list[dict[str, object]]:
     texts = [block for document in TEXTS for block in blocks(document, "yaml") if "scrape_configs:" in block]
     texts.append((ROOT / "examples/prometheus.yml").read_text())
-    jobs = [job for text in texts for job in yaml.safe_load(text)["scrape_configs"]]
+    return [job for text in texts for job in yaml.safe_load(text)["scrape_configs"]]
+
+
+def test_each_scrape_job_of_the_exporter_has_its_own_limit_for_labels() -> None:
+    limits = {job.get("label_value_length_limit") for job in shown_scrape_jobs() if job.get("honor_labels")}
+
+    assert limits == {LABEL_VALUE_LENGTH_LIMIT}
+
+
+def test_only_the_scrape_jobs_of_the_exporter_honor_its_labels() -> None:
+    jobs = shown_scrape_jobs()
 
     assert {job["job_name"] for job in jobs if job.get("honor_labels")} == {"nomad", "nomad-nodes"}
     assert all("http_sd_configs" in job for job in jobs if not job.get("honor_labels"))

@@ -23,6 +23,7 @@ from nomad_exporter.nomad.agent import Credentials
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import Mistake
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.output.metrics.formats import MAX_LABEL_BYTES
 from tests.support.job_files import assert_survives_outage, without_marked_lines
 from tests.support.sentences import NOT_ASKED
 from tests.support.web_files import HASH, write_credentials
@@ -945,6 +946,12 @@ def test_ca_path_that_names_a_file_is_used_like_a_ca_file(init, nomad, monkeypat
     assert scrape_jobs()["nomad-servers"]["tls_config"]["ca_file"] == str(Path("ca.pem").absolute())
     assert "ca_path=@ca.pem" in output.out
     assert output.err == ""
+
+
+def test_scrape_job_of_the_exporter_accepts_its_longest_label(init):
+    init()
+
+    assert scrape_jobs()["nomad"]["label_value_length_limit"] >= MAX_LABEL_BYTES
 
 
 def test_only_the_scrape_job_of_the_exporter_honors_its_labels(init):
