@@ -38,6 +38,9 @@ serviceMonitor:
   relabelings: []
   # Relabelings of the scraped series. An alert cannot fire if you drop a metric or a label that its rule reads.
   metricRelabelings: []
+  # Longest value of a label that Prometheus accepts from the exporter, in bytes. With 0, Prometheus' global limit applies.
+  # Below 2048, scrapes can fail as soon as a fault begins, because the texts of alerts are labels.
+  labelValueLengthLimit: 4096
   # Namespace of the monitor. If it is empty, the monitor is in the release's namespace.
   # The operator reads the Secrets and ConfigMaps that `endpoint` names from the monitor's namespace, so create them there.
   # A Prometheus with `ignoreNamespaceSelectors` finds no exporter through a monitor in another namespace.
@@ -55,6 +58,7 @@ podMonitor:
   scrapeTimeout: ""
   relabelings: []
   metricRelabelings: []
+  labelValueLengthLimit: 4096
   namespace: ""
   endpoint: {}
 

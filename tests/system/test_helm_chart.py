@@ -16,6 +16,7 @@ import pytest
 import yaml
 
 from nomad_exporter.cli.init.files import check_rule_changes, read_rule_changes
+from nomad_exporter.cli.init.prometheus import LABEL_VALUE_LENGTH_LIMIT
 from nomad_exporter.cli.init.rules import RuleChanges
 from nomad_exporter.cli.init.side_effects import IDENTIFYING_LABELS
 from tests.support.agents import refusing
@@ -562,6 +563,23 @@ def test_interval_of_a_monitor_takes_precedence_over_its_endpoint() -> None:
     [endpoint] = render({**FLEET, "serviceMonitor": values})["ServiceMonitor"]["spec"]["endpoints"]
 
     assert endpoint == {"port": "http", "honorLabels": True, "interval": "15s", "scrapeTimeout": "5s"}
+
+
+@pytest.mark.parametrize(("monitor", "kind"), [("serviceMonitor", "ServiceMonitor"), ("podMonitor", "PodMonitor")])
+@pytest.mark.parametrize(
+    ("values", "limit"),
+    [
+        ({}, LABEL_VALUE_LENGTH_LIMIT),
+        ({"labelValueLengthLimit": 1_000_000}, 1_000_000),
+        ({"labelValueLengthLimit": 0}, None),
+    ],
+)
+def test_monitor_has_its_own_limit_for_labels(
+    monitor: str, kind: str, values: dict[str, int], limit: int | None
+) -> None:
+    found = render({**FLEET, "serviceMonitor": {"enabled": False}, monitor: {"enabled": True, **values}})
+
+    assert found[kind]["spec"].get("labelValueLengthLimit") == limit
 
 
 def test_rules_and_dashboards_are_those_of_the_project() -> None:

@@ -42,6 +42,9 @@ spec:
   namespaceSelector:
     matchNames: [{{ $.Release.Namespace | quote }}]
   {{- end }}
+  {{- if .labelValueLengthLimit }}
+  labelValueLengthLimit: {{ int64 .labelValueLengthLimit }}
+  {{- end }}
   selector:
     matchLabels:
       {{- include "nomad-exporter.selectorLabels" $ | nindent 6 }}
