@@ -38,7 +38,13 @@ OF_REGION = 'unless on (job, instance, nomad_cluster, agent) nomad_agent_info{no
 OF_MONITORED = f"and on ({AGENT}) nomad_exporter_agent_info"
 """Limits series of the past to agents that are still monitored."""
 
-OF_EXPORTERS = f"and on (job, instance) last_over_time(nomad_exporter_build_info{WHOLE_RANGE})"
+SAME_TARGET = "ignoring (version, pythonversion)"
+"""Joins ``nomad_exporter_build_info`` to a series that has only the labels of its target, such as ``up``.
+
+``job`` and ``instance`` are not enough, because another service in the same scrape job can have the same ``instance``.
+"""
+
+OF_EXPORTERS = f"and {SAME_TARGET} last_over_time(nomad_exporter_build_info{WHOLE_RANGE})"
 """Limits series that every target of Prometheus has to exporters."""
 
 TARGET = ('job=~"$job"', 'instance=~"$instance"')

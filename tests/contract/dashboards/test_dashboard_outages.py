@@ -62,6 +62,17 @@ def test_clients_of_exporters_are_added_only_if_their_filters_differ(expect, fil
     expect(series, {"Cluster / Clients / A": {'{state="ready"}': shown}})
 
 
+@pytest.mark.parametrize(("up", "not_scraped"), [(1, 0), (0, 1)])
+def test_other_service_with_the_job_and_instance_of_the_exporter_is_not_counted(expect, up, not_scraped):
+    series = {
+        'nomad_exporter_build_info{service="exporter", version="2", pythonversion="3"}': 1,
+        'up{service="exporter"}': up,
+        'up{service="other"}': 0,
+    }
+
+    expect(series, {"Exporter / Not scraped": not_scraped})
+
+
 def test_no_alert_is_good_news_only_if_the_rules_are_loaded(expect):
     scraped = {"nomad_exporter_build_info": 1}
     recorded = {f"nomad:region_agents:count{{{EAST}}}": 3}

@@ -24,6 +24,7 @@ from tools.dashboards.queries import (
     JOB,
     JOINED,
     OF_REGION,
+    SAME_TARGET,
     Parts,
     missing,
     one_of,
@@ -129,7 +130,8 @@ _EXPORTER_DOWN = "exporter_down"
 
 def _dead_exporters() -> str:
     """Return a row for each exporter that Prometheus cannot scrape, but has scraped within a day."""
-    dead = f"{clusters.EACH_VIEW} and on (job, instance) up @ end() == 0"
+    not_scraped = f"nomad_exporter_build_info and {SAME_TARGET} up @ end() == 0"
+    dead = f"{clusters.EACH_VIEW} and on (job, instance) ({not_scraped})"
     rows = with_copy(f"max_over_time((time() + 0 * ({dead}))[1d:1m])", "subject", "instance")
     labels = {
         "kind": _EXPORTER_DOWN,
