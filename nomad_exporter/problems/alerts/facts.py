@@ -168,6 +168,23 @@ class AlertFacts:
         return _USUAL_OUTAGE_REMEDY
 
     @property
+    def flapping_title(self) -> str:
+        """The title of the problem, which says whether the leader changes, or which servers only lose it."""
+        return self.problems[0].title_template(is_plural=False, is_first=True).format(regions=self.place)
+
+    @property
+    def flapping_remedy(self) -> str:
+        """The advice for repeated elections, unless the problem's own title names servers that only lose the leader."""
+        problem = self.problems[0]
+        if problem.own_title and problem.remedy:
+            return f"{problem.remedy.advice} First look: `{self.server_members}`."
+        return (
+            "A server or its network may be too slow for Raft. "
+            "Restart no server, because that can cause another election. "
+            f"First look: `{self.server_members}`, then the disk and the CPU of the leader."
+        )
+
+    @property
     def leader_count(self) -> int:
         return len(self.context.leaders_of(self.region_key))
 

@@ -65,11 +65,7 @@ CONFLICTING_VIEWS = Texts(
     "Two clusters may have this name, or a server may belong to another cluster. Stop no server before that is clear. "
     "First look: `{list_peers}` on each server.",
 )
-LEADER_FLAPPING = Texts(
-    "Cluster {place} keeps changing its leader. {details}",
-    "A server or its network may be too slow for Raft. Restart no server, because that can cause another election. "
-    "First look: `{server_members}`, then the disk and the CPU of the leader.",
-)
+LEADER_FLAPPING = Texts("{flapping_title}. {details}", "{flapping_remedy}")
 NO_FAILURE_TOLERANCE = Texts(
     "Cluster {place} has just enough healthy voters for its quorum: no further server may stop.",
     f"{{not_responding}}Bring the missing server back before you restart any other server. {_LOOK_AT_MEMBERS}",

@@ -6,12 +6,13 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from nomad_exporter.agents.history import Transition
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot, SourceState
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.base.text import format_list
+from nomad_exporter.base.text import format_list, truncate
 from nomad_exporter.cluster.discovery.unnamed_servers import find_unnamed_servers
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Member
@@ -20,18 +21,20 @@ from nomad_exporter.nomad.stats import Number
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 from nomad_exporter.problems.finders.agents import about_agent
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import About, Problem
+from nomad_exporter.problems.problem import MAX_NAME_LENGTH, About, Problem
 from nomad_exporter.problems.situation.situation import Situation
 
 FLAPPING_SECONDS = 1800.0
 FLAPPING_ELECTIONS = 4
-"""So many elections within ``FLAPPING_SECONDS`` are a fault, unless restarts explain them."""
+"""So many changes or losses of the leader within ``FLAPPING_SECONDS`` are a fault, unless restarts explain them."""
 
 ELECTIONS_PER_RESTARTED = 2
 """How many elections a server explains that was restarted. In two rolling restarts, it can be the leader twice."""
 
 SLOW_SECONDS = 180.0
 """For how long the last answer of a server counts while its polls time out."""
+
+_SIGNS_OF_ELECTION = (Transition.LEADER_CHANGES, Transition.RAFT_TERM_INCREASES)
 
 _ADVICE = {
     Kind.LEADER_FLAPPING: (
@@ -88,15 +91,56 @@ def problems_of_servers(situation: Situation) -> Iterator[Problem]:
 
 
 def _flapping(region: RegionKey, servers: Sequence[Snapshot], now: Instant) -> Iterator[Problem]:
+    """Yield a problem if the leader often changes or is lost. Without an election, name the servers that lose it."""
+
     def is_recent(at: Instant | None) -> bool:
         return at is not None and now.since(at) <= FLAPPING_SECONDS
 
-    # All servers see the same election, so the maximum counts it once.
-    elections = max((sum(map(is_recent, server.history.elections)) for server in servers), default=0)
+    losses = {server.agent.name: list(filter(is_recent, server.history.elections)) for server in servers}
     restarted = sum(is_recent(server.history.restarted_at) for server in servers)
-    if elections - ELECTIONS_PER_RESTARTED * restarted >= FLAPPING_ELECTIONS:
-        message = f"The leader has changed or was lost at least {elections} times in half an hour."
+    threshold = FLAPPING_ELECTIONS + ELECTIONS_PER_RESTARTED * restarted
+    counts = {name: len(instants) for name, instants in losses.items() if len(instants) >= threshold}
+    if not counts:
+        return
+    first_loss = min(at.wall for name in counts for at in losses[name])
+    # Only the term shows that the same leader was elected again.
+    has_terms = all(_has_reported_term(server) for server in servers if server.agent.name in counts)
+    if has_terms and not any(_has_seen_election(server, since=first_loss) for server in servers):
+        yield _losses_without_election(region, sorted(counts), min(counts.values()))
+    else:
+        # All servers see the same election, so the maximum counts it once.
+        message = f"The leader has changed or was lost at least {max(counts.values())} times in half an hour."
         yield _problem(Kind.LEADER_FLAPPING, region, message)
+
+
+def _has_reported_term(server: Snapshot) -> bool:
+    answer = server[SELF].answer
+    return answer is not None and "raft.term" in answer.numbers
+
+
+def _has_seen_election(server: Snapshot, *, since: float) -> bool:
+    """Return whether a server has reported another leader or a higher term at the Unix time ``since``, or later."""
+    return any(at >= since for kind, at in server.history.changed.items() if kind in _SIGNS_OF_ELECTION)
+
+
+def _losses_without_election(region: RegionKey, names: Sequence[str], losses: int) -> Problem:
+    """Return the problem of servers that have each lost the same leader at least so many times."""
+    listed = format_list([truncate(name, MAX_NAME_LENGTH) for name in names])
+    subject = f"server {listed} keeps" if len(names) == 1 else f"servers {listed} keep"
+    # The name of the problem would become a label, and so begin another alert. So the title has the names itself.
+    title = subject.replace("{", "{{").replace("}", "}}") + " losing contact with the leader of {regions}"
+    message = f"{listed} lost the leader at least {losses} times in half an hour, but there was no election."
+    # The other servers may be unmonitored or unreadable, so the advice does not rule out the leader.
+    advice = (
+        f"Check the network link between {listed} and the leader, and the load of {listed}. "
+        "If other servers lose the leader too, check the leader's network and load. Stop no other server."
+    )
+    return replace(
+        _problem(Kind.LEADER_FLAPPING, region, message),
+        own_title=title,
+        own_plural_title=title,
+        remedy=Remedy(advice, nomad_command("server members", region=region.name)),
+    )
 
 
 def _missing_voters(cluster: ClusterState, unnamed: Verdict | None, *, is_repeated: bool) -> Iterator[Problem]:

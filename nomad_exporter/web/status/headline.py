@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count, format_list, truncate
 from nomad_exporter.cluster.jobs.judge.causes import describe_trouble
-from nomad_exporter.problems.kinds import NOT_MONITORED
+from nomad_exporter.problems.kinds import NOT_MONITORED, Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.recurrence import AGAIN
 from nomad_exporter.problems.selection import causes_of_region
@@ -85,8 +85,10 @@ def _causes_of(effects: Sequence[Problem], problems: Sequence[Problem]) -> list[
 
 def title_key(problem: Problem) -> Hashable:
     """Return what problems must have in common to share a title."""
+    # The usual title would claim elections in a region whose servers only lose contact with their leader.
+    needs_own_title = problem.is_pausing or problem.kind is Kind.LEADER_FLAPPING
     # One title cannot name both agents and a region, as with the certificates of agents and that of their CA.
-    return problem.kind, bool(problem.name), problem.own_title if problem.is_pausing else ""
+    return problem.kind, bool(problem.name), problem.own_title if needs_own_title else ""
 
 
 def title(problems: Sequence[Problem], *, has_several_regions: bool, is_first: bool = True) -> str:

@@ -6,13 +6,16 @@ from dataclasses import replace
 from string import Formatter
 
 import pytest
+from msgspec import structs
 
+from nomad_exporter.agents.history import History, Transition
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.alerts.facts import AlertFacts
 from nomad_exporter.problems.alerts.table import ALERTS, OTHER_PROBLEM
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About
-from tests.support.fleets import rpc
+from tests.support.fleets import AT, rpc
+from tests.support.situations import situation_of, with_dead
 from tests.unit.problems.alerts.runs import HEALTHY, ONE_DEAD, STEP, TWO_DEAD, Run, problem, settled
 
 
@@ -53,6 +56,38 @@ def test_outage_of_servers_that_have_moved_has_the_remedy_of_its_problem():
         summary, description, _ = run.texts_of(alert)
         assert "Raft still has the old addresses of servers that have moved" in description
         assert "Not responding: s2.global, s3.global. " in f"{summary} {description}"
+
+
+def flapping_run(kind):
+    """Return an exporter for which only s3 has reported four transitions of this kind."""
+    fleet = with_dead()
+    fleet["s3"] = structs.replace(fleet["s3"], history=History().with_transitions([(kind, ())] * 4, AT))
+    return settled().see(situation_of(fleet), 150)
+
+
+def test_server_that_keeps_losing_the_leader_is_named_until_the_all_clear():
+    run = flapping_run(Transition.LEADER_LOSSES)
+
+    summary, description, _ = run.texts_of("NomadLeaderFlapping")
+    assert summary == (
+        "Server s3 keeps losing contact with the leader of default/global. "
+        "s3 lost the leader at least 4 times in half an hour, but there was no election."
+    )
+    assert description.startswith("Check the network link between s3 and the leader")
+    run.see(HEALTHY, STEP)
+    assert run.texts_of("NomadLeaderFlapping").summary.startswith("Ended: server s3 keeps losing contact")
+
+
+def test_repeated_elections_have_other_texts_than_lost_contact_but_the_same_labels():
+    run = flapping_run(Transition.LEADER_CHANGES)
+
+    summary, description, _ = run.texts_of("NomadLeaderFlapping")
+    assert summary == (
+        "Cluster default/global keeps changing its leader. "
+        "The leader has changed or was lost at least 4 times in half an hour."
+    )
+    assert description.endswith("then the disk and the CPU of the leader.")
+    assert run.alerts.due.keys() == flapping_run(Transition.LEADER_LOSSES).alerts.due.keys()
 
 
 def failed_server(region, member):

@@ -5,10 +5,13 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
-from nomad_exporter.agents.history import History
+from nomad_exporter.agents.history import History, Transition
+from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Members
 from nomad_exporter.nomad.sources import MEMBERS, SELF
 from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.record.exported import title_of
+from nomad_exporter.web.status.headline import headline
 from tests.support.fleets import AT, REFUSED, after_poll, cluster, member
 from tests.support.situations import problems_of, with_dead
 
@@ -47,6 +50,73 @@ def test_leader_flaps_unless_restarts_explain_the_elections(minutes_ago, restart
     }
 
     assert kinds(fleet) == [Kind.LEADER_FLAPPING] * is_flapping
+
+
+ELECTIONS = "Cluster default/global keeps changing its leader"
+S3_LOSES = "Server s3 keeps losing contact with the leader of default/global"
+
+
+def after_transitions(server, kind, *minutes_ago):
+    history = server.history
+    for minutes in minutes_ago:
+        history = history.with_transitions([(kind, ())], AT + -60.0 * minutes)
+    return structs.replace(server, history=history)
+
+
+def with_losses(*names):
+    fleet = cluster(3)
+    return fleet | {name: after_transitions(fleet[name], Transition.LEADER_LOSSES, 9, 7, 5, 3) for name in names}
+
+
+def flapping(fleet):
+    [problem] = [problem for problem in problems_of(fleet) if problem.kind is Kind.LEADER_FLAPPING]
+    return problem
+
+
+@pytest.mark.parametrize(
+    ("server", "kind", "minutes_ago", "title"),
+    [
+        pytest.param("s2", Transition.LEADER_LOSSES, 4, S3_LOSES, id="another server loses the leader once"),
+        pytest.param("s2", Transition.LEADER_CHANGES, 10, S3_LOSES, id="election before the losses"),
+        pytest.param("s2", Transition.LEADER_CHANGES, 4, ELECTIONS, id="another leader"),
+        pytest.param("s3", Transition.RAFT_TERM_INCREASES, 4, ELECTIONS, id="same leader in another term"),
+    ],
+)
+def test_server_that_loses_the_leader_is_named_unless_there_was_an_election(server, kind, minutes_ago, title):
+    fleet = with_losses("s3")
+    fleet[server] = after_transitions(fleet[server], kind, minutes_ago)
+
+    problem = flapping(fleet)
+
+    assert title_of(problem) == title
+    assert problem.name == ""
+
+
+def test_all_servers_that_keep_losing_the_leader_are_named():
+    assert title_of(flapping(with_losses("s2", "s3"))).startswith("Servers s2, s3 keep losing")
+
+
+def test_only_monitored_server_is_named_without_ruling_out_the_leader_whatever_its_name():
+    server = with_losses("s3")["s3"]
+
+    problem = flapping({"{s3}": structs.replace(server, agent=replace(server.agent, name="{s3}"))})
+
+    assert title_of(problem).startswith("Server {s3} keeps losing")
+    assert "check the leader's" in problem.remedy.advice
+
+
+def test_election_is_not_ruled_out_without_a_term():
+    fleet = with_losses("s3")
+    fleet["s3"] = after_poll(fleet["s3"], SELF, replace(fleet["s3"][SELF].answer, numbers={}))
+
+    assert title_of(flapping(fleet)) == ELECTIONS
+
+
+def test_headline_does_not_merge_lost_contact_with_the_elections_of_another_region():
+    lost_contact = flapping(with_losses("s3"))
+    elections = replace(lost_contact, region=RegionKey("default", "west"), own_title="", own_plural_title="")
+
+    assert headline([lost_contact, elections], "", has_several_regions=True).main == S3_LOSES
 
 
 def test_fewer_voters_than_planned_are_a_notice_at_first():
