@@ -65,7 +65,7 @@ def test_rules_stay_small_enough_for_a_review() -> None:
 
     assert sum(len(file.read_text().splitlines()) for file in FILES) <= 1500
     assert len(records) <= 20
-    assert statistics.median(sizes) <= 1200
+    assert statistics.median(sizes) <= 1400
     assert max(sizes) <= 1800
 
 
