@@ -1,4 +1,7 @@
-"""Writes the rule of each alert that the exporter judges into the marked parts of the rule files."""
+"""Writes the rule of each alert that the exporter judges into the marked parts of the rule files.
+
+The part about outages also gets a copy of the records that hold an alert, with longer ranges.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +19,7 @@ from tools.rules import JOB_RULES, RULES
 PARTS: Mapping[Path, Mapping[str, Sequence[AlertRow]]] = {
     RULES: {
         "servers": table.OF_SERVERS,
+        "outages": table.OF_OUTAGES,
         "access": (*table.OF_ACCESS, table.OTHER_PROBLEM),
         "nodes and services": table.OF_NODES_AND_SERVICES,
     },
@@ -24,8 +28,7 @@ PARTS: Mapping[Path, Mapping[str, Sequence[AlertRow]]] = {
 """The rows in each part of each file. The rule of ``JOBS_UNREAD`` has a further clause, and is written by hand."""
 
 _RULE = """\
-# The exporter waits for {wait}.
-- alert: {name}
+- alert: {name} # The exporter waits for {wait}.
   expr:{expression}
   labels: {{severity: {severity}, alert_source: nomad-exporter, alert: "", id: ""}}
   annotations:
@@ -41,8 +44,7 @@ _EXPORTER = (
 _LOOKUP = "topk(1, last_over_time(nomad_alert_text_timestamp_seconds{job=%q, id=%q}[4h]))"
 
 _FIRST_TEXTS = """\
-# All alerts that the exporter judges share these two templates, which look up the newest texts by their id.
-# The empty values above remove the labels alert and id from the alert.
+# These templates look up the newest texts by the id. The empty values above remove two labels.
 summary: &summary >-
   {{ with printf "time() - LOOKUP"
   $labels.job $labels.id | query -}}
@@ -58,6 +60,22 @@ description: &description >-
 
 _FURTHER_TEXTS = "summary: *summary\ndescription: *description"
 
+_COPIED_RECORDS = ("nomad:alerts:judged", "nomad:alerts:due")
+
+_FOR_A_DAY = {
+    "nomad:alerts:claims": "nomad:alerts:claims1d",
+    "nomad:alerts:judged": "nomad:alerts:judged1d",
+    "nomad:alerts:due": "nomad:alerts:due1d",
+    "[3h]": "[1d]",
+    "[4h]": "[25h]",
+    "170 * 60": "1430 * 60",
+    "&summary": "&outage_summary",
+    "*summary": "*outage_summary",
+    "&description": "&outage_description",
+    "*description": "*outage_description",
+}
+"""What differs in the part about outages. Such long ranges would cost too much for hundreds of alerts about jobs."""
+
 
 def generate(file: Path) -> str:
     """Return the text of a rule file with current rules in its marked parts."""
@@ -69,8 +87,33 @@ def generate(file: Path) -> str:
             for severity in row.severities:
                 by_rule.setdefault((row.name, severity), row)
         rules = [_rule(row, severity) for (_, severity), row in by_rule.items()]
-        text = _with_part(text, part, indent("\n".join(rules), " " * 6))
-    return text.replace(indent(_FURTHER_TEXTS, " " * 10), indent(_FIRST_TEXTS, " " * 10), 1)
+        generated = indent("\n".join(rules), " " * 6)
+        if rows is table.OF_OUTAGES:
+            records = [_without_comments(_find_record(text, name)) for name in _COPIED_RECORDS]
+            generated = _for_a_day("".join(records) + _with_first_texts(generated))
+        text = _with_part(text, part, generated)
+    return _with_first_texts(text)
+
+
+def _with_first_texts(rules: str) -> str:
+    """Return the rules with the templates of the texts in the place of the first alias."""
+    return rules.replace(indent(_FURTHER_TEXTS, " " * 10), indent(_FIRST_TEXTS, " " * 10), 1)
+
+
+def _find_record(text: str, name: str) -> str:
+    """Return the lines of a record, with the empty line that ends it."""
+    start = text.index(f"      - record: {name}\n")
+    return text[start : text.index("\n\n", start) + 2]
+
+
+def _without_comments(rules: str) -> str:
+    return re.sub(r"^ *#.*\n", "", rules, flags=re.MULTILINE)
+
+
+def _for_a_day(rules: str) -> str:
+    for usual, longer in _FOR_A_DAY.items():
+        rules = rules.replace(usual, longer)
+    return rules
 
 
 def _rule(row: AlertRow, severity: str) -> str:

@@ -95,6 +95,17 @@ def shipped_rules(files: Files = FILES) -> list[str]:
     return [for_tests(file.read_text()) for file in ([files] if isinstance(files, Path) else files)]
 
 
+def rules_behind(*alerts: str) -> list[dict[str, Any]]:
+    """Return the rules of some alerts, and the records behind them. The other rules would only take time."""
+    [text] = shipped_rules(RULES)
+    rules = [rule for group in json.loads(text)["groups"] for rule in group["rules"]]
+    needed = [rule for rule in rules if rule.get("alert") in alerts]
+    for reader in needed:
+        names = re.findall(r"[\w:]+", reader["expr"])
+        needed += [rule for rule in rules if rule.get("record") in names and rule not in needed]
+    return [rule for rule in rules if rule in needed]
+
+
 @cache
 def for_tests(text: str) -> str:
     """Return a rule file with the ``RULER_LABELS`` on every rule."""

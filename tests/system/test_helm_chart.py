@@ -678,8 +678,8 @@ def test_runbooks_are_at_another_address() -> None:
 
     for (name, severity), rule in changed.items():
         shipped = project[name, severity]["annotations"]
-        exporter = shipped.pop("runbook_url").removesuffix(f"/runbooks#{name}")
-        assert rule["annotations"].pop("exporter_url") == shipped.pop("exporter_url", exporter)
+        exporter = shipped.pop("runbook_url").replace(f"/runbooks#{name}", "")
+        assert rule["annotations"].pop("exporter_url") == exporter
         assert rule["annotations"].pop("runbook_url") == f"{WIKI}#{name.lower()}"
     assert changed == project, "something else has changed"
 
@@ -748,7 +748,7 @@ def with_ephemeral(**names: Any) -> dict[str, Any]:
 ALERT_NAMES = sorted({alert["alert"] for alert in load_alerts()})
 
 SETTINGS_OF_BOTH: dict[str, dict[str, Any]] = {
-    "some alerts": {"alerts": CHANGED_ALERTS},
+    "some alerts": {"runbooks": WIKI, "alerts": CHANGED_ALERTS},
     "labels for all": {"alertLabels": {"namespace": "007", "team": "c"}, "alerts": CHANGED_ALERTS},
     "key without an effect": {"deprecatedRecords": False},
     "no ephemeral nodes": {"ephemeralNodes": {"pools": [], "classes": []}},

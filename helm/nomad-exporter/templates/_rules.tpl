@@ -27,15 +27,14 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
     {{- $isEnabled := true }}
     {{- if $rule.alert }}
       {{- /* Notifications also derive their link to the status page from this annotation. */}}
-      {{- if $rule.annotations.exporter_url }}
-        {{- /* The alert about a missing exporter keeps its lookup, because it has no link if no exporter is left. */}}
-        {{- $_ := set $rule.annotations "runbook_url" (replace $pod $base $rule.annotations.runbook_url) }}
-        {{- $_ := set $rule.annotations "exporter_url" (replace $pod $base $rule.annotations.exporter_url) }}
-      {{- else if $linkUrl }}
-        {{- $_ := set $rule.annotations "runbook_url" (printf "%s/runbooks#%s" $linkUrl $rule.alert) }}
+      {{- $path := print "/runbooks#" $rule.alert }}
+      {{- if and $linkUrl (hasSuffix $path $rule.annotations.runbook_url) }}
+        {{- $_ := set $rule.annotations "runbook_url" (print $linkUrl $path) }}
       {{- else }}
+        {{- /* The alert about a missing exporter always keeps its lookup, because it has no link if no exporter is left. */}}
         {{- $_ := set $rule.annotations "runbook_url" (replace $pod $base $rule.annotations.runbook_url) }}
       {{- end }}
+      {{- $exporter := replace $path "" $rule.annotations.runbook_url }}
       {{- /* From the general to the special: the last change counts. */}}
       {{- $ofAlert := get $changes $rule.alert | default dict }}
       {{- $ofSeverity := get $ofAlert $rule.labels.severity | default dict }}
@@ -57,8 +56,7 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
         {{- end }}
         {{- with $change.runbooks }}
           {{- /* The notification still links to the exporter's pages. */}}
-          {{- $exporter := trimSuffix (print "/runbooks#" $rule.alert) $rule.annotations.runbook_url }}
-          {{- $_ := set $rule.annotations "exporter_url" (get $rule.annotations "exporter_url" | default $exporter) }}
+          {{- $_ := set $rule.annotations "exporter_url" $exporter }}
           {{- /* Sites that publish Markdown write the anchors of headings in lower case. */}}
           {{- $link := printf "%s#%s" . (lower $rule.alert) }}
           {{- $_ := set $rule.annotations "runbook_url" $link }}

@@ -95,10 +95,10 @@ def _change_alert(rule: Rule, change: AlertChange, changes: RuleChanges) -> Rule
 
 def _with_runbooks(annotations: Mapping[str, str], runbooks: str, alert: str) -> Mapping[str, str]:
     """Return annotations that link to other runbooks. They keep the exporter's address for the link to its pages."""
-    exporter = annotations["runbook_url"].removesuffix(f"/runbooks#{alert}")
     return {
         **annotations,
         # Sites that publish Markdown write the anchors of headings in lower case.
         "runbook_url": f"{runbooks}#{alert.lower()}",
-        "exporter_url": annotations.get("exporter_url", exporter),
+        # In the alert about a missing exporter, the end of a template follows the path.
+        "exporter_url": annotations["runbook_url"].replace(f"/runbooks#{alert}", ""),
     }

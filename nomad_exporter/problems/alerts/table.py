@@ -199,7 +199,7 @@ _EXPORTER_CERTIFICATE = AlertRow(
     needs="nothing else", wait=_wait_of(Kind.EXPORTER_CERTIFICATE_EXPIRING), may_lose_region=True,
 )
 
-OF_SERVERS = (
+OF_OUTAGES = (
     _outage("NomadQuorumLost", Kind.QUORUM_LOST, when.has_lost_quorum, say.QUORUM_LOST),
     # The exporter has started during an outage, and does not know that its silent agents are servers.
     AlertRow(
@@ -215,6 +215,10 @@ OF_SERVERS = (
         needs="servers", severity=Severity.CRITICAL, texts=say.TWO_LEADERS, only_if=when.has_two_leaders,
         wait=_wait_of(Kind.SERVERS_CONFLICT), latest_end=120,
     ),
+)
+"""The critical alerts with the topic ``SERVERS``. The rules hold them for a day instead of three hours."""
+
+OF_SERVERS = (
     AlertRow(
         "NomadConflictingViews", Topic.SERVERS, [Kind.SERVERS_CONFLICT],
         needs="servers", texts=say.CONFLICTING_VIEWS, wait=_wait_of(Kind.SERVERS_CONFLICT),
@@ -388,7 +392,7 @@ OF_RUNS = (
 )
 # fmt: on
 
-ALERTS = (*OF_SERVERS, *OF_ACCESS, *OF_NODES_AND_SERVICES, *OF_RUNS, JOBS_UNREAD)
+ALERTS = (*OF_OUTAGES, *OF_SERVERS, *OF_ACCESS, *OF_NODES_AND_SERVICES, *OF_RUNS, JOBS_UNREAD)
 """Each part is one group of rules. Keep an alert in one part with those that it inhibits, so that they end together."""
 
 JOB_ALERTS = frozenset(row for row in ALERTS if row.subjects is about.job)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from nomad_exporter.problems.alerts.table import ALL_ROWS, LOOK_BACKS
+from nomad_exporter.problems.alerts.table import ALERTS, ALL_ROWS, LOOK_BACKS, OF_OUTAGES, Topic
 from tools.rules import load_alerts
 
 CHART_WARNINGS = Path(__file__).parents[3] / "helm/nomad-exporter/templates/_side_effects.tpl"
@@ -21,3 +21,9 @@ def test_chart_has_the_look_back_times_of_the_rows() -> None:
     [line] = re.findall(r"\$lifetimes := dict .*", CHART_WARNINGS.read_text())
 
     assert dict(re.findall(r'"(\w+)" "(\w+)"', line)) == LOOK_BACKS
+
+
+def test_outages_are_the_rows_that_the_rules_hold_for_a_day() -> None:
+    selected = [row for row in ALERTS if row.topic is Topic.SERVERS and "critical" in row.severities]
+
+    assert selected == list(OF_OUTAGES)

@@ -31,7 +31,8 @@ def own_series(name, value=1, instance="e1", **labels):
 
 def due(name, severity):
     """Return a test in which the exporter calls an alert due."""
-    labels = {"alert": name, "id": "1", "severity": severity, "topic": "jobs", "scope": "region global"}
+    [topic, *_] = [row.topic for row in JUDGED if row.name == name]
+    labels = {"alert": name, "id": "1", "severity": severity, "topic": topic, "scope": "region global"}
     return case(name, series("nomad_alert_due_timestamp_seconds", CLOCK, **labels), 1, [severity])
 
 

@@ -1,9 +1,12 @@
 """Faults that outlast the monitoring. The series are made up, because these stories take hours or days."""
 
+import json
+import re
+
 import pytest
 
 from tests.contract.dashboards.problem_series import selector
-from tests.support.rule_tests import run_promtool
+from tests.support.rule_tests import parse_alerts, rules_behind, run_promtool
 from tools.rules import RULES, load_rules
 
 pytestmark = pytest.mark.ci
@@ -28,7 +31,7 @@ def is_due(record, minute, series, folder):
     return " got:" in run_promtool([], test, folder)
 
 
-@pytest.fixture(params=[("", 10)], ids=["usual alert"])
+@pytest.fixture(params=[("", 10), ("1d", 300)], ids=["usual alert", "outage, five hours"])
 def stopped(request, tmp_path):
     """Return a function that says whether an old claim is due, some minutes after the return of Prometheus."""
     suffix, usual_minutes_away = request.param
@@ -61,3 +64,47 @@ def test_prometheus_that_returns_raises_an_old_claim_that_nobody_judges_after_fo
 
 def test_short_stop_of_prometheus_does_not_interrupt_a_held_alert(stopped):
     assert all(stopped(minutes, away=4) for minutes in (0, 1, 3))
+
+
+# The exporter is gone, and nobody can judge its alert.
+
+
+def firing(alert, minute, series, folder):
+    """Return the labels and the texts of the alerts with this name that fire in a minute."""
+    rules = json.dumps({"groups": [{"name": "needed", "rules": rules_behind(alert)}]})
+    test = {
+        "interval": "1m",
+        "input_series": [{"series": key, "values": values} for key, values in series.items()],
+        "alert_rule_test": [{"alertname": alert, "eval_time": f"{minute}m"}],
+    }
+    return parse_alerts(run_promtool([rules], test, folder))
+
+
+def claimed(alert, topic):
+    """Return the series of an exporter that calls a critical alert due until it stops."""
+    labels = ABOUT | {"alert": alert, "id": "1", "topic": topic, "severity": "critical", "nomad_region": "eu"}
+    texts = {"job": "nomad", "id": "1", "summary": "Broken.", "description": "Mend it."}
+    series = (
+        selector("nomad_alert_due_timestamp_seconds", **labels),
+        selector("nomad_alert_text_timestamp_seconds", **texts),
+    )
+    return dict.fromkeys(series, f"1+60x{STOP} stale")
+
+
+HOLDS = [("NomadJobDown", "jobs", 180), ("NomadQuorumLost", "servers", 24 * 60)]
+
+
+@pytest.mark.parametrize(("alert", "topic", "hold"), HOLDS)
+def test_alert_keeps_its_texts_until_its_hold_runs_out(alert, topic, hold, tmp_path):
+    [(_, texts)] = firing(alert, STOP + hold - 6, claimed(alert, topic), tmp_path)
+
+    assert re.fullmatch(r"Broken\. An exporter last saw this [\w ]+ ago\.", texts["summary"])
+    assert texts["description"] == "Mend it."
+    assert firing(alert, STOP + hold + 1, claimed(alert, topic), tmp_path) == []
+
+
+def test_outage_that_a_successor_has_ended_does_not_return_when_that_successor_is_gone_too(tmp_path):
+    judged = selector("nomad_alert_judged_timestamp_seconds", **ABOUT | {"instance": "e2", "topic": "servers"})
+    series = claimed("NomadQuorumLost", "servers") | {judged: "_x10 600+60x5 stale"}
+
+    assert firing("NomadQuorumLost", 300, series, tmp_path) == []

@@ -18,7 +18,16 @@ import yaml
 from tests.simulation.lasting import LISTED, SERVERS
 from tests.simulation.prometheus import SimulatedPrometheus
 from tests.simulation.watched import WatchedCluster, listing
-from tests.support.rule_tests import Firing, RuleTest, Segment, Series, run_promtool, run_rule_tests, shipped_rules
+from tests.support.rule_tests import (
+    Firing,
+    RuleTest,
+    Segment,
+    Series,
+    rules_behind,
+    run_promtool,
+    run_rule_tests,
+    shipped_rules,
+)
 from tools.rules import RULES
 
 pytestmark = [
@@ -60,15 +69,8 @@ Case = tuple[str, Series, dict[float, Firing]]
 
 
 def needed_rules() -> list[dict]:
-    """Return the alert and the records behind it. The other rules would only take time."""
-    [text] = shipped_rules(RULES)
-    rules = [rule for group in json.loads(text)["groups"] for rule in group["rules"]]
-    needed = [rule for rule in rules if rule.get("alert") == ALERT]
-    for reader in needed:
-        needed += [
-            rule for rule in rules if "record" in rule and rule["record"] in reader["expr"] and rule not in needed
-        ]
-    return [{**rule, "annotations": {}} for rule in rules if rule in needed]
+    """Return the alert and the records behind it, without the queries of its texts."""
+    return [{**rule, "annotations": {}} for rule in rules_behind(ALERT)]
 
 
 @cache

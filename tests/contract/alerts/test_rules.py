@@ -180,4 +180,4 @@ def test_rules_use_only_metrics_of_the_exporter() -> None:
 
 def test_every_alert_has_its_texts() -> None:
     for alert in load_alerts():
-        assert {"summary", "description", "runbook_url"} == alert["annotations"].keys() - {"exporter_url"}
+        assert {"summary", "description", "runbook_url"} == alert["annotations"].keys()
