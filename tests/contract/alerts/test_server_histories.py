@@ -367,6 +367,31 @@ def test_client_that_does_not_return_after_a_reboot_pages_nobody_if_any_exporter
     assert pages(on_client.scrapes + on_server.scrapes) == pages(on_client.scrapes + on_other.scrapes) == set()
 
 
+def test_client_whose_exporter_starts_before_nomad_pages_nobody_if_another_scrape_job_sees_the_cluster():
+    with WatchedCluster(machines(servers=1, clients=1)) as watched:
+        central, on_client = (watched.start_exporter(listing([each]), each.name) for each in watched.setups)
+        watched.watch(START)
+        with killed("c1")(watched):
+            on_client.start()
+            watched.watch(5)
+        watched.watch(4)
+    nodes = on_client.scrapes.labelled(job="nodes")
+
+    assert pages(nodes + central.scrapes) == set()
+    assert pages(nodes) == pages(nodes + central.scrapes.labelled(cluster="other site")) == {"NomadQuorumLost"}
+
+
+def test_only_server_that_does_not_return_from_a_reboot_pages_although_another_scrape_job_has_a_namesake():
+    with WatchedCluster(machines(servers=1, clients=0)) as watched:
+        exporter = watched.start_exporter(listing(watched.setups))
+        watched.watch(START)
+        watched.cluster.kill(S1)
+        exporter.start()
+        watched.watch(5)
+
+    assert pages(exporter.scrapes + healthy(LISTED, START + 5).labelled(job="staging")) == {"NomadQuorumLost"}
+
+
 def test_restart_in_a_total_outage_neither_ends_nor_repeats_the_page(watched, exporter):
     with killed(*SERVERS)(watched):
         watched.watch(3)
