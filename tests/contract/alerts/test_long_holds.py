@@ -108,3 +108,77 @@ def test_outage_that_a_successor_has_ended_does_not_return_when_that_successor_i
     series = claimed("NomadQuorumLost", "servers") | {judged: "_x10 600+60x5 stale"}
 
     assert firing("NomadQuorumLost", 300, series, tmp_path) == []
+
+
+# The exporter is lost for more than a day.
+
+LATE = 27 * 60
+
+
+def exporter(instance, values, *more, cluster="prod", **target):
+    """Return the series of an exporter. ``more`` has the names of further series, each with its own labels."""
+    target = {"job": "nomad", "instance": instance, **target}
+    region = {**target, "nomad_cluster": cluster, "nomad_region": "eu"}
+    series = [selector("nomad_exporter_build_info", version="2", **target), selector("nomad_cluster_clients", **region)]
+    series += [selector(name, **region, **labels) for name, labels in more]
+    return dict.fromkeys(series, values)
+
+
+def running(*more, cluster="prod"):
+    return exporter("e2", f"1x{LATE}", *more, cluster=cluster)
+
+
+def lost(*more, **target):
+    return exporter("e1", f"1x{STOP} stale", *more, **target)
+
+
+def up(values, **labels):
+    return {selector("up", job="nomad", instance="e1", **labels): values}
+
+
+FAILING = f"1x{STOP} 0x{LATE}"
+REMOVED = f"1x{STOP} 0x3 stale"
+
+
+def clients(exporter_filter, selected):
+    return "nomad_exporter_discovery_clients", {"filter": exporter_filter, "selected": selected}
+
+
+LOSSES = {
+    "last exporter": ("NomadExporterDown", lost(), {"critical", "warning"}),
+    "another cluster": ("NomadExporterDown", lost() | running(cluster="staging"), {"critical", "warning"}),
+    "one of a pair": ("NomadExporterDown", lost() | running(), {"warning"}),
+    "of the servers": ("NomadServerExportersDown", lost(("nomad_cluster_servers", {})) | running(), {"critical"}),
+    "of some clients": (
+        "NomadClientsNotPolled",
+        lost(clients("a", "true"), clients("a", "false")) | running(clients("b", "true"), clients("b", "false")),
+        {"warning"},
+    ),
+}
+
+
+@pytest.mark.parametrize(("alert", "series", "severities"), LOSSES.values(), ids=LOSSES)
+def test_lost_exporter_is_missed_after_a_day_only_while_its_target_fails(alert, series, severities, tmp_path):
+    alerts = firing(alert, LATE, series | up(FAILING), tmp_path)
+
+    assert sorted(labels["severity"] for labels, _ in alerts) == sorted(severities)
+    assert firing(alert, LATE, series | up(REMOVED), tmp_path) == []
+
+
+@pytest.mark.parametrize(("own", "services"), [(REMOVED, []), (FAILING, ["exporter"])], ids=["moved", "both down"])
+def test_service_with_the_job_and_instance_of_an_exporter_raises_nothing(own, services, tmp_path):
+    series = lost(service="exporter") | up(own, service="exporter") | up(FAILING, service="shop") | running()
+
+    assert [labels["service"] for labels, _ in firing("NomadExporterDown", 20, series, tmp_path)] == services
+
+
+def test_service_with_the_job_and_instance_of_a_stalled_exporter_is_not_called_stalled(tmp_path):
+    series = exporter("e1", "1x9", service="exporter") | up("1x9", service="exporter") | up("1x9", service="shop")
+
+    assert {labels["service"] for labels, _ in firing("NomadExporterStalled", 5, series, tmp_path)} == {"exporter"}
+
+
+def test_exporter_is_missed_although_relabelling_has_given_its_series_a_label_that_up_lacks(tmp_path):
+    [(labels, _)] = firing("NomadExporterDown", 20, lost(added="1") | up(FAILING) | running(), tmp_path)
+
+    assert labels["instance"] == "e1"
