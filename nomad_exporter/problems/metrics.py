@@ -140,8 +140,13 @@ def _refuted(alerts: Alerts) -> Samples:
     return [((each.region.cluster, str(each)), int(is_refuted)) for each, is_refuted in alerts.refuted.items()]
 
 
+_NEEDED_LABELS = ("alert", "id", "premise", "scope", "severity", "topic")
+"""The labels by which the rules select and judge. A healthy cluster must have them, too, so that a loss shows early."""
+
+
 def _watched(alerts: Alerts) -> Samples:
-    return [((cluster,), round(seconds)) for cluster, seconds in alerts.watched.items()]
+    kept = ["kept"] * len(_NEEDED_LABELS)
+    return [((cluster, *kept), round(seconds)) for cluster, seconds in alerts.watched.items()]
 
 
 DUE: Family[Alerts] = Family(
@@ -182,7 +187,7 @@ WATCHED: Family[Alerts] = Family(
     "For how long the exporter has watched a cluster; 0 while it can raise no alert.",
     "problems",
     _watched,
-    ("nomad_cluster",),
+    ("nomad_cluster", *_NEEDED_LABELS),
 )
 
 BESIDE_DUE: Sequence[Family[Alerts]] = (TEXTS, JUDGED, REFUTED, WATCHED)

@@ -21,7 +21,7 @@ from tests.support.staleness import Markers
 FORMING_MINUTES = 2
 """The Unix time of minute 0, on the clocks of the cluster, the exporters and Prometheus."""
 
-_ALERT_ID = re.compile(r'^nomad_alert_.*?[{,]id="(?!")', re.MULTILINE)
+_ALERT_ID = re.compile(r'^nomad_alert_.*?[{,]id="(?!"|kept")', re.MULTILINE)
 """Matches a line up to the ID of an alert, which depends on its cluster and its region."""
 
 _ALERT_TIME = re.compile(r"^(nomad_alert_\w+_timestamp_seconds.*) ([1-9]\S*)$", re.MULTILINE)

@@ -194,6 +194,10 @@ def _expectation(world: str, minute: float, firing: Firing) -> dict[str, object]
     }
 
 
+KEPT_LABELS = dict.fromkeys(("alert", "id", "premise", "scope", "severity", "topic"), "kept")
+"""The fixed labels of ``nomad_alert_watch_seconds``."""
+
+
 def problem(labels: str, kind: str, *, is_confirmed: bool = True, **more: str) -> str:
     """Return the series of a problem. ``labels`` name the exporter, the region and the subject."""
     own = {"kind": kind, "confirmed": str(is_confirmed).lower(), **more}

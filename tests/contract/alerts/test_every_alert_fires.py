@@ -7,7 +7,7 @@ import pytest
 
 from tests.contract.alerts.alert_problems import JUDGED
 from tests.contract.dashboards.problem_series import selector
-from tests.support.rule_tests import RuleTest, ended, firing_alerts
+from tests.support.rule_tests import KEPT_LABELS, RuleTest, ended, firing_alerts
 from tools.rules import FILES, WORKLOAD_RULES, load_alerts
 
 RULE_FILES = [file for file in FILES if file != WORKLOAD_RULES]
@@ -44,7 +44,7 @@ def case(name, served, minute, severities=("warning",), variant=""):
 
 def running(instance="e1"):
     """Return the series of an exporter that can raise alerts."""
-    watch = own_series("nomad_alert_watch_seconds", 3600, instance, nomad_cluster="prod")
+    watch = own_series("nomad_alert_watch_seconds", 3600, instance, nomad_cluster="prod", **KEPT_LABELS)
     return own_series("nomad_exporter_build_info", 1, instance) | watch | series("nomad_cluster_clients", 1, instance)
 
 

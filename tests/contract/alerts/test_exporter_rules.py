@@ -31,6 +31,7 @@ from tests.simulation.lasting import (
 )
 from tests.simulation.scrapes import Scrapes
 from tests.simulation.watched import WatchedCluster, discovering, listing, machines
+from tests.support.rule_tests import KEPT_LABELS
 from tests.support.sim_requests import MONITOR
 from tests.support.staleness import Markers
 
@@ -269,6 +270,14 @@ def test_stalled_search_for_problems_pages_unless_a_partner_works():
 
 def test_prometheus_that_drops_the_metrics_of_alerts_pages_while_the_cluster_is_healthy():
     scrapes = exporter().since(START).without("nomad_alert_")
+
+    assert_lasting(scrapes, {"NomadExporterStalled critical": 2, "NomadExporterStalled e1:9441": 2})
+
+
+@pytest.mark.parametrize("label", KEPT_LABELS)
+def test_prometheus_that_drops_a_label_of_alerts_pages_while_the_cluster_is_healthy(label):
+    dropped = re.compile(rf'\b{label}="[^"]*",?')
+    scrapes = Scrapes(each._replace(body=dropped.sub("", each.body)) for each in exporter().since(START))
 
     assert_lasting(scrapes, {"NomadExporterStalled critical": 2, "NomadExporterStalled e1:9441": 2})
 

@@ -6,7 +6,18 @@ from collections.abc import Mapping, Sequence
 
 import pytest
 
-from tests.support.rule_tests import Firing, RuleTest, Segment, Series, alert_texts, begun, changed, ended, untargeted
+from tests.support.rule_tests import (
+    KEPT_LABELS,
+    Firing,
+    RuleTest,
+    Segment,
+    Series,
+    alert_texts,
+    begun,
+    changed,
+    ended,
+    untargeted,
+)
 from tests.support.staleness import Markers
 
 pytestmark = [pytest.mark.ci, pytest.mark.slow]
@@ -22,6 +33,7 @@ CLIENTS = 100
 
 MISSED: Firing = {("NomadClientsNotPolled", "warning"): 1}
 NEVER: Mapping[float, Firing] = {minute: {} for minute in range(1, END)}
+KEPT = ",".join(f'{name}="{value}"' for name, value in KEPT_LABELS.items())
 
 
 def exporter(instance: str, expression: str, selected: int) -> Series:
@@ -31,7 +43,7 @@ def exporter(instance: str, expression: str, selected: int) -> Series:
     return {
         f"up{{{target}}}": [(1, END)],
         f"nomad_exporter_build_info{{{target}}}": [(1, END)],
-        f'nomad_alert_watch_seconds{{{target},nomad_cluster="prod"}}': [(3600, END)],
+        f'nomad_alert_watch_seconds{{{target},nomad_cluster="prod",{KEPT}}}': [(3600, END)],
         f'nomad_exporter_discovery_agents{{{target},nomad_cluster="prod"}}': [(selected, END)],
         f'nomad_exporter_discovery_clients{{{labels},selected="true"}}': [(selected, END)],
         f'nomad_exporter_discovery_clients{{{labels},selected="false"}}': [(CLIENTS - selected, END)],
