@@ -21,6 +21,8 @@ groups:
             {{- else -}}
             {{ $labels.alert }} fires for {{ $labels.nomad_cluster }}, but Prometheus lacks its texts.
             {{- end }}
+            {{- if printf "absent_over_time(nomad:alerts:claims{job=%q, id=%q}[175m])" $labels.job $labels.id
+            | query }} Nobody can tell any more whether this is over.{{ end }}
           description: &description >-
             {{ with printf "topk(1, last_over_time(nomad_alert_text_timestamp_seconds{job=%q, id=%q}[4h]))"
             $labels.job $labels.id | query }}{{ . | first | label "description" }}{{ end }}

@@ -54,6 +54,8 @@ summary: &summary >-
   {{- else -}}
   {{ $labels.alert }} fires for {{ $labels.nomad_cluster }}, but Prometheus lacks its texts.
   {{- end }}
+  {{- if printf "absent_over_time(nomad:alerts:claims{job=%q, id=%q}[175m])" $labels.job $labels.id
+  | query }} Nobody can tell any more whether this is over.{{ end }}
 description: &description >-
   {{ with printf "LOOKUP"
   $labels.job $labels.id | query }}{{ . | first | label "description" }}{{ end }}""".replace("LOOKUP", _LOOKUP)
@@ -68,6 +70,7 @@ _FOR_A_DAY = {
     "nomad:alerts:due": "nomad:alerts:due1d",
     "[3h]": "[1d]",
     "[4h]": "[25h]",
+    "[175m]": "[1435m]",
     "170 * 60": "1430 * 60",
     "&summary": "&outage_summary",
     "*summary": "*outage_summary",

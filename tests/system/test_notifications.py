@@ -253,8 +253,61 @@ def test_all_clear_about_an_exporter_says_that_it_may_be_missing(alertmanager: A
     alertmanager.post([ended(down)])
     all_clear = slack.wait_for("[ENDED] Scrape job nomad: “exporter down” is no longer reported")
 
-    assert "after a day" not in warning["text"]
-    assert "This alert also ends after a day, even if the exporter is still missing." in all_clear["text"]
+    assert "still missing" not in warning["text"]
+    assert "This alert also ends if the exporter is still missing, but its target is gone." in all_clear["text"]
+
+
+def held(firing: Alert, last_words: str = "") -> Alert:
+    """Return an alert that no exporter has judged for hours."""
+    summary = f"{firing['annotations']['summary']} An exporter last saw this 2h 59m 45s ago.{last_words}"
+    return annotated(firing, summary=summary)
+
+
+def lost_exporter(hours: int) -> Alert:
+    return alert("NomadExporterDown", "No exporter.", 60 * hours - 5, job="nomad", nomad_cluster="", nomad_region="")
+
+
+NOBODY_CAN_TELL = " Nobody can tell any more whether this is over."
+EXPORTER_UNKNOWN = "[UNKNOWN] Scrape job nomad: nobody can tell any more whether “exporter down” is over"
+QUOTED = "[ENDED] “client c1 is down in prod/eu” is no longer reported"
+
+LAST_TITLES = {
+    "hold has run out": (
+        held(dead_client("c1"), NOBODY_CAN_TELL),
+        "[UNKNOWN] Client c1 in prod/eu: nobody can tell any more whether “node down” is over",
+    ),
+    "successor has judged": (
+        held(dead_client("c1")),
+        "[ENDED] Client c1 in prod/eu: “node down” is no longer reported",
+    ),
+    "end was seen long ago": (held(over(dead_client("c1"))), QUOTED),
+    "end was seen before the hold": (held(over(dead_client("c1")), NOBODY_CAN_TELL), QUOTED),
+    "removed exporter": (lost_exporter(25), EXPORTER_UNKNOWN),
+    "forgotten exporter": (lost_exporter(15 * 24), EXPORTER_UNKNOWN),
+    "exporter after a weekend": (lost_exporter(60), "[ENDED] Scrape job nomad: “exporter down” is no longer reported"),
+}
+
+
+@pytest.mark.parametrize(("firing", "title"), LAST_TITLES.values(), ids=LAST_TITLES)
+def test_only_an_end_on_evidence_is_an_all_clear(
+    alertmanager: Alertmanager, slack: Slack, firing: Alert, title: str
+) -> None:
+    alertmanager.post([firing])
+    eventually(lambda: slack.messages)
+
+    alertmanager.post([ended(firing)])
+
+    assert slack.wait_for(title)["text"].startswith(title.partition("] ")[2])
+
+
+def test_hold_that_runs_out_is_no_partial_repair(alertmanager: Alertmanager, slack: Slack) -> None:
+    job = held(job_down("web", "clients"), NOBODY_CAN_TELL)
+    alertmanager.post([dead_client("c1"), job])
+    slack.wait_for("[WARNING] Client c1 is down (and alerts for 1 job)")
+
+    alertmanager.post([ended(job)])
+
+    assert "nobody can tell any more" in slack.wait_for("[WARNING] Client c1 is down")["text"]
 
 
 WEB = job_down("web", "job")

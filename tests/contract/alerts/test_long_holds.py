@@ -103,6 +103,13 @@ def test_alert_keeps_its_texts_until_its_hold_runs_out(alert, topic, hold, tmp_p
     assert firing(alert, STOP + hold + 1, claimed(alert, topic), tmp_path) == []
 
 
+@pytest.mark.parametrize(("alert", "topic", "hold"), HOLDS)
+def test_last_summary_before_the_hold_runs_out_says_that_nobody_can_tell(alert, topic, hold, tmp_path):
+    [(_, texts)] = firing(alert, STOP + hold - 1, claimed(alert, topic), tmp_path)
+
+    assert texts["summary"].endswith(" ago. Nobody can tell any more whether this is over.")
+
+
 def test_outage_that_a_successor_has_ended_does_not_return_when_that_successor_is_gone_too(tmp_path):
     judged = selector("nomad_alert_judged_timestamp_seconds", **ABOUT | {"instance": "e2", "topic": "servers"})
     series = claimed("NomadQuorumLost", "servers") | {judged: "_x10 600+60x5 stale"}
