@@ -41,8 +41,7 @@ route:
           group_wait: 10s
           repeat_interval: 1h
 
-        # These symptoms are usually inhibited by their cause, and can outlast it for a moment. Alertmanager looks at
-        # them only every five minutes, so it rarely does so in that moment.
+        # These symptoms name no machine, and wait for ten minutes or more. Their changes are not urgent.
         - matchers:
             - alertname=~"NomadNoFailureTolerance|NomadVotersMissing|NomadServersNotConverging|NomadClientsNotReady"
             - severity="warning"
@@ -86,67 +85,28 @@ receivers:
   - name: tickets # for warnings
   - name: nobody
 
+# The exporter itself holds back most symptoms of a fault. These rules cover what one exporter cannot know.
 # A label that is missing on both sides counts as equal, so each rule demands the labels that name its scope.
-# No cause inhibits the alerts about the state of a job, because the pager and the job's team must still get them.
 inhibit_rules:
-  # A critical alert says more than the warning about the same thing. Agents of different exporters can have the same
-  # label `agent`, so `member` must be equal, too.
+  # A fault can raise a critical alert and then a warning of the same name, as the loss of the only exporter does.
+  # Agents of different exporters can have the same label `agent`, so `member` must be equal, too.
   - source_matchers: [alert_source="nomad-exporter", severity="critical"]
     target_matchers: [alert_source="nomad-exporter", severity="warning"]
     equal: [alertname, cluster, job, nomad_cluster, nomad_region, agent, member, nomad_namespace, nomad_job]
 
-  # One fault of the exporter fails the polls of all agents, and the reads of jobs.
+  # When all polls fail, the warning with their reason follows the page. The exporter cannot hold that warning back,
+  # because the warning is all that you get if a partner still reads the agents.
   - source_matchers: [alert_source="nomad-exporter", alertname="NomadAllPollsFailing", nomad_cluster!=""]
     target_matchers: [alert_source="nomad-exporter", alertname=~"NomadPollFailing|NomadJobsUnread"]
     equal: [cluster, job, nomad_cluster, nomad_region]
 
-  # Without an exporter, everything that is known about Nomad is out of date.
-  - source_matchers:
-      - alert_source="nomad-exporter"
-      - alertname="NomadExporterDown"
-      - severity="critical"
-      - job!=""
-      - nomad_cluster=""
-    target_matchers: [alert_source="nomad-exporter", alertname!="NomadExporterDown"]
-    equal: [cluster, job]
-  - source_matchers:
-      - alert_source="nomad-exporter"
-      - alertname="NomadExporterDown"
-      - severity="critical"
-      - nomad_cluster!=""
-    target_matchers: [alert_source="nomad-exporter", alertname!="NomadExporterDown"]
-    equal: [cluster, job, nomad_cluster]
-
-  # Two clusters with one name contradict each other.
-  - source_matchers: [alert_source="nomad-exporter", alertname="NomadTwoLeaders", nomad_cluster!=""]
-    target_matchers: [alert_source="nomad-exporter", alertname="NomadConflictingViews"]
-    equal: [cluster, job, nomad_cluster, nomad_region]
-
-  # Without a quorum there is no leader.
+  # One exporter reports the lost quorum. Another, which knows fewer servers, reports a minute later that none leads.
   - source_matchers: [alert_source="nomad-exporter", alertname="NomadQuorumLost", nomad_cluster!=""]
     target_matchers: [alert_source="nomad-exporter", alertname="NomadNoLeader"]
     equal: [cluster, job, nomad_cluster, nomad_region]
 
-  # Without a leader, these alerts about servers add nothing. The alerts about certificates are
-  # still sent, because an expired certificate may be the cause. So is NomadAgentNotLive: the last dead server returns
-  # after the quorum, so its inhibited alert would be sent after the repair.
-  - source_matchers: [alert_source="nomad-exporter", alertname=~"NomadQuorumLost|NomadNoLeader", nomad_cluster!=""]
-    target_matchers:
-      - alert_source="nomad-exporter"
-      - alertname=~"NomadLeaderContactLost|NomadApplyLag|NomadGossipUnhealthy|NomadServerFailed|NomadServersNotConverging|NomadNoFailureTolerance|NomadVotersMissing|NomadLeaderFlapping|NomadRegionLost"
-    equal: [cluster, job, nomad_cluster, nomad_region]
-
-  # Without a working leader, jobs cannot be read, nothing is scheduled, and heartbeats may be lost.
-  - source_matchers:
-      - alert_source="nomad-exporter"
-      - alertname=~"NomadQuorumLost|NomadNoLeader|NomadLeaderHangs"
-      - nomad_cluster!=""
-    target_matchers:
-      - alert_source="nomad-exporter"
-      - alertname=~"NomadJobsUnread|NomadJobsIncomplete|NomadSchedulingStalled|NomadClientsNotReady"
-    equal: [cluster, job, nomad_cluster, nomad_region]
-
-  # If nothing is scheduled, the telemetry shows work that waits. Alerts from telemetry have no label `job`.
+  # Minutes after scheduling has stopped, the telemetry shows work that waits.
+  # The exporter does not read the telemetry, whose alerts have no label `job`.
   - source_matchers:
       - alert_source="nomad-exporter"
       - alertname=~"NomadQuorumLost|NomadNoLeader|NomadLeaderHangs|NomadSchedulingStalled"
@@ -160,61 +120,13 @@ inhibit_rules:
     target_matchers: [alert_source="nomad-exporter", alertname="NomadAllocationsQueued"]
     equal: [cluster, nomad_cluster, nomad_region]
 
-  # The first alert about a broken server names it. The alerts from gossip about the same server come much later.
-  - source_matchers:
-      - alert_source="nomad-exporter"
-      - alertname=~"NomadAgentNotLive|NomadLeaderContactLost|NomadApplyLag"
-      - nomad_fault="servers"
-      - member!=""
-    target_matchers: [alert_source="nomad-exporter", alertname=~"NomadServerFailed|NomadGossipUnhealthy"]
-    equal: [cluster, job, nomad_cluster, nomad_region, member]
-
-  # An alert that names a broken server says more than the symptoms of the region, which name none.
-  - source_matchers:
-      - alert_source="nomad-exporter"
-      - alertname=~"NomadAgentNotLive|NomadLeaderContactLost|NomadApplyLag|NomadServerFailed"
-      - nomad_fault="servers"
-      - nomad_cluster!=""
-    target_matchers:
-      - alert_source="nomad-exporter"
-      - alertname=~"NomadNoFailureTolerance|NomadVotersMissing|NomadServersNotConverging"
-    equal: [cluster, job, nomad_cluster, nomad_region]
-
-  # An alert that names a lost client says more than their count. The critical alert about most clients is still sent.
-  - source_matchers: [alert_source="nomad-exporter", alertname=~"NomadNodeDown|NomadNodeDisconnected", agent!=""]
-    target_matchers: [alert_source="nomad-exporter", alertname="NomadClientsNotReady", severity="warning"]
-    equal: [cluster, job, nomad_cluster, nomad_region]
-
-  # When a disconnected client goes down, both warnings can fire for a moment.
-  - source_matchers: [alert_source="nomad-exporter", alertname="NomadNodeDown", agent!=""]
-    target_matchers: [alert_source="nomad-exporter", alertname="NomadNodeDisconnected"]
-    equal: [cluster, job, nomad_cluster, nomad_region, agent]
-
-  # A task restarts after it was killed for lack of memory.
+  # A task is killed for lack of memory, and then its restarts add up.
   - source_matchers: [alert_source="nomad-exporter", alertname="NomadTaskOutOfMemory", task!=""]
     target_matchers: [alert_source="nomad-exporter", alertname="NomadTaskRestarting"]
     equal: [severity, cluster, nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task]
 
-  # A job that does not start and then fails has one fault. The rules raise these two alerts only in that order.
-  - source_matchers: [alert_source="nomad-exporter", alertname="NomadJobNotStarting", nomad_job!=""]
-    target_matchers: [alert_source="nomad-exporter", alertname="NomadJobDown"]
-    equal: [severity, nomad_fault, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
-
-  # Of the other alerts about one fault of one Nomad job, only the worst is sent.
-  - source_matchers: [alert_source="nomad-exporter", alertname=~"NomadJobDown|NomadJobNotStarting", nomad_job!=""]
-    target_matchers: [alert_source="nomad-exporter", alertname="NomadJobDegraded"]
-    equal: [severity, nomad_fault, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
-  - source_matchers:
-      - alert_source="nomad-exporter"
-      - alertname=~"NomadJobDown|NomadJobNotStarting|NomadJobDegraded"
-      - nomad_job!=""
-    target_matchers:
-      - alert_source="nomad-exporter"
-      - alertname=~"NomadJobUnplaceable|NomadDeploymentFailed|NomadDeploymentStuck"
-    equal: [severity, nomad_fault, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
-
-  # The state of a Nomad job says more than what the telemetry suggests about the same job. An alert from telemetry is
-  # still sent if you have given it a higher severity.
+  # The exporter reports the state of a Nomad job, and minutes later the telemetry suggests the same fault.
+  # An alert from telemetry is still sent if you have given it a higher severity.
   - source_matchers:
       - alert_source="nomad-exporter"
       - &nomad_states alertname=~"NomadJobDown|NomadJobNotStarting|NomadJobDegraded|NomadJobUnplaceable|NomadDeploymentFailed|NomadDeploymentStuck|NomadPeriodicJobFailed|NomadPeriodicJobOverdue|NomadBatchJobFailed|NomadCriticalJobStopped"

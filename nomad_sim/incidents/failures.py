@@ -69,12 +69,7 @@ LEADER_KILLED = Incident(
         ),
         _restart(Role.LEADER),
     ),
-    alerts=(
-        "NomadAgentNotLive",
-        "NomadServerFailed",
-        "NomadNoFailureTolerance",
-        "NomadVotersMissing",
-    ),
+    alerts=("NomadAgentNotLive",),
 )
 
 
@@ -112,10 +107,7 @@ FOLLOWER_CUT_OFF = Incident(
             (not_yet_voter(Role.FOLLOWER), healthy(SERVERS, PROMOTION, (voters(3),))),
         ),
     ),
-    alerts=(
-        "NomadLeaderContactLost",
-        "NomadServersNotConverging",
-    ),
+    alerts=("NomadLeaderContactLost",),
 )
 
 SERVER_FAILED_AND_BACK = Incident(
@@ -227,5 +219,5 @@ SERVER_OVERLOADED = Incident(
             (healthy(SERVERS, PROMOTION),),
         ),
     ),
-    alerts=("NomadApplyLag", "NomadGossipUnhealthy"),
+    alerts=("NomadApplyLag",),
 )

@@ -168,5 +168,5 @@ SECOND_CLUSTER = Incident(
         ),
         Step("The new server is removed.", (Action("remove", (Role.NEW_SERVER,)),), (healthy(SERVERS),)),
     ),
-    alerts=("NomadTwoLeaders", "NomadConflictingViews"),
+    alerts=("NomadTwoLeaders",),
 )

@@ -75,11 +75,7 @@ QUORUM_LOST = Incident(
             (healthy(SERVERS, PROMOTION, (voters(3),)), Expectation((Role.LEADER, Role.FOLLOWER), samples=RESTART)),
         ),
     ),
-    alerts=(
-        "NomadQuorumLost",
-        "NomadNoLeader",
-        "NomadClientsNotReady",
-    ),
+    alerts=("NomadQuorumLost",),
 )
 
 REGION_LOST = Incident(

@@ -66,11 +66,13 @@ class Incident:
     site: Site
     faults: Sequence[Fault]
     alerts: Mapping[str, Delays]
+    least_minutes: int = 0
+    """For how long the faults last at least, so that the waits of the symptoms that must not fire are over."""
 
     @property
     def all_fire(self) -> int:
         """The minute by which all alerts fire."""
-        return START + max(delays.start for delays in self.alerts.values())
+        return START + max(self.least_minutes, *(delays.start for delays in self.alerts.values()))
 
     @property
     def restart(self) -> int:
@@ -93,7 +95,6 @@ INCIDENTS: Mapping[str, Incident] = {
         [killed(S2, S3)],
         {
             "NomadQuorumLost servers critical": Delays(2, 2),
-            "NomadNoLeader servers critical": Delays(3, 2),
             "NomadAgentNotLive s2 s2.global servers": Delays(4, 2),
             "NomadAgentNotLive s3 s3.global servers": Delays(4, 2),
         },
@@ -103,7 +104,6 @@ INCIDENTS: Mapping[str, Incident] = {
         [killed(*SERVERS)],
         {
             "NomadQuorumLost servers critical": Delays(2, 2),
-            "NomadNoLeader servers critical": Delays(3, 2),
             "NomadAgentNotLive s1 s1.global servers": Delays(4, 2),
             "NomadAgentNotLive s2 s2.global servers": Delays(4, 2),
             "NomadAgentNotLive s3 s3.global servers": Delays(4, 2),
@@ -115,41 +115,40 @@ INCIDENTS: Mapping[str, Incident] = {
         [killed(S1)],
         {
             "NomadAgentNotLive s1 s1.global servers": Delays(4, 2),
-            "NomadServerFailed s1.global servers": Delays(11, 1),
-            "NomadNoFailureTolerance servers": Delays(21, 1),
             "NomadSeedsDown": Delays(21, 1),
-            "NomadVotersMissing servers": Delays(21, 1),
         },
     ),
     "dead server": Incident(
         LISTED,
         [killed(S3)],
-        {
-            "NomadAgentNotLive s3 s3.global servers": Delays(4, 3),
-            "NomadServerFailed s3.global servers": Delays(11, 1),
-            "NomadNoFailureTolerance servers": Delays(21, 1),
-            "NomadVotersMissing servers": Delays(21, 1),
-        },
+        {"NomadAgentNotLive s3 s3.global servers": Delays(4, 3)},
+        least_minutes=21,
+    ),
+    "dead server that is not listed": Incident(
+        Site(LISTED.setups, listing(LISTED.setups[:2])),
+        [killed(S3)],
+        {"NomadServerFailed s3.global servers": Delays(11, 1)},
+        least_minutes=21,
+    ),
+    "server that is not listed and has left": Incident(
+        Site(LISTED.setups, listing(LISTED.setups[:2])),
+        [done(Cluster.leave, Cluster.start, S3)],
+        {"NomadNoFailureTolerance servers": Delays(21, 1), "NomadVotersMissing servers": Delays(21, 1)},
+    ),
+    "servers that reach no other": Incident(
+        LISTED, [isolated(*SERVERS)], {"NomadNoLeader servers critical": Delays(3, 2)}
     ),
     "isolated server": Incident(
         DISCOVERED,
         [isolated(S3)],
-        {
-            "NomadLeaderContactLost s3 s3.global servers": Delays(2, 3),
-            "NomadServerFailed s3.global servers": Delays(11, 1),
-            "NomadServersNotConverging servers": Delays(16, 1),
-            "NomadNoFailureTolerance servers": Delays(21, 1),
-            "NomadVotersMissing servers": Delays(21, 1),
-        },
+        {"NomadLeaderContactLost s3 s3.global servers": Delays(2, 3)},
+        least_minutes=21,
     ),
     "overloaded server": Incident(
         LISTED,
         [done(Cluster.overload, faults.restart, S3)],
-        {
-            "NomadApplyLag s3 s3.global servers": Delays(3, 2),
-            "NomadGossipUnhealthy s3 s3.global": Delays(16, 1),
-            "NomadNoFailureTolerance servers": Delays(21, 1),
-        },
+        {"NomadApplyLag s3 s3.global servers": Delays(3, 2)},
+        least_minutes=21,
     ),
     "server without the gossip key": Incident(
         SECURED,
@@ -157,10 +156,6 @@ INCIDENTS: Mapping[str, Incident] = {
         {
             "NomadLeaderContactLost s3 s3.global servers": Delays(2, 3),
             "NomadGossipEncryptionOff s3 s3.global servers": Delays(3, 1),
-            "NomadServerFailed s3.global servers": Delays(11, 1),
-            "NomadServersNotConverging servers": Delays(16, 1),
-            "NomadNoFailureTolerance servers": Delays(21, 1),
-            "NomadVotersMissing servers": Delays(21, 1),
         },
     ),
     "server that starts its own cluster": Incident(
@@ -168,10 +163,8 @@ INCIDENTS: Mapping[str, Incident] = {
         [faults.rebuilt(S3, bootstrap_expect=1)],
         {
             "NomadGossipEncryptionOff s3 s3.global servers": Delays(3, 1),
-            "NomadConflictingViews": Delays(3, 1),
             "NomadTwoLeaders critical": Delays(3, 3),
             "NomadServerFailed s3.global servers": Delays(11, 1),
-            "NomadServersNotConverging servers": Delays(16, 1),
         },
     ),
     "hanging leader": Incident(LISTED, [faults.hanging_leader()], {"NomadLeaderHangs servers critical": Delays(3, 2)}),
@@ -196,7 +189,6 @@ INCIDENTS: Mapping[str, Incident] = {
         {
             "NomadNodeDown c1 clients": Delays(4, 2),
             "NomadNodeDown c2 clients": Delays(4, 2),
-            "NomadClientsNotReady clients": Delays(11, 1),
             "NomadClientsUnreachable": Delays(11, 1),
         },
     ),

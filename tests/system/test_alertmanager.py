@@ -104,38 +104,16 @@ INHIBITED = {
     "critical alert, warning": (MOST_CLIENTS, SOME_CLIENTS),
     "every poll, one reason": (alert("NomadAllPollsFailing", "critical"), alert("NomadPollFailing", reason="proxy")),
     "every poll, unread jobs": (alert("NomadAllPollsFailing", "critical"), UNREAD),
-    "no exporter, any agent": (NO_EXPORTER, SILENT_CLIENT),
     "no exporter, one exporter": (NO_EXPORTER, {**NO_EXPORTER, "severity": "warning", "instance": "e1"}),
-    "two leaders, conflicting views": (alert("NomadTwoLeaders", "critical"), alert("NomadConflictingViews")),
     "no quorum, no leader": (NO_QUORUM, NO_LEADER),
-    "no leader, most clients": (NO_LEADER, MOST_CLIENTS),
-    "no leader, lost contact": (NO_LEADER, of_server("NomadLeaderContactLost")),
-    "no leader, lag": (NO_LEADER, of_server("NomadApplyLag")),
-    "no leader, unread jobs": (NO_LEADER, UNREAD),
-    "no leader, incomplete jobs": (NO_LEADER, alert("NomadJobsIncomplete")),
     "no leader, queued allocations": (NO_LEADER, from_telemetry("NomadAllocationsQueued")),
-    "hanging leader, stalled scheduling": (of_servers("NomadLeaderHangs", "critical"), STALLED),
     "stalled scheduling, waiting evaluations": (STALLED, WAITING_EVALUATIONS),
-    "dead server, failed server": (DEAD_SERVER, FAILED_SERVER),
-    "dead server, no tolerance": (DEAD_SERVER, NO_TOLERANCE),
-    "lost contact, failed server": (of_server("NomadLeaderContactLost"), FAILED_SERVER),
-    "lag, missed gossip": (of_server("NomadApplyLag"), alert("NomadGossipUnhealthy", agent="s1", member="s1")),
-    "lag, no tolerance": (of_server("NomadApplyLag"), NO_TOLERANCE),
-    "failed server, missing voters": (FAILED_SERVER, of_servers("NomadVotersMissing")),
-    "failed server, no convergence": (FAILED_SERVER, of_servers("NomadServersNotConverging")),
-    "dead client, some clients": (NODE_DOWN, SOME_CLIENTS),
-    "disconnected client, some clients": (DISCONNECTED, SOME_CLIENTS),
-    "dead client, disconnected before": (NODE_DOWN, DISCONNECTED),
     "out of memory, restarts": (OUT_OF_MEMORY, RESTARTING),
-    "job not starting, then down": (of_job("NomadJobNotStarting"), JOB_DOWN),
-    "job down, degraded": (CRITICAL_JOB_DOWN, of_job("NomadJobDegraded", "critical")),
-    "job not starting, stuck deployment": (of_job("NomadJobNotStarting"), of_job("NomadDeploymentStuck")),
-    "degraded job, failed deployment": (of_job("NomadJobDegraded"), of_job("NomadDeploymentFailed")),
 }
 
 KEPT = {
     "one failing poll, unread jobs": (alert("NomadPollFailing", reason="tls"), UNREAD),
-    "no exporter, another scrape job": (NO_EXPORTER, {**SILENT_CLIENT, "job": "nomad-nodes"}),
+    "no exporter, held alert": (NO_EXPORTER, SILENT_CLIENT),
     "no quorum, dead server": (NO_QUORUM, DEAD_SERVER),
     "no quorum, dead client": (NO_QUORUM, NODE_DOWN),
     "no quorum, silent client": (NO_QUORUM, SILENT_CLIENT),
@@ -238,11 +216,10 @@ def test_state_of_a_job_inhibits_the_guesses_about_that_job_unless_they_are_more
     assert_sent(alertmanager, scope, kept, inhibited)
 
 
-@pytest.mark.parametrize("cause", ["NomadNoLeader", "NomadExporterDown"])
-def test_alert_without_labels_inhibits_nothing(alertmanager: Alertmanager, scope: Labels, cause: str) -> None:
+def test_alert_without_labels_inhibits_nothing(alertmanager: Alertmanager, scope: Labels) -> None:
     """A label that is missing on both sides counts as equal."""
     missing = {"job": "", "nomad_cluster": "", "nomad_region": ""}
-    kept = [alert(cause, "critical", **missing), alert("NomadLeaderContactLost", **missing)]
+    kept = [alert(name, "critical", **missing) for name in ("NomadQuorumLost", "NomadNoLeader")]
 
     assert_sent(alertmanager, scope, kept, inhibited=[])
 
@@ -263,7 +240,7 @@ SLOW_SYMPTOMS = [NO_TOLERANCE, of_servers("NomadVotersMissing"), of_servers("Nom
 FOR_PAGER_AND_TEAM = [("pager", 4), ("shop", 3)]
 
 NOTIFICATIONS = {
-    "dead client": ([NODE_DOWN, SOME_CLIENTS, *twenty_jobs("clients")], [*FOR_PAGER_AND_TEAM, ("tickets", 15)]),
+    "dead client": ([NODE_DOWN, *twenty_jobs("clients")], [*FOR_PAGER_AND_TEAM, ("tickets", 15)]),
     "broken driver": ([BROKEN_DRIVER, *twenty_jobs("drivers")], [*FOR_PAGER_AND_TEAM, ("tickets", 15)]),
     "paused scheduler": ([STALLED, *twenty_jobs("scheduler")], [*FOR_PAGER_AND_TEAM, ("tickets", 15)]),
     "sealed Vault": ([SEALED_VAULT, *twenty_jobs("vault")], [*FOR_PAGER_AND_TEAM, ("tickets", 15)]),
@@ -276,10 +253,10 @@ NOTIFICATIONS = {
         [("tickets", 1), ("tickets", 2)],
     ),
     "full cluster": (twenty_jobs("capacity"), [*FOR_PAGER_AND_TEAM, ("tickets", 14)]),
-    "dead server": ([DEAD_SERVER, FAILED_SERVER, *SLOW_SYMPTOMS], [("tickets", 1)]),
+    "dead server": ([DEAD_SERVER], [("tickets", 1)]),
     "server that has left": (SLOW_SYMPTOMS, [("tickets", 3)]),
     "lost quorum": (
-        [NO_QUORUM, NO_LEADER, DEAD_SERVER, of_server("NomadAgentNotLive", "s2"), MOST_CLIENTS, UNREAD, *SLOW_SYMPTOMS],
+        [NO_QUORUM, NO_LEADER, DEAD_SERVER, of_server("NomadAgentNotLive", "s2")],
         [("pager", 1), ("tickets", 2)],
     ),
     "most clients": (
@@ -374,41 +351,21 @@ def test_documented_silence_covers_one_job_and_nothing_else(alertmanager: Alertm
     eventually_equal(silenced, about_the_job)
 
 
-def inhibit_rule_of_guide() -> dict[str, list[str]]:
-    [block] = re.findall(r"```yaml\ninhibit_rules:\n(.*?)```", GUIDE, re.DOTALL)
-    [rule] = yaml.safe_load(block)
-    return dict(rule)
-
-
-def inhibit_rule_of_chart() -> dict[str, list[str]]:
-    """Return the rule of the chart's README as the operator writes it for the namespace ``platform``."""
-    readme = (DOCS.parent / "helm/nomad-exporter/README.md").read_text()
-    [block] = re.findall(r"```yaml\ninhibitRules:\n(.*?)```", readme, re.DOTALL)
-    [rule] = yaml.safe_load(block)
-    written = {"equal": rule["equal"]}
-    for side in ("source", "target"):
-        matchers = ['{name}{matchType}"{value}"'.format(**matcher) for matcher in rule[f"{side}Match"]]
-        written[f"{side}_matchers"] = [*matchers, 'namespace="platform"']
-    return written
-
-
-@pytest.mark.parametrize("rule", [inhibit_rule_of_guide(), inhibit_rule_of_chart()], ids=["guide", "chart"])
-def test_documented_rule_makes_a_lost_quorum_one_page_with_other_routes(
-    rule: dict[str, list[str]], tmp_path: Path, scope: Labels
-) -> None:
+def test_documented_grouping_makes_a_fault_one_notification_with_other_routes(tmp_path: Path, scope: Labels) -> None:
+    [line] = re.findall(r"^ *(group_by: .*)$", GUIDE, re.MULTILINE)
+    route = {"receiver": "all", **yaml.safe_load(line)}
     file = tmp_path / "own.yml"
-    route = {"receiver": "pager", "group_by": ["alertname"]}
-    file.write_text(yaml.safe_dump({"route": route, "receivers": [{"name": "pager"}], "inhibit_rules": [rule]}))
-    labels = {**scope, "namespace": "platform"}
-    lost = of_servers("NomadQuorumLost", "critical", **labels)
-    no_leader = of_servers("NomadNoLeader", "critical", **labels)
-    not_ready = of_clients("NomadClientsNotReady", "critical", **labels)
-    in_other_region = {**no_leader, "nomad_region": "us"}
+    file.write_text(yaml.safe_dump({"route": route, "receivers": [{"name": "all"}]}))
+    alerts = [NO_QUORUM, DEAD_SERVER, NODE_DOWN, *twenty_jobs("clients")]
 
     with running_alertmanager(tmp_path, file) as own:
-        own.send([no_leader, not_ready, lost, in_other_region])
+        own.send([{**scope, **labels} for labels in alerts])
 
-        eventually_equal(lambda: own.groups(scope["cluster"]), [("pager", [in_other_region]), ("pager", [lost])])
+        eventually_equal(lambda: sorted(len(members) for _, members in own.groups(scope["cluster"])), [2, 21])
+
+
+def test_inhibit_rules_are_few_enough_to_merge() -> None:
+    assert len(yaml.safe_load(CONFIG.read_text())["inhibit_rules"]) <= 8
 
 
 def test_amtool_accepts_the_files() -> None:

@@ -41,7 +41,7 @@ def alertmanager(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def lost_quorum(demo, alertmanager, tmp_path_factory):
-    """Kill two servers while Prometheus watches, and yield when its two alerts about that are firing."""
+    """Kill two servers while Prometheus watches, and yield when the alerts about that are firing."""
     folder = tmp_path_factory.mktemp("prometheus")
     rules = speed_up(production_rules(), SPEED)
     with (
@@ -51,19 +51,17 @@ def lost_quorum(demo, alertmanager, tmp_path_factory):
         eventually(lambda: watching.query("nomad_cluster_failure_tolerance == 1"), LONGEST, LONG_INTERVAL)
         assert watching.firing_names() == set()
         assert demo.run_incident("quorum-lost/1").ok
-        eventually(lambda: watching.firing_names() >= {"NomadQuorumLost", "NomadNoLeader"}, LONGEST, LONG_INTERVAL)
+        eventually(lambda: watching.firing_names() >= {"NomadQuorumLost", "NomadAgentNotLive"}, LONGEST, LONG_INTERVAL)
         yield
 
 
 def test_alertmanager_pages_once(lost_quorum, alertmanager):
-    def inhibited():
-        return {alert["alertname"] for alert in alertmanager.inhibited()}
-
     def pages():
         return [alert["alertname"] for alert in alertmanager.active() if alert["severity"] == "critical"]
 
-    eventually(lambda: "NomadNoLeader" in inhibited(), LONGEST, LONG_INTERVAL)
+    eventually(lambda: "NomadAgentNotLive" in {alert["alertname"] for alert in alertmanager.active()})
     eventually_equal(pages, ["NomadQuorumLost"])
+    assert alertmanager.inhibited() == []
 
 
 def test_status_page_names_the_dead_servers_and_is_accessible(lost_quorum, demo):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from enum import StrEnum
 from hashlib import blake2s
 from typing import NamedTuple
 
@@ -16,6 +17,18 @@ Labels = tuple[tuple[str, str], ...]
 _OF_EVERY_ALERT = ("alert", "severity", "nomad_cluster")
 _OF_A_JOB = ("nomad_region", "nomad_namespace", "nomad_job")
 _OF_OTHER_SUBJECTS = ("nomad_region", "nomad_fault", "agent", "member", "driver", "reason", "kind")
+_JUDGED_BY = ("topic", "scope")
+
+
+class Aside(StrEnum):
+    """Why another exporter may need longer to judge an alert than others of its name. See ``judgements.py``."""
+
+    UNKNOWN_JOB = "unknown jobs"
+    BESIDE_CAUSE = "beside a cause"
+
+    def mark(self, topic_or_scope: str) -> str:
+        """Return the topic or the scope of the alerts that are set aside for this reason."""
+        return f"{topic_or_scope}, {self}"
 
 
 class AlertKey(NamedTuple):
@@ -42,16 +55,25 @@ class Alert(NamedTuple):
     """Whether the exporter's first look has found the problem, so that a predecessor may have called the alert due."""
 
     labels: Labels = ()
-    """The labels of its series, which stay once it has begun, except for the ``scope`` of a job's alert.
-
-    Before that, only an old alert has labels.
-    """
+    """The labels, which stay once the alert has begun. Before that, only an old alert has labels."""
 
     due_at: float = 0.0
     """The Unix time at which the exporter last saw the fault, or that its all-clear is not due."""
 
     has_begun: bool = False
-    """Whether the wait is over, so that the alert is due."""
+    """Whether the alert is due."""
+
+    is_held_back: bool = False
+    """Whether the wait is over, but the alert has not begun because its cause is due."""
+
+    aside: Aside | None = None
+
+    @property
+    def series(self) -> Labels:
+        """The labels of the alert's series. The rules drop ``topic`` and ``scope``, so these two can change."""
+        if self.aside is None:
+            return self.labels
+        return tuple((name, self.aside.mark(value) if name in _JUDGED_BY else value) for name, value in self.labels)
 
 
 def id_of(labels: Mapping[str, str]) -> str:

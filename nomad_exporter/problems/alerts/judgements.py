@@ -9,24 +9,27 @@ The exporter judges the alerts of a row in a region if all of this holds:
 - Its first look there is over, so it has found the faults that are older than itself.
 - It can see what the alerts are about. Without a leader, for example, it cannot see the nodes.
 - It has decided about those old faults. A fault that still waits for its alert is not decided.
-- It holds no such alert about a job that has become unknown. Its own judgement would end that alert.
+- It holds back no such alert as a symptom. Another exporter may have raised that alert before its cause.
+- It keeps no such alert about a job that has become unknown. Its own judgement would end that alert.
 
-If the servers are slow to notice a death, a job on a silent client can stay unknown for hours. The alerts of the other
-jobs must not wait for that. So in such a region, the alerts of unknown jobs move to a scope of their own, and only that
-scope waits. A successor cannot tell which jobs had an alert, so the scope is the same for all unknown jobs.
+Some doubts about one alert last for long, and the other alerts of its name must not wait for them. So the exporter
+*sets aside* such an alert: the alert gets a topic and a scope of its own, which are judged apart.
+
+- If the servers are slow to notice a death, a job on a silent client can stay unknown for hours.
+- A job's alert that is due beside its cause is held back by a successor, for as long as that job is broken.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from nomad_exporter.cluster.discovery.metrics import filter_label
 from nomad_exporter.cluster.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_OFF
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.sources import HEALTH
-from nomad_exporter.problems.alerts.alert import Alert, AlertKey, Labels, id_of
+from nomad_exporter.problems.alerts.alert import Alert, AlertKey, Aside, Labels, id_of
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.table import (
     ALERTS,
@@ -47,6 +50,10 @@ EVERYTHING = "all"
 
 _ROWS = (*ALERTS, OTHER_PROBLEM)
 _AGENT_ROWS = [row for row in ALERTS if row.topic is Topic.AGENTS]
+_ROWS_SET_ASIDE = {
+    Aside.UNKNOWN_JOB: [row for row in ALERTS if row in JOB_ALERTS],
+    Aside.BESIDE_CAUSE: [row for row in ALERTS if row in JOB_ALERTS and row.held_by],
+}
 
 Place = tuple[AlertRow, RegionKey]
 """The alerts of one row in one region. They are judged together."""
@@ -76,17 +83,28 @@ def find_judgements(seen: Iterable[Place], alerts: Mapping[AlertKey, Alert], con
     judged = visible.difference(_find_doubts(alerts, context))
     if not judged:
         return []
-    slow_regions = {region for region in context.regions if context.detection_of(region).is_slow}
-    undecided = {region for region in slow_regions if _has_undecided_jobs(region, alerts, context)}
-    judgements = list(_to_judgements(judged, context))
-    if undecided:
-        judgements = [each for each in judgements if (each.topic, each.scope) != (Topic.JOBS, EVERYTHING)]
-    judgements += [
-        AlertJudgement(row.name, row.topic, region.cluster, _scope_of_unknown_jobs(region))
-        for row, region in judged
-        if row in JOB_ALERTS and region in slow_regions - undecided
-    ]
+    judgements = list(_to_judgements(_ROWS, judged, context))
+    for aside, places in _find_judged_asides(judged, alerts, context).items():
+        judgements += [_as_aside(each, aside) for each in _to_judgements(_ROWS_SET_ASIDE[aside], places, context)]
     return sorted(judgements)
+
+
+def _find_judged_asides(
+    judged: set[Place], alerts: Mapping[AlertKey, Alert], context: Context
+) -> Mapping[Aside, set[Place]]:
+    """Return the ``judged`` places in which the exporter can also judge the alerts that were set aside."""
+    held_back = {(key.row, key.region) for key, alert in alerts.items() if alert.is_held_back}
+    asides = {Aside.BESIDE_CAUSE: judged - held_back}
+    slow_regions = {region for region in context.regions if context.detection_of(region).is_slow}
+    if slow_regions:
+        undecided = {region for region in slow_regions if _has_undecided_jobs(region, alerts, context)}
+        asides[Aside.UNKNOWN_JOB] = {(row, region) for row, region in judged - held_back if region not in undecided}
+    return asides
+
+
+def _as_aside(judgement: AlertJudgement, aside: Aside) -> AlertJudgement:
+    scope = EVERYTHING if judgement.scope == EVERYTHING else aside.mark(judgement.scope)
+    return judgement._replace(topic=aside.mark(judgement.topic), scope=scope)
 
 
 def find_last_clear(
@@ -101,7 +119,7 @@ def find_last_clear(
     begun = [alert for alert in alerts.values() if alert.has_begun]
     # Of the parts of one alert, the earliest counts.
     for alert in sorted(begun, key=lambda alert: alert.first_seen.wall, reverse=True):
-        judgement = _judgement_of(dict(alert.labels))
+        judgement = _judgement_of(dict(alert.series))
         if alert.is_old:
             last_clear.pop(judgement, None)
         else:
@@ -150,19 +168,19 @@ def is_job_unknown(key: AlertKey, alert: Alert, context: Context) -> bool:
     return symptom is not None and symptom.kind is Kind.JOB_UNREAD
 
 
-def with_scope_of_job(key: AlertKey, alert: Alert, context: Context) -> Alert:
-    """Return an alert with the scope that fits what is known about its job now. Other alerts keep their scope."""
-    if key.row not in JOB_ALERTS or not alert.has_begun:
-        return alert
-    scope = scope_of(key.row, key.region, context)
-    if is_job_unknown(key, alert, context) and context.detection_of(key.region).is_slow:
-        scope = _scope_of_unknown_jobs(key.region)
-    labels = dict(alert.labels) | {"scope": scope}
-    return alert._replace(labels=tuple(labels.items()))
+def set_aside(
+    alerts: Mapping[AlertKey, Alert], explained: Collection[AlertKey], context: Context
+) -> dict[AlertKey, Alert]:
+    """Return the alerts, each with its present reason to be judged apart. The ``explained`` ones have a due cause."""
 
+    def reason(key: AlertKey, alert: Alert) -> Aside | None:
+        if is_job_unknown(key, alert, context) and context.detection_of(key.region).is_slow:
+            return Aside.UNKNOWN_JOB
+        if key in explained and key.row in JOB_ALERTS:
+            return Aside.BESIDE_CAUSE
+        return None
 
-def _scope_of_unknown_jobs(region: RegionKey) -> str:
-    return f"region {region.name}, unknown jobs"
+    return {key: alert._replace(aside=reason(key, alert)) for key, alert in alerts.items()}
 
 
 def _has_undecided_jobs(region: RegionKey, alerts: Mapping[AlertKey, Alert], context: Context) -> bool:
@@ -171,10 +189,14 @@ def _has_undecided_jobs(region: RegionKey, alerts: Mapping[AlertKey, Alert], con
         return True
     for key, alert in alerts.items():
         if key.region == region and key.row in JOB_ALERTS:
-            is_waiting = not alert.has_begun and alert.problem.severity is not Severity.NOTICE
+            is_waiting = _is_waiting(alert) and alert.problem.severity is not Severity.NOTICE
             if is_waiting or is_job_unknown(key, alert, context):
                 return True
     return False
+
+
+def _is_waiting(alert: Alert) -> bool:
+    return not alert.has_begun and not alert.is_held_back
 
 
 def _is_switched_off(row: AlertRow, region: RegionKey, context: Context) -> bool:
@@ -227,6 +249,8 @@ def _find_doubts(alerts: Mapping[AlertKey, Alert], context: Context) -> Iterator
     for key, alert in alerts.items():
         if alert.has_begun and is_job_unknown(key, alert, context) and not context.detection_of(key.region).is_slow:
             yield key.row, key.region
+        if alert.is_held_back and key.row not in JOB_ALERTS:
+            yield key.row, key.region
         if alert.is_old:
             for row in _rows_in_doubt(key, alert, context):
                 yield from places_of(row, key.region, context)
@@ -234,9 +258,9 @@ def _find_doubts(alerts: Mapping[AlertKey, Alert], context: Context) -> Iterator
 
 def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[AlertRow]:
     problem = alert.problem
-    if not alert.has_begun and key.row not in JOB_ALERTS:
+    if _is_waiting(alert) and key.row not in JOB_ALERTS:
         yield key.row
-    elif not alert.has_begun and problem.severity is not Severity.NOTICE:
+    elif _is_waiting(alert) and problem.severity is not Severity.NOTICE:
         yield from JOB_ALERTS  # The fault of a job can take on another kind until it is confirmed.
 
     if problem.kind is Kind.POLL_FAILING and not context.has_answers_from(key.region):
@@ -253,17 +277,17 @@ def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[Al
         yield from (SERVER_NOT_LIVE, CLIENT_NOT_LIVE)
 
 
-def _to_judgements(judged: Collection[Place], context: Context) -> Iterator[AlertJudgement]:
+def _to_judgements(rows: Sequence[AlertRow], judged: Collection[Place], context: Context) -> Iterator[AlertJudgement]:
     unknown_regions = {RegionKey(region.cluster, UNKNOWN_REGION) for region in context.regions}
     places: dict[AlertJudgement, list[Place]] = defaultdict(list)
-    for row in _ROWS:
+    for row in rows:
         # A predecessor with a wrong address or certificate has had its alerts in the unknown region.
         may_lack_region = row.topic in (Topic.SERVERS, Topic.AGENTS)
         for region in {*context.regions, *(unknown_regions if may_lack_region else ())}:
             judgement = AlertJudgement(row.name, row.topic, region.cluster, scope_of(row, region, context))
             places[judgement] += places_of(row, region, context)
     if not any(map(_may_hide_a_region, context.problems)):
-        for row in _ROWS:
+        for row in rows:
             wanted = [region for region in context.regions if _is_wanted(row, region, context)]
             places[AlertJudgement("", row.topic, "", EVERYTHING)] += [(row, region) for region in wanted]
     yield from (judgement for judgement, needed in places.items() if all(place in judged for place in needed))

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from enum import StrEnum, auto
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.alerts import conditions as when
@@ -50,6 +50,14 @@ _CAN_SEE: Mapping[Topic, CanSee] = {
     Topic.NODES: Context.can_see_nodes,
     Topic.JOBS: Context.can_see_jobs,
 }
+
+
+class Causes(NamedTuple):
+    """The alerts that hold back a symptom in their own region."""
+
+    names: tuple[str, ...]
+    same: tuple[str, ...] = ()
+    """The further labels that a cause and its symptom must both have, with equal values."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -109,6 +117,9 @@ class AlertRow(RuleRow):
     lasts: when.Condition = when.never
     """Whether the alert lasts although it has no problem now. The condition gets the last problem."""
 
+    held_by: Sequence[Causes] = ()
+    """The alert does not begin while one of these alerts is due. None of them may have a lower severity."""
+
     premise: Lack | None = None
     """What the alert may conclude from silence alone, so that a partner can refute it."""
 
@@ -128,7 +139,7 @@ def _wait_of(kind: Kind) -> float:
     return kind.value.wait or 0.0
 
 
-def _outage(name: str, kind: Kind, begins: when.Beginning, texts: say.Texts) -> AlertRow:
+def _outage(name: str, kind: Kind, begins: when.Beginning, texts: say.Texts, *held_by: Causes) -> AlertRow:
     """Return a row whose alert waits as long as one kind, and lasts as long as the outage, whatever its kind."""
     return AlertRow(
         name,
@@ -141,12 +152,13 @@ def _outage(name: str, kind: Kind, begins: when.Beginning, texts: say.Texts) -> 
         wait=_wait_of(kind),
         begins=begins,
         lasts=when.until_all_clear_of(*OUTAGES),
+        held_by=held_by,
         premise=Lack.LEADER,
         may_lose_region=True,
     )
 
 
-def _missing_node(name: str, kind: Kind) -> AlertRow:
+def _missing_node(name: str, kind: Kind, *held_by: Causes) -> AlertRow:
     return AlertRow(
         name,
         Topic.NODES,
@@ -156,12 +168,22 @@ def _missing_node(name: str, kind: Kind) -> AlertRow:
         fault=FaultyPart.CLIENTS,
         begins=when.is_confirmed_without_hanging_leader,
         lasts=when.until_all_clear,
+        held_by=held_by,
     )
 
 
-def _job(name: str, *kinds: Kind, lasts: when.Condition = when.until_all_clear) -> AlertRow:
+def _job(
+    name: str, *kinds: Kind, lasts: when.Condition = when.until_all_clear, held_by: Sequence[Causes] = ()
+) -> AlertRow:
     """Return a row whose alert is critical for the jobs that are marked as critical."""
-    return AlertRow(name, Topic.JOBS, kinds, about.job, needs="jobs", has_critical_twin=True, lasts=lasts)
+    return AlertRow(
+        name, Topic.JOBS, kinds, about.job, needs="jobs", has_critical_twin=True, lasts=lasts, held_by=held_by
+    )
+
+
+def _of_same_job(*names: str) -> Causes:
+    """Return the alerts that say more about the same fault of the same job."""
+    return Causes(names, same=("severity", "nomad_fault", "nomad_namespace", "nomad_job"))
 
 
 _SILENT = (Kind.AGENT_SILENT, Kind.CLIENT_SILENT)
@@ -172,6 +194,16 @@ _FAILED_DEPLOYMENTS = (Kind.DEPLOYMENT_FAILING, Kind.JOB_ROLLED_BACK)
 
 _SERVERS = FaultyPart.SERVERS
 _CLIENTS = FaultyPart.CLIENTS
+
+# A partner can refute the premise of a cause. So no cause holds back what only this exporter would then report, as
+# NomadPollFailing and NomadRegionLost do.
+_NO_LEADER = Causes(("NomadQuorumLost", "NomadNoLeader"))
+_NO_WORKING_LEADER = Causes((*_NO_LEADER.names, "NomadLeaderHangs"))
+_SAME_SERVER = Causes(("NomadAgentNotLive", "NomadLeaderContactLost", "NomadApplyLag"), same=("member",))
+_ANY_SERVER = Causes((*_SAME_SERVER.names, "NomadServerFailed"), same=("nomad_fault",))
+_ANY_CLIENT = Causes(("NomadNodeDown", "NomadNodeDisconnected"))
+_JOB_RUNS_NOWHERE = _of_same_job("NomadJobDown", "NomadJobNotStarting")
+_JOB_LACKS_ALLOCATIONS = _of_same_job(*_JOB_RUNS_NOWHERE.names, "NomadJobDegraded")
 
 # fmt: off
 SERVER_NOT_LIVE = AlertRow(
@@ -208,7 +240,7 @@ OF_OUTAGES = (
         lasts=when.awaits_alert_about_outage, premise=Lack.READY_AGENT, may_lose_region=True,
         can_see=_CAN_SEE[Topic.AGENTS],
     ),
-    _outage("NomadNoLeader", Kind.NO_LEADER, when.is_leaderless, say.NO_LEADER),
+    _outage("NomadNoLeader", Kind.NO_LEADER, when.is_leaderless, say.NO_LEADER, Causes(("NomadQuorumLost",))),
     _outage("NomadLeaderHangs", Kind.LEADER_HANGS, when.has_kept_hanging, say.LEADER_HANGS),
     AlertRow(
         "NomadTwoLeaders", Topic.SERVERS, [Kind.SERVERS_CONFLICT],
@@ -222,29 +254,33 @@ OF_SERVERS = (
     AlertRow(
         "NomadConflictingViews", Topic.SERVERS, [Kind.SERVERS_CONFLICT],
         needs="servers", texts=say.CONFLICTING_VIEWS, wait=_wait_of(Kind.SERVERS_CONFLICT),
+        held_by=[Causes(("NomadTwoLeaders",))],
     ),
     # The alert lasts until the next election, because this fault keeps returning.
     AlertRow(
         "NomadLeaderFlapping", Topic.SERVERS, [Kind.LEADER_FLAPPING],
         needs="servers", texts=say.LEADER_FLAPPING, wait=_wait_of(Kind.LEADER_FLAPPING), latest_end=600,
+        held_by=[_NO_LEADER],
     ),
     AlertRow(
         "NomadNoFailureTolerance", Topic.SERVERS, [Kind.NO_TOLERANCE],
         needs="servers", texts=say.NO_FAILURE_TOLERANCE, fault=_SERVERS, wait=1200, can_see=when.can_count_voters,
+        held_by=[_NO_LEADER, _ANY_SERVER],
     ),
     AlertRow(
         "NomadVotersMissing", Topic.SERVERS, [Kind.VOTERS_MISSING],
         needs="servers", texts=say.VOTERS_MISSING, fault=_SERVERS, wait=_wait_of(Kind.VOTERS_MISSING),
-        wait_at_start=240, begins=when.has_had_its_own_wait,
+        wait_at_start=240, begins=when.has_had_its_own_wait, held_by=[_NO_LEADER, _ANY_SERVER],
     ),
     AlertRow(
         "NomadServerFailed", Topic.SERVERS, [Kind.SERVERS_FAILED], about.failed_members,
         needs="servers", texts=say.SERVER_FAILED, fault=_SERVERS, wait=_wait_of(Kind.SERVERS_FAILED),
-        can_see=Context.has_leader,
+        held_by=[_NO_LEADER, _SAME_SERVER], can_see=Context.has_leader,
     ),
     AlertRow(
         "NomadServersNotConverging", Topic.SERVERS, [Kind.GOSSIP_DIVERGES],
         needs="servers", texts=say.NOT_CONVERGING, fault=_SERVERS, wait=_wait_of(Kind.GOSSIP_DIVERGES),
+        held_by=[_NO_LEADER, _ANY_SERVER],
     ),
     AlertRow(
         "NomadRegionLost", Topic.SERVERS, [Kind.REGION_LOST], about.lost_regions,
@@ -256,17 +292,19 @@ OF_SERVERS = (
     AlertRow(
         "NomadLeaderContactLost", Topic.AGENTS, [Kind.AGENT_NOT_READY], about.agent,
         needs="servers", texts=say.LEADER_CONTACT_LOST, fault=_SERVERS, only_if=when.lacks_leader_or_vote,
-        begins=when.is_confirmed_without_outage, lasts=when.until_all_clear, can_see=Context.can_see_servers,
+        begins=when.is_confirmed_without_outage, lasts=when.until_all_clear, held_by=[_NO_LEADER],
+        can_see=Context.can_see_servers,
     ),
     AlertRow(
         "NomadApplyLag", Topic.AGENTS, [Kind.AGENT_NOT_READY], about.agent,
         needs="servers", texts=say.APPLY_LAG, fault=_SERVERS, only_if=when.lags,
-        begins=when.is_confirmed_without_hanging_leader, lasts=when.until_all_clear, can_see=Context.can_see_servers,
+        begins=when.is_confirmed_without_hanging_leader, lasts=when.until_all_clear, held_by=[_NO_LEADER],
+        can_see=Context.can_see_servers,
     ),
     AlertRow(
         "NomadGossipUnhealthy", Topic.AGENTS, [Kind.GOSSIP_UNHEALTHY], about.agent,
         needs="agent", texts=say.GOSSIP_UNHEALTHY, wait=_wait_of(Kind.GOSSIP_UNHEALTHY),
-        can_see=Context.can_see_servers,
+        held_by=[_NO_LEADER, _SAME_SERVER], can_see=Context.can_see_servers,
     ),
     AlertRow(
         "NomadGossipEncryptionOff", Topic.AGENTS, [Kind.GOSSIP_UNENCRYPTED], about.agent,
@@ -320,17 +358,19 @@ OF_ACCESS = (
 
 OF_NODES_AND_SERVICES = (
     _missing_node("NomadNodeDown", Kind.NODE_LOST),
-    _missing_node("NomadNodeDisconnected", Kind.NODE_DISCONNECTED),
+    _missing_node("NomadNodeDisconnected", Kind.NODE_DISCONNECTED, Causes(("NomadNodeDown",), same=("agent",))),
     AlertRow(
         "NomadClientsNotReady", Topic.NODES, _MISSING_CLIENTS, about.clients,
         needs="nodes or agent", severity=Severity.CRITICAL, texts=say.CLIENTS_NOT_READY, fault=_CLIENTS,
         only_if=when.are_most_clients_missing, begins=when.are_most_losses_confirmed,
-        lasts=when.are_most_losses_uncleared, premise=Lack.LEADER, can_see=when.can_count_clients,
+        lasts=when.are_most_losses_uncleared, held_by=[_NO_WORKING_LEADER], premise=Lack.LEADER,
+        can_see=when.can_count_clients,
     ),
     AlertRow(
         "NomadClientsNotReady", Topic.NODES, _MISSING_CLIENTS, about.clients,
         needs="nodes or agent", texts=say.CLIENTS_NOT_READY, fault=_CLIENTS, only_if=when.are_many_clients_missing,
-        wait=600, lasts=when.are_most_clients_missing, premise=Lack.LEADER, can_see=when.can_count_clients,
+        wait=600, lasts=when.are_most_clients_missing, held_by=[_NO_WORKING_LEADER, _ANY_CLIENT], premise=Lack.LEADER,
+        can_see=when.can_count_clients,
     ),
     AlertRow(
         "NomadClientsIneligible", Topic.NODES, [Kind.NODE_INELIGIBLE, Kind.NODE_DRAINING],
@@ -346,30 +386,34 @@ OF_NODES_AND_SERVICES = (
     ),
     AlertRow(
         "NomadSchedulingStalled", Topic.JOBS, [Kind.SCHEDULING_STALLED],
-        needs="jobs", fault=FaultyPart.SCHEDULER, lasts=when.until_all_clear,
+        needs="jobs", fault=FaultyPart.SCHEDULER, lasts=when.until_all_clear, held_by=[_NO_WORKING_LEADER],
     ),
     AlertRow(
         "NomadDependencyFailing", Topic.JOBS, DEPENDENCIES, about.dependency,
         needs="jobs", lasts=when.until_all_clear,
     ),
-    _job("NomadJobDown", Kind.JOB_DOWN, lasts=when.until_all_clear_of(*_RUNS_NOWHERE)),
+    # A job that does not start and then fails has one fault.
+    _job(
+        "NomadJobDown", Kind.JOB_DOWN,
+        lasts=when.until_all_clear_of(*_RUNS_NOWHERE), held_by=[_of_same_job("NomadJobNotStarting")],
+    ),
     _job(
         "NomadJobNotStarting", Kind.JOB_STARTING, Kind.JOB_FAULTY,
         lasts=when.until_all_clear_of(*_RUNS_NOWHERE, Kind.JOB_FAULTY),
     ),
-    _job("NomadJobDegraded", Kind.JOB_DEGRADED),
-    _job("NomadJobUnplaceable", Kind.JOB_UNPLACEABLE),
+    _job("NomadJobDegraded", Kind.JOB_DEGRADED, held_by=[_JOB_RUNS_NOWHERE]),
+    _job("NomadJobUnplaceable", Kind.JOB_UNPLACEABLE, held_by=[_JOB_LACKS_ALLOCATIONS]),
     AlertRow(
         "NomadDeploymentFailed", Topic.JOBS, [*_FAILED_DEPLOYMENTS, *_RUNS_NOWHERE, Kind.JOB_DEGRADED], about.job,
         needs="jobs", has_critical_twin=True, only_if=when.has_failed_deployment,
-        lasts=when.until_all_clear_of(*_FAILED_DEPLOYMENTS),
+        lasts=when.until_all_clear_of(*_FAILED_DEPLOYMENTS), held_by=[_JOB_LACKS_ALLOCATIONS],
     ),
 )
 
 JOBS_UNREAD = AlertRow(
     "NomadJobsUnread", Topic.SERVERS, [Kind.JOBS_UNREAD, Kind.POLL_FAILING], about.unread_jobs,
     needs="jobs", look_back="1d", only_if=when.has_leader, wait=_wait_of(Kind.JOBS_UNREAD),
-    premise=Lack.JOBS,
+    held_by=[_NO_WORKING_LEADER], premise=Lack.JOBS,
 )
 
 OF_RUNS = (
@@ -380,20 +424,20 @@ OF_RUNS = (
         "NomadCriticalJobStopped", Topic.JOBS, [Kind.CRITICAL_JOB_STOPPED], about.job,
         needs="jobs", severity=Severity.CRITICAL, lasts=when.until_all_clear,
     ),
-    _job("NomadDeploymentStuck", Kind.DEPLOYMENT_STUCK),
+    _job("NomadDeploymentStuck", Kind.DEPLOYMENT_STUCK, held_by=[_JOB_LACKS_ALLOCATIONS]),
     AlertRow(
         "NomadDeploymentAwaitsPromotion", Topic.JOBS, [Kind.DEPLOYMENT_WAITS], about.job,
         needs="jobs", lasts=when.until_all_clear,
     ),
     AlertRow(
         "NomadJobsIncomplete", Topic.JOBS, [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN],
-        needs="jobs", texts=say.JOBS_INCOMPLETE, wait=900,
+        needs="jobs", texts=say.JOBS_INCOMPLETE, wait=900, held_by=[_NO_WORKING_LEADER],
     ),
 )
 # fmt: on
 
 ALERTS = (*OF_OUTAGES, *OF_SERVERS, *OF_ACCESS, *OF_NODES_AND_SERVICES, *OF_RUNS, JOBS_UNREAD)
-"""Each part is one group of rules. Keep an alert in one part with those that it inhibits, so that they end together."""
+"""Each part is one group of rules. Keep the alerts of one notification in one part, so that they end together."""
 
 JOB_ALERTS = frozenset(row for row in ALERTS if row.subjects is about.job)
 """The alerts about a single job."""

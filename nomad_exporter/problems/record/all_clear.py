@@ -21,7 +21,7 @@ from nomad_exporter.problems.record.exported import title_of
 from nomad_exporter.problems.traits import FaultyPart, Severity
 
 SETTLE = 90.0
-"""The seconds from the repair of a whole fault to its all-clear. The alerts that it inhibits end in this time."""
+"""The seconds from the repair of a whole fault to its all-clear. The symptoms that it holds back end in this time."""
 
 PARTIAL = 120.0
 """The seconds without a further repair after which a partial repair is reported."""

@@ -115,14 +115,14 @@ INCIDENTS: Mapping[str, Incident] = {
         fail_one_after_another, {*nodes_down("c0", "c8", "c9"), "NomadClientsNotReady critical"}
     ),
     "all clients of one exporter are only half of the fleet": Incident(
-        lose_second_half, {*nodes_down("c8", "c9", "ca"), "NomadClientsNotReady warning"}
+        lose_second_half, {*nodes_down("c8", "c9", "ca")}
     ),
     "job on a lost client of the other exporter": Incident(
         strand_job_in_second_half, {*nodes_down("c8"), "NomadJobDown warning"}
     ),
     "dead server and unreachable clients": Incident(
         lose_server_and_block_clients,
-        {"NomadAgentNotLive warning s2", "NomadServerFailed warning", "NomadClientsUnreachable warning"},
+        {"NomadAgentNotLive warning s2", "NomadClientsUnreachable warning"},
     ),
 }
 

@@ -380,30 +380,24 @@ CHANGING = {
     "NomadJobDown too-big": Once(3, 16),
     "NomadJobDown web": Once(4, 16),
     "NomadJobDown crashing": Once(4, 16),
-    "NomadDeploymentFailed crashing": Once(4, 16, ends_within=1),
     "NomadJobDegraded cart": Once(5, 16),
-    "NomadDeploymentFailed cart": Once(5, 16, ends_within=1),
     "NomadJobNotStarting new": Once(5, 16),
-    "NomadJobDown new": Once(9, 16),
 }
-"""A failed deployment beside another fault ends first, so that it never has the text of a problem that has ended."""
-
-INHIBITED = ["NomadDeploymentFailed new"]
-"""This alert pauses when the task first runs. Alertmanager inhibits it beside the other alerts of its job."""
+"""The deployments of three jobs fail, too, and the job new goes down. Each job keeps its first alert."""
 
 
 @pytest.mark.full
 def test_tasks_that_wait_crash_or_run_for_a_moment_repeat_no_alert(changing):
-    assert deviations(alert_minutes(changing.steady), CHANGING, INHIBITED) == {}
+    assert deviations(alert_minutes(changing.steady), CHANGING) == {}
 
 
 @pytest.mark.full
 def test_restart_ends_only_the_alert_about_a_former_symptom(changing):
-    expected = CHANGING | {"NomadJobNotStarting new": Once(5, 10)}
+    expected = CHANGING | {"NomadJobNotStarting new": Once(5, 10), "NomadJobDown new": Once(12, 16)}
 
     minutes = alert_minutes(restart(changing.steady, changing.restarted))
 
-    assert deviations(minutes, expected, INHIBITED) == {}
+    assert deviations(minutes, expected) == {}
 
 
 @pytest.fixture(scope="module")

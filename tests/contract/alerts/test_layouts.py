@@ -47,7 +47,6 @@ NOT_READY: Firing = {("NomadOtherProblem", "warning"): 1}
 
 NO_EXPORTER: Firing = {("NomadExporterDown", "warning"): 1}
 QUORUM_LOST: Firing = {("NomadQuorumLost", "critical"): 1}
-LEADERLESS: Firing = {**QUORUM_LOST, ("NomadNoLeader", "critical"): 1}
 MOST_CLIENTS: Firing = {("NomadClientsNotReady", "critical"): 1}
 
 
@@ -78,14 +77,13 @@ class Incident:
 
 
 def outage(*dead: str) -> Incident:
-    of_servers = LEADERLESS | times(NOT_LIVE, len(dead))
+    of_servers = QUORUM_LOST | times(NOT_LIVE, len(dead))
     others = {
         "on each node": of_servers | NOT_READY,
-        "on each server": of_servers,
         "on each client": NOT_READY,
-        "pair and each client": of_servers | MOST_CLIENTS | NOT_READY,
+        "pair and each client": of_servers | NOT_READY,
     }
-    return Incident(killed, dead, of_servers | MOST_CLIENTS, others)
+    return Incident(killed, dead, of_servers, others)
 
 
 DEAD_CLIENT = {
@@ -108,11 +106,20 @@ INCIDENTS = {
         },
         without_power,
     ),
-    "server killed": Incident(killed, (S3,), NOT_LIVE | SERVER_FAILED, {"on each client": NOTHING}),
+    "server killed": Incident(
+        killed,
+        (S3,),
+        NOT_LIVE,
+        {
+            "on each node": NOT_LIVE | SERVER_FAILED,
+            "on each server": NOT_LIVE | SERVER_FAILED,
+            "on each client": NOTHING,
+        },
+    ),
     "server without power": Incident(
         killed,
         (S3,),
-        NOT_LIVE | SERVER_FAILED,
+        NOT_LIVE,
         {
             "on each node": SERVER_FAILED | NO_EXPORTER,
             "on each server": SERVER_FAILED | NO_EXPORTER,

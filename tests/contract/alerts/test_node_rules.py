@@ -100,8 +100,6 @@ MIXED = {
     "NomadNodeDown lost": Once(FAULT + 4, REPAIR),
     "NomadNodeDisconnected away": Once(FAULT + 4, REPAIR),
     "NomadDriverUnhealthy docker": Once(FAULT + 5, REPAIR),
-    # It must end before the alerts about the single clients, which inhibit it.
-    "NomadClientsNotReady": Once(FAULT + 11, REPAIR, ends_within=1),
     "NomadClientsUnreachable": Once(FAULT + 11, REPAIR, ends_within=1),
 }
 
@@ -138,10 +136,6 @@ def test_blind_exporter_does_not_keep_what_its_partner_sees_repaired(mixed):
 TEXTS = {
     "NomadNodeDown": ("Client lost is lost in default/global", "nomad node"),
     "NomadNodeDisconnected": ("Client away is disconnected in default/global", "Check the network"),
-    "NomadClientsNotReady": (
-        "2 of 7 clients of default/global are down or do not reach the servers.",
-        "Among them: away, lost. Before you restart",
-    ),
     "NomadClientsUnreachable": (
         "The exporter cannot poll 2 clients of default/global that the servers list as ready.",
         "Among them: nat1, nat2. Check that their agents run",
@@ -376,7 +370,6 @@ def test_client_whose_fault_gets_worse_changes_its_alert_and_ineligible_clients_
         "NomadNodeDown away": Once(17, 28),
         "NomadClientsUnreachable": Once(FAULT + 11, 15),
         "NomadNodeDown nat": Once(19, 28),
-        "NomadClientsNotReady": Once(26, 28),
     }
     assert deviations(alert_minutes(fleet.scrapes().steady), expected) == {}
 
@@ -401,7 +394,6 @@ def test_clients_with_the_same_name_are_told_apart():
         f"NomadNodeDown ubuntu-{suffixes['ubuntu']}": Once(FAULT + 4, 18),
         f"NomadNodeDown alpine-{suffixes['alpine']}": Once(FAULT + 4, 18),
         "NomadNodeDown alpine": Once(FAULT + 6, 18),
-        "NomadClientsNotReady": Once(FAULT + 11, 18),
         "NomadClientsUnreachable": Once(FAULT + 13, 18),
     }
     [(_, annotations)] = scrapes.texts(["NomadClientsUnreachable"], 18)

@@ -168,7 +168,7 @@ def confirmed(play, fault):
             SERVERS[1:],
             "servers",
             {"agent_silent", "quorum_lost"},
-            {"NomadAgentNotLive", "NomadQuorumLost", "NomadNoLeader"},
+            {"NomadAgentNotLive", "NomadQuorumLost"},
         ),
     ],
 )

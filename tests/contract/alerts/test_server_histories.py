@@ -203,7 +203,7 @@ def test_exporter_that_is_cut_off_pages_only_without_a_partner(watched, exporter
     watched.watch(13)
     partner = healthy(LISTED, watched.minute)
 
-    assert pages(exporter.scrapes) == {"NomadQuorumLost", "NomadNoLeader"}
+    assert pages(exporter.scrapes) == {"NomadQuorumLost"}
     assert pages(exporter.scrapes + partner.failing({START + 6})) == set()
     assert set(alerts_of(exporter.scrapes + partner)) == {"NomadExportersDisagree"}
 
@@ -300,7 +300,7 @@ def test_total_loss_pages_although_the_exporter_has_never_seen_a_server():
     alerts = alerts_of(observe(site, 5, killed(*SERVERS), start=0))
 
     assert alerts[QUORUM_LOST].first <= 2
-    assert "NomadNoLeader servers critical" in alerts
+    assert {alert for alert in alerts if "critical" in alert} == {QUORUM_LOST}
 
 
 @pytest.mark.parametrize("servers", [3, 1])
@@ -641,7 +641,7 @@ def test_dead_server_that_nobody_replaces_on_nomad_2_keeps_an_alert(servers, ale
         watched.watch(12)
 
         assert 'nomad_agent_up{agent="s3"' in exporter.get_page("/metrics")
-        assert alert in firing(exporter) & firing(restarted)
+        assert (firing(exporter), alert in firing(restarted)) == ({S3_IS_DEAD}, True)
 
 
 @full

@@ -39,11 +39,11 @@ pytestmark = [
 
 OUTAGE = "two dead servers"
 QUORUM_LOST = "NomadQuorumLost servers critical"
-NO_LEADER = "NomadNoLeader servers critical"
 LEADER_HANGS = "NomadLeaderHangs servers critical"
 NO_EXPORTER = "NomadExporterDown critical"
 
 FOR_EVERY_CHANGE = (
+    "servers that reach no other",
     "hanging leader",
     "most clients dead",
     "ACLs off and certificates on their last day",
@@ -68,8 +68,6 @@ def assert_on_time(name: str, alerts: Mapping[str, Span], later: int = 0) -> Non
         # The ranges of Prometheus 3 lack their oldest sample, so an alert can come a minute earlier.
         assert max(1, start - 1) <= first - START <= start + later, alert
         assert 0 <= last - incident.repair < end, alert
-    if QUORUM_LOST in alerts:
-        assert alerts[NO_LEADER].last <= alerts[QUORUM_LOST].last, "Alertmanager would page during the recovery"
 
 
 def firing_in(minute: int, alerts: Mapping[str, Span]) -> set[str]:
@@ -291,7 +289,7 @@ def test_unchanged_files_raise_the_same_alerts():
 def test_exporter_that_starts_during_an_outage_pages():
     alerts = alerts_of(play(OUTAGE).late)
 
-    assert alerts[NO_LEADER].first <= INCIDENTS[OUTAGE].restart + 3
+    assert alerts[QUORUM_LOST].first <= INCIDENTS[OUTAGE].restart + 3
 
 
 @pytest.mark.full
@@ -367,14 +365,14 @@ TEXTS = {
             "default/global has no quorum that an exporter can see. Bring back s2, s3. ",
             "Start Nomad",
         ),
-        "NomadNoLeader": ("has no leader", "Not responding: s2.global, s3.global. Start Nomad on s2, s3 "),
         "NomadAgentNotLive": ("Server s2 does not respond", "The agent, its machine or the network"),
     },
     "most clients dead": {"NomadClientsNotReady": ("3 of 4 clients of default/global", "Among them: c")},
-    "dead server": {"NomadVotersMissing": ("has 2 voters, but its bootstrap_expect is 3", "First look:")},
+    "servers that reach no other": {"NomadNoLeader": ("has no leader", "First look:")},
+    "server that is not listed and has left": {
+        "NomadVotersMissing": ("has 2 voters, but its bootstrap_expect is 3", "First look:")
+    },
     "client outside the allowed networks": {"NomadAgentsRefused": ("refuses 1 of the agents", "First look:")},
-    "isolated server": {"NomadServersNotConverging": ("knows 2 alive servers", "4648")},
-    "overloaded server": {"NomadGossipUnhealthy": ("misses gossip probes", "score is 3, and 0")},
     "server that starts its own cluster": {"NomadTwoLeaders": ("2 servers of default/global", "Stop no server")},
     "unstable network": {"NomadLeaderFlapping": ("keeps changing its leader", "Restart no server")},
     "blocked leader": {"NomadLeaderHangs": ("No follower reaches the leader", "4647")},
@@ -397,6 +395,25 @@ def test_texts_are_complete_and_name_what_is_wrong(name):
         texts = next(texts for labels, texts in alerts if labels["alertname"] == alert)
         assert summary in texts["summary"]
         assert description in texts["description"]
+
+
+SYMPTOMS = {
+    OUTAGE: ("has no leader", "Start Nomad on s2.global, s3.global "),
+    "isolated server": ("knows 2 alive servers", "4648"),
+    "overloaded server": ("misses gossip probes", "score is 3, and 0"),
+}
+"""A part of the summary and a part of the description of an alert that its cause holds back."""
+
+
+@incidents(SYMPTOMS)
+def test_new_exporter_words_a_symptom_that_its_predecessor_may_have_raised(name):
+    summary, description = SYMPTOMS[name]
+    page = parse_page(play(name).late.until(INCIDENTS[name].repair)[-1].body)
+
+    served = [labels for labels, _ in page.samples["nomad_alert_text_timestamp_seconds"]]
+    [texts] = [labels for labels in served if summary in labels["summary"]]
+
+    assert description in texts["description"]
 
 
 @pytest.mark.ci

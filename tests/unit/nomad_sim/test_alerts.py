@@ -63,5 +63,5 @@ def test_incidents_raise_existing_alerts() -> None:
 
 
 def test_summary_names_the_alerts() -> None:
-    assert INCIDENTS["quorum-lost"].summary.endswith("Alerts: NomadQuorumLost, NomadNoLeader, NomadClientsNotReady.")
+    assert INCIDENTS["quorum-lost"].summary.endswith("Alerts: NomadQuorumLost.")
     assert INCIDENTS["rolling-restart"].summary == INCIDENTS["rolling-restart"].title

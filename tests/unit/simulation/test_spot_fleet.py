@@ -21,7 +21,6 @@ SIZE = 12
 
 NODE_DOWN = Alert("NomadNodeDown", "warning")
 MOST_CLIENTS_LOST = Alert("NomadClientsNotReady", "critical")
-SOME_CLIENTS_LOST = Alert("NomadClientsNotReady", "warning")
 
 
 def test_plan_replaces_every_machine_and_depends_only_on_the_seed() -> None:
@@ -55,7 +54,7 @@ def test_loss_of_most_clients_is_critical_until_the_capacity_is_back(tmp_path: P
     outcome = play(Plan(SIZE, 42 * MINUTE, events), shipped_rules(), tmp_path)
     critical = outcome.firing[MOST_CLIENTS_LOST].keys()
 
-    assert outcome.firing.keys() == {MOST_CLIENTS_LOST, SOME_CLIENTS_LOST, NODE_DOWN}
+    assert outcome.firing.keys() == {MOST_CLIENTS_LOST, NODE_DOWN}
     # The servers notice the loss after 20 s, the exporter reads it within a minute, and then waits for three minutes.
     assert set(range(loss + 5, half_refill + 1)) <= critical <= set(range(loss + 4, half_refill + 6))
     assert (outcome.firing[NODE_DOWN][half_refill], outcome.firing[NODE_DOWN][refill]) == (9, 4)

@@ -8,6 +8,7 @@ from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.lifecycle import SETTLE_SECONDS, Alerts, next_alerts
+from nomad_exporter.problems.alerts.table import Topic
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.metrics import alert_sections
 from nomad_exporter.problems.problem import Problem
@@ -70,9 +71,18 @@ class Run:
         return {key.row.name for key, alert in self.alerts.by_key.items() if not alert.has_begun}
 
     @property
+    def held_back(self):
+        return {key.row.name for key, alert in self.alerts.by_key.items() if alert.is_held_back}
+
+    @property
     def judged(self):
         """The judged alerts. For NomadAgentNotLive, that is the alert about servers."""
-        return {judgement.alert for judgement in self.alerts.judgements if not judgement.scope.endswith(", clients")}
+        return {judgement.alert for judgement in self.usual_judgements if not judgement.scope.endswith(", clients")}
+
+    @property
+    def usual_judgements(self):
+        """The judgements, without those about the alerts that were set aside."""
+        return [judgement for judgement in self.alerts.judgements if judgement.topic in set(Topic)]
 
     @property
     def due_lines(self):

@@ -79,17 +79,16 @@ def with_nodes(nodes, servers=None, **agents):
 
 
 @pytest.mark.parametrize(
-    ("fleet", "alert", "seconds", "earlier"),
+    ("fleet", "alert", "seconds"),
     [
-        pytest.param(with_dead("s2", "s3"), "NomadQuorumLost", 30, set(), id="two dead"),
-        pytest.param(with_dead("s2", "s3"), "NomadNoLeader", 105, {"NomadQuorumLost"}, id="two dead for long"),
-        pytest.param(LEADERLESS, "NomadNoLeader", 105, set(), id="endless election"),
-        pytest.param(with_blocked_leader(), "NomadLeaderHangs", 105, set(), id="blocked leader"),
+        pytest.param(with_dead("s2", "s3"), "NomadQuorumLost", 30, id="two dead"),
+        pytest.param(LEADERLESS, "NomadNoLeader", 105, id="endless election"),
+        pytest.param(with_blocked_leader(), "NomadLeaderHangs", 105, id="blocked leader"),
     ],
 )
-def test_outage_raises_only_its_own_alert_as_soon_as_the_wait_is_over(fleet, alert, seconds, earlier):
-    assert due_after(seconds - 1, situation_of(fleet)) == earlier
-    assert due_after(seconds, situation_of(fleet)) == {*earlier, alert}
+def test_outage_raises_only_its_own_alert_as_soon_as_the_wait_is_over(fleet, alert, seconds):
+    assert due_after(seconds - 1, situation_of(fleet)) == set()
+    assert due_after(seconds, situation_of(fleet)) == {alert}
 
 
 def test_servers_that_the_exporter_cannot_ask_are_no_evidence_that_the_leader_is_missing():
@@ -104,7 +103,7 @@ def test_servers_that_the_exporter_cannot_ask_are_no_evidence_that_the_leader_is
 
 @pytest.mark.parametrize(
     ("leader_of_s3", "alerts"),
-    [(1, {"NomadConflictingViews"}), (3, {"NomadConflictingViews", "NomadTwoLeaders"})],
+    [(1, {"NomadConflictingViews"}), (3, {"NomadTwoLeaders"})],
     ids=["one leader", "two leaders"],
 )
 def test_conflict_is_critical_only_if_several_servers_claim_to_lead(leader_of_s3, alerts):
@@ -293,7 +292,10 @@ def polled_clients(silent, total):
 
 
 def severities_after(seconds, situation):
-    return after(seconds, situation).values_of("severity", NOT_READY)
+    """Return the severities whose wait is over. The alerts about single nodes hold back the warning."""
+    alerts = after(seconds, situation).alerts.by_key
+    ready = [key for key, alert in alerts.items() if alert.has_begun or alert.is_held_back]
+    return {key.severity for key in ready if key.row.name == NOT_READY}
 
 
 @pytest.mark.parametrize(
@@ -379,15 +381,17 @@ def test_alert_about_a_job_lasts_until_its_all_clear():
 @pytest.mark.parametrize(
     ("status", "alerts"),
     [
-        (DeploymentStatus.PAUSED, {"NomadJobDegraded"}),
-        (DeploymentStatus.FAILED, {"NomadJobDegraded", "NomadDeploymentFailed"}),
-        (DeploymentStatus.ROLLED_BACK, {"NomadJobDegraded", "NomadDeploymentFailed"}),
+        (DeploymentStatus.PAUSED, set()),
+        (DeploymentStatus.FAILED, {"NomadDeploymentFailed"}),
+        (DeploymentStatus.ROLLED_BACK, {"NomadDeploymentFailed"}),
     ],
 )
-def test_degraded_job_also_raises_the_alert_about_its_deployment_only_if_that_has_failed(status, alerts):
+def test_degraded_job_holds_back_the_alert_about_its_deployment_only_if_that_has_failed(status, alerts):
     job = service("web", running=1, deployment=deployed("web", status).deployment)
 
-    assert due_after(0, WITH_JOBS, job_problem(Kind.JOB_DEGRADED, job)) == alerts
+    run = settled(WITH_JOBS).see_twice(WITH_JOBS, 0, job_problem(Kind.JOB_DEGRADED, job))
+
+    assert (run.due.keys(), run.held_back) == ({"NomadJobDegraded"}, alerts)
 
 
 # Problems without an alert of their own.

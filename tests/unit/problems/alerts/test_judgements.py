@@ -47,11 +47,11 @@ def of_job(kind, **fields):
 
 
 def scopes_of(alert, run):
-    return {judgement.scope for judgement in run.alerts.judgements if judgement.alert == alert}
+    return {judgement.scope for judgement in run.usual_judgements if judgement.alert == alert}
 
 
 def whole_topics(run):
-    return {judgement.topic for judgement in run.alerts.judgements if judgement.scope == EVERYTHING}
+    return {judgement.topic for judgement in run.usual_judgements if judgement.scope == EVERYTHING}
 
 
 def unjudged(run):

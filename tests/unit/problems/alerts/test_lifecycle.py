@@ -38,8 +38,8 @@ def test_new_exporter_does_not_add_up_short_outages():
     for _ in range(5):
         run.see(TWO_DEAD, STEP).see(HEALTHY, 2 * STEP)
 
-    assert "NomadNoLeader" not in run.due
-    assert "NomadNoLeader" in run.see(TWO_DEAD, Kind.NO_LEADER.value.wait + STEP).due
+    assert "NomadNoLeader" not in {*run.due, *run.held_back}
+    assert "NomadNoLeader" in run.see(TWO_DEAD, Kind.NO_LEADER.value.wait + STEP).held_back
 
 
 def test_series_of_an_ended_alert_is_zero_for_a_while():
@@ -81,10 +81,10 @@ def test_unnamed_voters_that_are_missing_at_the_start_are_told_almost_as_soon_as
     assert "NomadVotersMissing" not in Run().see(HEALTHY, 240 + STEP, problem(Kind.VOTERS_MISSING)).due
 
 
-def test_implied_problem_raises_its_alert_without_being_listed():
+def test_implied_problem_has_its_alert_without_being_listed():
     run = settled().see(ONE_DEAD, 1200 + STEP, problem(Kind.VOTERS_MISSING, is_implied=True))
 
-    assert "NomadVotersMissing" in run.due
+    assert "NomadVotersMissing" in run.held_back
     assert Kind.VOTERS_MISSING not in {listed.kind for listed in run.record.problems}
 
 

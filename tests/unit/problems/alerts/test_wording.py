@@ -50,10 +50,12 @@ def test_outage_of_servers_that_have_moved_has_the_remedy_of_its_problem():
     voter = next(iter(state.quorum.lost))
     moved = replace(state, quorums=(replace(state.quorum, moved={voter: rpc(11)}),))
 
-    run = settled().see(replace(TWO_DEAD, clusters=[moved]), 120)
+    run = Run().see(replace(TWO_DEAD, clusters=[moved]), 120)
 
-    for alert in ("NomadQuorumLost", "NomadNoLeader"):
-        summary, description, _ = run.texts_of(alert)
+    [quorum_lost] = run.values_of("id", "NomadQuorumLost")
+    [no_leader] = [each for each, texts in run.alerts.texts.items() if "has no leader" in texts.summary]
+    for alert_id in (quorum_lost, no_leader):
+        summary, description, _ = run.alerts.texts[alert_id]
         assert "Raft still has the old addresses of servers that have moved" in description
         assert "Not responding: s2.global, s3.global. " in f"{summary} {description}"
 

@@ -1,0 +1,55 @@
+"""Symptoms: an alert does not begin while an alert about its cause is due. The column ``held_by`` names the causes.
+
+The wait of a symptom runs on meanwhile, so the symptom begins at once if it outlasts its cause. A cause that comes
+later ends no alert.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import product
+
+from nomad_exporter.problems.alerts.alert import Alert, AlertKey
+from nomad_exporter.problems.alerts.table import ALERTS, Causes
+
+Rule = tuple[str, str]
+"""The name and the severity of an alert."""
+
+_CAUSES = {causes for row in ALERTS for causes in row.held_by}
+_CAUSES_BY_ROW = {row: [causes for causes in _CAUSES if row.name in causes.names] for row in ALERTS}
+
+
+def find_explained(alerts: Mapping[AlertKey, Alert], due: Iterable[AlertKey]) -> set[AlertKey]:
+    """Return the alerts whose wait is over, and that have a cause among the ``due`` alerts."""
+    links = {_link(causes, alerts[key]) for key in due for causes in _CAUSES_BY_ROW.get(key.row, ())}
+    links.discard(None)
+    return {
+        key
+        for key, alert in alerts.items()
+        if alert.has_begun and any(_link(causes, alert) in links for causes in key.row.held_by)
+    }
+
+
+def _link(causes: Causes, alert: Alert) -> tuple[object, ...] | None:
+    """Return what a cause and its symptom have in common, or None if the alert lacks one of these labels."""
+    labels = dict(alert.labels)
+    values = [labels.get(name) for name in ("nomad_cluster", "nomad_region", *causes.same)]
+    return (causes, *values) if all(values) else None
+
+
+def list_symptoms() -> Mapping[Rule, set[Rule]]:
+    """Return the rules that each rule can hold back."""
+    symptoms = defaultdict(set)
+    for cause, symptom in _pairs():
+        symptoms[cause].add(symptom)
+    return dict(symptoms)
+
+
+def _pairs() -> Iterator[tuple[Rule, Rule]]:
+    rules = {(row.name, severity) for row in ALERTS for severity in row.severities}
+    for row in ALERTS:
+        for causes, severity, (name, its_severity) in product(row.held_by, row.severities, rules):
+            is_comparable = severity == its_severity or "severity" not in causes.same
+            if name in causes.names and is_comparable:
+                yield (name, its_severity), (row.name, severity)
