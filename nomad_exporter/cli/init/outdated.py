@@ -20,6 +20,7 @@ from nomad_exporter.cli.init.routes import (
     differs_only_in_times,
     find_route,
     has_inhibit_rule,
+    is_needless,
     list_edits,
     sections,
     subroutes,
@@ -115,7 +116,8 @@ def _find_our_route(kept: Section, shipped: Section) -> Section:
 
 def _check_inhibit_rules(kept: Section, shipped: Section) -> Iterator[str]:
     for number, rule in enumerate(sections(kept, "inhibit_rules"), start=1):
-        if not has_inhibit_rule(shipped, rule) and _NOT_OUR_ALERTS not in words(rule, "target_matchers"):
+        is_ours = has_inhibit_rule(shipped, rule) or is_needless(rule)
+        if not is_ours and _NOT_OUR_ALERTS not in words(rule, "target_matchers"):
             yield (
                 f"Entry {number} of inhibit_rules may hide our alerts. If it is from an earlier release, delete it. "
                 'If it is your own, add alert_source!="nomad-exporter" to its source_matchers and target_matchers.'

@@ -25,12 +25,29 @@ _ROUTE_LISTS = ("matchers", "group_by")
 _SHOWN_KEYS = (*_ROUTE_LISTS, *_ROUTE_TIMES, "receiver", "continue")
 _INHIBIT_KEYS = ("source_matchers", "target_matchers", "equal")
 
+_NEEDLESS_INHIBIT_RULES = (
+    *("6918f55af8b9", "493395e593c9", "ebce306b9839", "9a7b83471436", "d4fd5d32a090", "4770099b6ef6"),
+    *("427534a7958d", "3a6695e06b66", "307d67a3591e", "73a7dd1af340", "1748ca08f39a", "f43d800234dc"),
+)
+"""The checksums of the inhibit rules of 2.0.0 that this release does not need, and that do no harm."""
+
+_EARLIER_CHECKSUMS = {"bf7b7e49bf5f": "a3f13ad0af1a"}
+"""Our file only lacks the needless rules of 2.0.0, so it keeps the checksum that users of 2.0.0 have saved.
+
+The key is the file's own checksum. Any further change to its routes or inhibit rules therefore ends this exception.
+"""
+
 
 def checksum_routes(shipped_text: str) -> str:
     """Return a text that changes with our routes and inhibit rules, but not with their comments or layout."""
     shipped = parse_yaml(shipped_text)
-    meaning = json.dumps([shipped["route"]["routes"], shipped["inhibit_rules"]], sort_keys=True)
-    return hashlib.sha256(meaning.encode()).hexdigest()[:12]
+    checksum = _checksum([shipped["route"]["routes"], shipped["inhibit_rules"]])
+    return _EARLIER_CHECKSUMS.get(checksum, checksum)
+
+
+def _checksum(value: object) -> str:
+    text = json.dumps(value, sort_keys=True)
+    return hashlib.sha256(text.encode()).hexdigest()[:12]
 
 
 def list_edits(kept: Section, shipped: Section) -> Iterator[str]:
@@ -71,8 +88,16 @@ def find_route(routes: Iterable[Section], wanted: Section) -> Section:
 
 def has_inhibit_rule(config: Section, wanted: Section) -> bool:
     """Return whether a configuration has an inhibit rule with the meaning of ``wanted``."""
-    rules = sections(config, "inhibit_rules")
-    return any(all(words(rule, key) == words(wanted, key) for key in _INHIBIT_KEYS) for rule in rules)
+    return _meaning(wanted) in map(_meaning, sections(config, "inhibit_rules"))
+
+
+def is_needless(inhibit_rule: Section) -> bool:
+    """Return whether an inhibit rule is from an earlier release of ours, and may stay although we no longer ship it."""
+    return _checksum(_meaning(inhibit_rule)) in _NEEDLESS_INHIBIT_RULES
+
+
+def _meaning(inhibit_rule: Section) -> list[list[str]]:
+    return [sorted(words(inhibit_rule, key)) for key in _INHIBIT_KEYS]
 
 
 def _has_route(kept: Section, shipped: Section) -> bool:

@@ -15,6 +15,9 @@ ROOT = Path(__file__).parents[4]
 SHIPPED = (ROOT / "prometheus/alertmanager.yml").read_text()
 CONFIG = yaml.safe_load(SHIPPED)
 INHIBIT_RULES = CONFIG["inhibit_rules"]
+RELEASED = Path(__file__).with_name("setup-2.0.0")
+RELEASED_TEXT = (RELEASED / "alertmanager/alertmanager.yml").read_text()
+RELEASED_ROUTES = yaml.safe_load((RELEASED / "init.yml").read_text())["routes"]
 TITLE = '{{ template "nomad_exporter.title" . }}'
 
 
@@ -127,6 +130,27 @@ def test_checksum_follows_the_routes_and_inhibit_rules_but_not_the_comments():
     assert checksum_routes(changed()) == checksum_routes(SHIPPED)
     assert checksum_routes(OUTDATED["Change the route for"]) != checksum_routes(SHIPPED)
     assert checksum_routes(changed(inhibit_rules=[])) != checksum_routes(SHIPPED)
+
+
+def test_released_file_that_is_merged_into_another_has_no_warning(check):
+    config = yaml.safe_load(RELEASED_TEXT)
+    config["route"]["routes"].append({"receiver": "databases"})
+    reordered = [{key: items[::-1] for key, items in rule.items()} for rule in config["inhibit_rules"]]
+    config["inhibit_rules"] = [{"target_matchers": ["alert_source != nomad-exporter"]}, *reordered]
+
+    assert check(yaml.safe_dump(config)) == []
+
+
+def test_tuned_file_of_the_last_release_needs_no_merge(check):
+    [note] = check(RELEASED_TEXT.replace("group_wait: 10s", "group_wait: 1s"), RELEASED_ROUTES)
+
+    assert note.startswith("Our routes and inhibit rules have not changed, but")
+
+
+def test_only_the_inhibit_rules_that_have_changed_since_1_0_0_are_named(check):
+    first_release = RELEASED_TEXT.replace("Failing|NomadTask", "Failing|NomadAllocationsUnknown|NomadTask")
+
+    assert re.findall(r"Entry (\d+) of inhibit_rules may hide", "".join(check(first_release))) == ["19", "20"]
 
 
 def test_running_alertmanager_needs_the_template_and_filled_receivers(check):
