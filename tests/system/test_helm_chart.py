@@ -804,6 +804,15 @@ SIDE_EFFECTS: dict[str, dict[str, Any]] = {
     "unknown alert": {"NomadSomethingElseAltogether": {"info": {"enabled": False}}, "NomadAclOff": {"severity": "low"}},
     "waits": {name: {"for": "23h60m"} for name in ALERT_NAMES},
     "severities": {"NomadQuorumLost": {"severity": "info"}, "NomadVotersMissing": {"severity": "critical"}},
+    "every second alert off": {name: {"enabled": False} for name in ALERT_NAMES[::2]},
+    "every second rule lowered": {
+        rule["alert"]: {rule["labels"]["severity"]: {"severity": "info"}} for rule in load_alerts()[::2]
+    },
+    "one rule of two": {
+        "NomadJobDegraded": {"severity": "info", "warning": {"labels": {"severity": "critical"}}},
+        "NomadJobNotStarting": {"critical": {"enabled": False}},
+        "NomadNodeDown": {"enabled": False},
+    },
 }
 
 

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import product
@@ -42,6 +43,10 @@ class _Alert:
     change: AlertChange
 
     @property
+    def is_enabled(self) -> bool:
+        return self.change.is_enabled
+
+    @property
     def severity(self) -> str:
         return self.change.labels.get("severity", self.original_severity)
 
@@ -49,22 +54,32 @@ class _Alert:
     def urgency(self) -> int:
         return _URGENCY.get(self.severity, _URGENCY["warning"])
 
+    @property
+    def is_lowered(self) -> bool:
+        return self.urgency < _URGENCY[self.original_severity]
+
+
+_Pair = tuple[_Alert, _Alert]
+"""A cause, and a symptom that it can hide."""
+
 
 def list_side_effects(rules: Iterable[Rule], inhibit_rules: Iterable[InhibitRule], changes: RuleChanges) -> list[str]:
     """Return one line for each side effect that the ``changes`` have on the shipped alerting ``rules``."""
     alerts = [_with_change(rule, changes) for rule in rules]
-    enabled = [alert for alert in alerts if alert.change.is_enabled]
+    enabled = [alert for alert in alerts if alert.is_enabled]
     enabled_names = {alert.name for alert in enabled}
-    lines = list(_about_inhibition(enabled, inhibit_rules))
+    held_back = _list_held_back(alerts)
+    lines = list(_about_hidden_alerts([*held_back, *_list_inhibited(enabled, inhibit_rules)]))
     lines.extend(_about_labels("alertLabels", changes.alert_labels))
     lines.extend(_about_unknown_alert(name, alerts) for name in changes.unknown_alerts)
     for alert in alerts:
-        if alert.change.is_enabled:
+        if alert.is_enabled:
             lines.extend(_about_severity(alert))
             lines.extend(_about_labels(alert.name, alert.change.labels))
             lines.extend(_about_wait(alert))
-        elif alert.name in enabled_names:
-            lines.append(_about_missing_rule(alert))
+        else:
+            symptoms = [symptom for cause, symptom in held_back if cause.name == alert.name and not cause.is_enabled]
+            lines.extend(_about_missing_rule(alert, symptoms, has_other_rule=alert.name in enabled_names))
     return sorted(set(lines))
 
 
@@ -86,14 +101,27 @@ def _stem(alert: str) -> str:
     return alert.lower().removeprefix("nomad")
 
 
-def _about_missing_rule(alert: _Alert) -> str:
+def _about_missing_rule(alert: _Alert, symptoms: Sequence[_Alert], *, has_other_rule: bool) -> Iterator[str]:
+    """Yield a line if a rule that is switched off loses more than the user may expect."""
     start = f"{alert.name}: the {alert.original_severity} rule is switched off"
-    if JOB_ALERT.search(alert.name):
-        return (
-            f"{start}, so {_JOBS_OF_SEVERITY[alert.original_severity]} never raise this alert. "
+    also_lost = ""
+    if symptoms:
+        also_lost = f"While its fault lasts, the exporter still holds back {_join(symptoms)}. "
+    if has_other_rule and JOB_ALERT.search(alert.name):
+        yield (
+            f"{start}, so {_JOBS_OF_SEVERITY[alert.original_severity]} never raise this alert. {also_lost}"
             "To choose which jobs page you, keep both rules, and set --verdict.critical-jobs."
         )
-    return f"{start}. The other rule has a different condition, so check in the runbook that it covers what you need."
+    elif has_other_rule:
+        yield (
+            f"{start}. {also_lost}"
+            "The other rule has a different condition, so check in the runbook that it covers what you need."
+        )
+    elif symptoms:
+        yield (
+            f"{alert.name}: this alert is switched off. {also_lost}"
+            "Switch the alert on again, or that fault may go unreported."
+        )
 
 
 def _about_severity(alert: _Alert) -> Iterator[str]:
@@ -132,22 +160,56 @@ def to_seconds(duration: str) -> int:
     return sum(int(number) * _UNIT_SECONDS[unit] for number, unit in re.findall(r"(\d+)([a-z]+)", duration))
 
 
-def _about_inhibition(alerts: Sequence[_Alert], inhibit_rules: Iterable[InhibitRule]) -> Iterator[str]:
-    """Yield a line for each alert that hides alerts with a higher severity, whose receiver then gets neither."""
-    hidden: dict[tuple[str, str], set[str]] = {}
+def _about_hidden_alerts(pairs: Iterable[_Pair]) -> Iterator[str]:
+    """Yield a line for each changed severity that lets a cause hide a more urgent symptom."""
+    symptoms_of_lowered = defaultdict(list)
+    causes_of_raised = defaultdict(list)
+    for cause, symptom in pairs:
+        if not cause.is_enabled or cause.urgency >= symptom.urgency:
+            continue
+        if cause.is_lowered:
+            symptoms_of_lowered[cause.name, cause.severity].append(symptom)
+        else:
+            causes_of_raised[symptom.name, symptom.severity].append(cause)
+    advice = "Give a cause at least the severity of the alerts that it hides."
+    for (name, severity), symptoms in symptoms_of_lowered.items():
+        yield f"{name}: while this alert fires as {severity}, it can hide {_join(symptoms)}. {advice}"
+    for (name, severity), causes in causes_of_raised.items():
+        yield f"{name}: even as {severity}, this alert can be hidden by {_join(causes)}. {advice}"
+
+
+def _join(alerts: Iterable[_Alert]) -> str:
+    names = {f"{alert.name} ({alert.severity})" for alert in alerts}
+    return ", ".join(sorted(names))
+
+
+def _list_held_back(alerts: Sequence[_Alert]) -> list[_Pair]:
+    """Return each cause with each enabled symptom that the exporter holds back, whatever the rules say.
+
+    Return nothing if all rules are enabled and keep their severity, because no pair then needs a warning.
+    """
+    if all(alert.is_enabled and alert.severity == alert.original_severity for alert in alerts):
+        return []
+    # The table imports all finders of problems, which init needs nowhere else.
+    from nomad_exporter.problems.alerts.symptoms import list_symptoms
+
+    by_rule = {(alert.name, alert.original_severity): alert for alert in alerts}
+    return [
+        (by_rule[cause], by_rule[symptom])
+        for cause, symptoms in list_symptoms().items()
+        for symptom in symptoms
+        if by_rule[symptom].is_enabled
+    ]
+
+
+def _list_inhibited(alerts: Sequence[_Alert], inhibit_rules: Iterable[InhibitRule]) -> Iterator[_Pair]:
+    """Yield each cause with each symptom that Alertmanager can inhibit even if their severities differ."""
     for rule in inhibit_rules:
         if "severity" in rule["equal"]:
             continue
         sources = [alert for alert in alerts if _can_match(alert, rule["source_matchers"])]
         targets = [alert for alert in alerts if _can_match(alert, rule["target_matchers"])]
-        for source, target in product(sources, targets):
-            if source.urgency < target.urgency:
-                hidden.setdefault((source.name, source.severity), set()).add(f"{target.name} ({target.severity})")
-    for (name, severity), names in hidden.items():
-        yield (
-            f"{name}: while this alert fires as {severity}, Alertmanager can hide {', '.join(sorted(names))}. "
-            "Give an alert at least the severity of the alerts that it hides."
-        )
+        yield from product(sources, targets)
 
 
 def _can_match(alert: _Alert, matchers: Iterable[str]) -> bool:

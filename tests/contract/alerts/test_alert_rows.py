@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import re
+from itertools import product
 from pathlib import Path
 
+import yaml
+
+from nomad_exporter.problems.alerts.symptoms import list_symptoms
 from nomad_exporter.problems.alerts.table import ALERTS, ALL_ROWS, LOOK_BACKS, OF_OUTAGES, Topic
 from tools.rules import load_alerts
 
@@ -27,3 +31,16 @@ def test_outages_are_the_rows_that_the_rules_hold_for_a_day() -> None:
     selected = [row for row in ALERTS if row.topic is Topic.SERVERS and "critical" in row.severities]
 
     assert selected == list(OF_OUTAGES)
+
+
+def test_chart_has_the_causes_and_symptoms_of_the_rows() -> None:
+    [copy] = re.findall(r'define "nomad-exporter.symptoms" -}}(.*?){{', CHART_WARNINGS.read_text(), re.DOTALL)
+    rules = [(row.name, severity) for row in ALL_ROWS for severity in row.severities]
+    pairs = set()
+    for entry in yaml.safe_load(copy):
+        for (cause, of_cause), (symptom, of_symptom) in product(rules, rules):
+            is_comparable = of_cause == of_symptom or not entry.get("sameSeverity")
+            if cause in entry["causes"] and symptom in entry["symptoms"] and is_comparable:
+                pairs.add(((cause, of_cause), (symptom, of_symptom)))
+
+    assert pairs == {(cause, symptom) for cause, symptoms in list_symptoms().items() for symptom in symptoms}

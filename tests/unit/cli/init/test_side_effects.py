@@ -32,8 +32,23 @@ RISKY = {
     "NomadExporterDown: {warning: {enabled: false}}": "The other rule has a different condition",
     "NomadJobDown: {labels: {nomad_job: web}}": "the label nomad_job tells alerts apart",
     "NomadTaskOutOfMemory: {for: 60m}": "looks back for only 1h, so with for: 60m it may never fire",
-    "NomadQuorumLost: {severity: warning}": "NomadNoLeader (critical)",
-    "NomadNodeDisconnected: {severity: critical}": "NomadNodeDown: while this alert fires as warning",
+    "NomadJobDegraded: {warning: {enabled: false}}": "NomadJobUnplaceable (warning). To choose which jobs",
+    "NomadJobDegraded: {enabled: false}": "NomadJobUnplaceable (critical), NomadJobUnplaceable (warning).",
+    "NomadTwoLeaders: {enabled: false}, NomadConflictingViews: {severity: critical}": (
+        "NomadTwoLeaders: this alert is switched off. While its fault lasts, the exporter still holds back "
+        "NomadConflictingViews (critical). Switch the alert on again, or that fault may go unreported."
+    ),
+    # Both the exporter and Alertmanager hide NomadNoLeader.
+    "NomadQuorumLost: {severity: warning}": (
+        "NomadQuorumLost: while this alert fires as warning, it can hide NomadClientsNotReady (critical), "
+        "NomadNoLeader (critical). Give a cause at least the severity of the alerts that it hides."
+    ),
+    "NomadAllPollsFailing: {severity: info}": "it can hide NomadJobsUnread (warning), NomadPollFailing (warning).",
+    "NomadTwoLeaders: {severity: warning}, NomadConflictingViews: {severity: critical}": "NomadTwoLeaders: while",
+    "NomadGossipUnhealthy: {severity: critical}": (
+        "NomadGossipUnhealthy: even as critical, this alert can be hidden by NomadAgentNotLive (warning), "
+        "NomadApplyLag (warning), NomadLeaderContactLost (warning)."
+    ),
 }
 
 
@@ -49,10 +64,12 @@ def test_change_that_can_lose_an_alert_has_one_warning(check, text, message):
 @pytest.mark.parametrize(
     "text",
     [
-        "NomadJobDown: {enabled: false}",
-        "NomadJobDown: {severity: critical, warning: {labels: {original_severity: warning}}}",
+        "NomadBatchJobFailed: {enabled: false}",
+        "NomadJobNotStarting: {severity: critical, warning: {labels: {original_severity: warning}}}",
         "NomadTaskOutOfMemory: {severity: critical, for: 30m, labels: {team: shop}}",
-        "NomadQuorumLost: {enabled: false, severity: info}",
+        "NomadAllPollsFailing: {enabled: false, severity: info}",
+        "NomadTwoLeaders: {enabled: false}, NomadConflictingViews: {enabled: false}",
+        "NomadTwoLeaders: {severity: warning}",
     ],
 )
 def test_harmless_change_has_no_warning(check, text):
