@@ -64,6 +64,9 @@ BY_EVIDENCE = None
 NEVER = math.inf
 """The wait of a kind that is only ever shown."""
 
+STARTS_WINDOW = 900.0
+"""The seconds within which the starts of a problem are counted."""
+
 ANY_NUMBER = math.inf
 """The normal starts of a kind that normal work can cause again and again."""
 
@@ -87,7 +90,7 @@ class KindRow(NamedTuple):
     """The seconds for which normal work can look like this problem."""
 
     normal_starts: float
-    """How often normal work can start this problem within a short time. ``recurrence.py`` counts the starts."""
+    """How often normal work can start this problem within ``STARTS_WINDOW``. ``recurrence.py`` counts the starts."""
 
     is_risk: bool
     """Whether the problem only warns of harm to come, as a certificate that will expire does.

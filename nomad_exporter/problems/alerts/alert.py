@@ -24,6 +24,7 @@ class Aside(StrEnum):
     """Why another exporter may need longer to judge an alert than others of its name. See ``judgements.py``."""
 
     UNKNOWN_JOB = "unknown jobs"
+    RECURRING = "recurring"
     BESIDE_CAUSE = "beside a cause"
 
     def mark(self, topic_or_scope: str) -> str:

@@ -16,6 +16,7 @@ Some doubts about one alert last for long, and the other alerts of its name must
 *sets aside* such an alert: the alert gets a topic and a scope of its own, which are judged apart.
 
 - If the servers are slow to notice a death, a job on a silent client can stay unknown for hours.
+- If a fault keeps coming back, a successor must watch for long enough to count its returns.
 - A job's alert that is due beside its cause is held back by a successor, for as long as that job is broken.
 """
 
@@ -25,6 +26,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.discovery.metrics import filter_label
 from nomad_exporter.cluster.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_OFF
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
@@ -41,16 +43,31 @@ from nomad_exporter.problems.alerts.table import (
     AlertRow,
     Topic,
 )
+from nomad_exporter.problems.finders.servers import FLAPPING_SECONDS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import NEVER, Severity
+from nomad_exporter.problems.traits import ANY_NUMBER, NEVER, STARTS_WINDOW, Severity
 
 EVERYTHING = "all"
 """The scope of an exporter that can judge a whole topic. It ends the alerts about what has left the configuration."""
 
 _ROWS = (*ALERTS, OTHER_PROBLEM)
 _AGENT_ROWS = [row for row in ALERTS if row.topic is Topic.AGENTS]
+
+RECURRENCE_SECONDS = 1.5 * STARTS_WINDOW
+"""How long a new exporter needs to find that a fault recurs. The first of the counted starts can come late."""
+
+_RECURRING_KINDS = {Kind.LEADER_FLAPPING, *(kind for kind in Kind if kind.value.normal_starts != ANY_NUMBER)}
+
+_SECONDS_TO_WATCH = {
+    row: FLAPPING_SECONDS if Kind.LEADER_FLAPPING in row.kinds else RECURRENCE_SECONDS
+    for row in _ROWS
+    if row in JOB_ALERTS or not _RECURRING_KINDS.isdisjoint(row.kinds)
+}
+"""The rows whose faults or causes can recur, and for how long an exporter must watch to rule that out."""
+
 _ROWS_SET_ASIDE = {
+    Aside.RECURRING: list(_SECONDS_TO_WATCH),
     Aside.UNKNOWN_JOB: [row for row in ALERTS if row in JOB_ALERTS],
     Aside.BESIDE_CAUSE: [row for row in ALERTS if row in JOB_ALERTS and row.held_by],
 }
@@ -71,35 +88,44 @@ class AlertJudgement(NamedTuple):
     """If this is set, the judgement is only about one alert."""
 
 
-def find_seen(before: frozenset[Place], context: Context) -> frozenset[Place]:
-    """Return the places in which the exporter's first look is over, given those in which it was over ``before``."""
+def find_seen(before: Mapping[Place, Instant], context: Context) -> Mapping[Place, Instant]:
+    """Return the places in which the exporter's first look is over, each with the instant of its end."""
     places = [(row, region) for region in context.regions for row in _ROWS]
-    return frozenset(place for place in places if place in before or not _awaits_first_answers(*place, context))
+    seen = [place for place in places if place in before or not _awaits_first_answers(*place, context)]
+    return {place: before.get(place, context.situation.now) for place in seen}
 
 
-def find_judgements(seen: Iterable[Place], alerts: Mapping[AlertKey, Alert], context: Context) -> list[AlertJudgement]:
+def find_judgements(
+    seen: Mapping[Place, Instant], alerts: Mapping[AlertKey, Alert], context: Context
+) -> list[AlertJudgement]:
     """Return the judgements for the ``seen`` places, except where the exporter is blind or in doubt."""
     visible = {(row, region) for row, region in seen if row.can_be_seen(context, region)}
     judged = visible.difference(_find_doubts(alerts, context))
     if not judged:
         return []
     judgements = list(_to_judgements(_ROWS, judged, context))
-    for aside, places in _find_judged_asides(judged, alerts, context).items():
+    for aside, places in _find_judged_asides(judged, seen, alerts, context).items():
         judgements += [_as_aside(each, aside) for each in _to_judgements(_ROWS_SET_ASIDE[aside], places, context)]
     return sorted(judgements)
 
 
 def _find_judged_asides(
-    judged: set[Place], alerts: Mapping[AlertKey, Alert], context: Context
+    judged: set[Place], seen: Mapping[Place, Instant], alerts: Mapping[AlertKey, Alert], context: Context
 ) -> Mapping[Aside, set[Place]]:
     """Return the ``judged`` places in which the exporter can also judge the alerts that were set aside."""
     held_back = {(key.row, key.region) for key, alert in alerts.items() if alert.is_held_back}
-    asides = {Aside.BESIDE_CAUSE: judged - held_back}
+    places = judged - held_back
+    watched = {place for place in places if _has_watched_for_returns(place[0], seen[place], context)}
+    asides = {Aside.BESIDE_CAUSE: places, Aside.RECURRING: watched}
     slow_regions = {region for region in context.regions if context.detection_of(region).is_slow}
     if slow_regions:
         undecided = {region for region in slow_regions if _has_undecided_jobs(region, alerts, context)}
-        asides[Aside.UNKNOWN_JOB] = {(row, region) for row, region in judged - held_back if region not in undecided}
+        asides[Aside.UNKNOWN_JOB] = {(row, region) for row, region in places if region not in undecided}
     return asides
+
+
+def _has_watched_for_returns(row: AlertRow, since: Instant, context: Context) -> bool:
+    return row in _SECONDS_TO_WATCH and context.situation.now.since(since) * context.speed >= _SECONDS_TO_WATCH[row]
 
 
 def _as_aside(judgement: AlertJudgement, aside: Aside) -> AlertJudgement:
@@ -176,11 +202,17 @@ def set_aside(
     def reason(key: AlertKey, alert: Alert) -> Aside | None:
         if is_job_unknown(key, alert, context) and context.detection_of(key.region).is_slow:
             return Aside.UNKNOWN_JOB
+        if key.row in _SECONDS_TO_WATCH and _recurs(alert.problem):
+            return Aside.RECURRING
         if key in explained and key.row in JOB_ALERTS:
             return Aside.BESIDE_CAUSE
         return None
 
     return {key: alert._replace(aside=reason(key, alert)) for key, alert in alerts.items()}
+
+
+def _recurs(problem: Problem) -> bool:
+    return problem.kind is Kind.LEADER_FLAPPING or any(each.returns for each in problem.with_causes())
 
 
 def _has_undecided_jobs(region: RegionKey, alerts: Mapping[AlertKey, Alert], context: Context) -> bool:

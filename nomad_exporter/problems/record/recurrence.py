@@ -2,8 +2,8 @@
 
 An *occurrence* is a time in which a problem is present without a pause. A problem becomes *recurring* in three cases:
 
-- It has started more often within ``WINDOW`` than the ``normal_starts`` of its kind.
-- It has started ``LONG_STARTS`` times within ``WINDOW``, and these occurrences add up to ``LONG_SECONDS``.
+- It has started more often within ``STARTS_WINDOW`` than the ``normal_starts`` of its kind.
+- It has started ``LONG_STARTS`` times within ``STARTS_WINDOW``, and these occurrences add up to ``LONG_SECONDS``.
 - It was confirmed, and has come back within ``LEAST_HOLD``.
 
 A recurring problem is confirmed, and stays in the list during its pauses. All is pure.
@@ -19,10 +19,7 @@ from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.problems.problem import Problem, ProblemKey, SymptomGroupKey, since_instant, with_causes_from
-from nomad_exporter.problems.traits import ANY_NUMBER, Severity
-
-WINDOW = 900.0
-"""The seconds within which the starts of a problem are counted."""
+from nomad_exporter.problems.traits import ANY_NUMBER, STARTS_WINDOW, Severity
 
 LONG_STARTS = 3
 """Two rolling restarts start a problem only twice for each agent, however long the reboots take."""
@@ -76,7 +73,7 @@ class ProblemHistory(NamedTuple):
     """The newest occurrence."""
 
     earlier: tuple[Occurrence, ...] = ()
-    """The counted occurrences that began within ``WINDOW`` before the newest one, and at least the last counted one."""
+    """The counted occurrences that began within ``STARTS_WINDOW`` before the newest, and at least the last one."""
 
     recurs_since: Instant | None = None
     """When the first occurrence of a recurring problem began. None for any other problem."""
@@ -137,7 +134,7 @@ def _present(history: ProblemHistory | None, problem: Problem, now: Instant) -> 
 
 def _with_new_occurrence(history: ProblemHistory, now: Instant) -> ProblemHistory:
     counted = [*history.earlier, history.newest] if history.newest.is_counted else history.earlier
-    recent = [occurrence for occurrence in counted if now.since(occurrence.began) <= WINDOW] or counted[-1:]
+    recent = [occurrence for occurrence in counted if now.since(occurrence.began) <= STARTS_WINDOW] or counted[-1:]
     forgotten = history.forgotten + len(counted) - len(recent) if history.recurs_since else 0
     return history._replace(newest=Occurrence(now), earlier=tuple(recent), forgotten=forgotten)
 
@@ -171,7 +168,7 @@ def _may_come_back(history: ProblemHistory, now: Instant) -> bool:
     pause = _seconds_absent(history, now)
     if history.recurs_since:
         return pause < _hold(history)
-    return pause < (WINDOW if history.earlier or history.newest.is_counted else FLICKER)
+    return pause < (STARTS_WINDOW if history.earlier or history.newest.is_counted else FLICKER)
 
 
 def _seconds_absent(history: ProblemHistory, now: Instant) -> float:

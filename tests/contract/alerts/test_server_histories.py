@@ -666,6 +666,18 @@ def test_server_that_keeps_failing_is_one_alert(watched, exporter):
 
 
 @full
+def test_restart_does_not_end_the_alert_about_a_server_that_is_away_for_half_of_the_time(watched, exporter):
+    for number in range(8):
+        with killed(S3)(watched):
+            watched.watch(2)
+        if number == 3:
+            exporter.start("new:9441")
+        watched.watch(2)
+
+    assert firing(exporter) == {S3_IS_DEAD}
+
+
+@full
 def test_rebuilt_server_is_one_alert_with_the_texts_of_its_problem():
     site = Site(machines(clients=0, encrypted=True), DISCOVERED.config)
     scrapes = observe(site, 9, faults.rebuilt(S3))

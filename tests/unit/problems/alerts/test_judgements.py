@@ -12,8 +12,9 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH
-from nomad_exporter.problems.alerts.judgements import EVERYTHING
+from nomad_exporter.problems.alerts.judgements import EVERYTHING, RECURRENCE_SECONDS
 from nomad_exporter.problems.alerts.table import ALERTS, JOB_ALERTS, Topic
+from nomad_exporter.problems.finders.servers import FLAPPING_SECONDS
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About
 from nomad_exporter.problems.situation.region_nodes import NodesGap
@@ -24,7 +25,7 @@ from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, le
 from tests.support.job_reports import job_key, region_of, service
 from tests.support.node_lists import REGION, node
 from tests.support.situations import situation_of, with_dead
-from tests.unit.problems.alerts.runs import HEALTHY, STEP, listed, never_answered, problem, settled
+from tests.unit.problems.alerts.runs import HEALTHY, ONE_DEAD, STEP, listed, never_answered, problem, settled
 
 NOT_LIVE = "NomadAgentNotLive"
 ALL_TOPICS = set(Topic)
@@ -247,3 +248,30 @@ def test_alert_was_last_clear_when_its_fault_began_and_is_clear_again_after_its_
     assert last_clear() == {("NomadJobDown", "default/web"): began}
     run.see(seeing(), 300)
     assert last_clear() == {("NomadJobDown", "default/web"): run.now.wall}
+
+
+# Faults that recur.
+
+
+def can_end(successor, predecessor):
+    """Return whether the rules would end the only alert of a predecessor, by its scope or by its topic."""
+    [labels] = map(dict, predecessor.alerts.due)
+    ways = {(labels["alert"], labels["topic"], labels["scope"]), ("", labels["topic"], EVERYTHING)}
+    return any((each.alert, each.topic, each.scope) in ways for each in successor.alerts.judgements)
+
+
+def test_alert_about_a_server_that_keeps_failing_is_ended_only_after_a_long_watch():
+    predecessor = settled().see(ONE_DEAD, REBOOT + STEP)
+    assert can_end(settled(), predecessor)
+
+    predecessor.see(HEALTHY, STEP * 2).see(ONE_DEAD, STEP)
+
+    assert not can_end(settled().see_twice(HEALTHY, RECURRENCE_SECONDS - 2 * STEP), predecessor)
+    assert can_end(settled().see_twice(HEALTHY, RECURRENCE_SECONDS), predecessor)
+
+
+def test_alert_about_elections_is_ended_only_after_the_time_in_which_they_are_counted():
+    predecessor = settled().see_twice(HEALTHY, 120, problem(Kind.LEADER_FLAPPING))
+
+    assert not can_end(settled().see_twice(HEALTHY, FLAPPING_SECONDS - 2 * STEP), predecessor)
+    assert can_end(settled().see_twice(HEALTHY, FLAPPING_SECONDS), predecessor)
