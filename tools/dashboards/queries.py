@@ -38,13 +38,18 @@ OF_REGION = 'unless on (job, instance, nomad_cluster, agent) nomad_agent_info{no
 OF_MONITORED = f"and on ({AGENT}) nomad_exporter_agent_info"
 """Limits series of the past to agents that are still monitored."""
 
-SAME_TARGET = "ignoring (version, pythonversion)"
+_SAME_TARGET = "ignoring (version, pythonversion)"
 """Joins ``nomad_exporter_build_info`` to a series that has only the labels of its target, such as ``up``.
 
 ``job`` and ``instance`` are not enough, because another service in the same scrape job can have the same ``instance``.
+They must do if no target matches, because ``metric_relabel_configs`` changes the labels of every series but ``up``.
 """
 
-OF_EXPORTERS = f"and {SAME_TARGET} last_over_time(nomad_exporter_build_info{WHOLE_RANGE})"
+_EXPORTERS = f"last_over_time(nomad_exporter_build_info{WHOLE_RANGE})"
+_EXACT_TARGETS = f"last_over_time(up{WHOLE_RANGE}) and {_SAME_TARGET} {_EXPORTERS}"
+_OTHER_SERVICES = f"up and on (job, instance) ({_EXACT_TARGETS}) unless {_SAME_TARGET} {_EXPORTERS}"
+
+OF_EXPORTERS = f"and on (job, instance) {_EXPORTERS} unless ({_OTHER_SERVICES})"
 """Limits series that every target of Prometheus has to exporters."""
 
 TARGET = ('job=~"$job"', 'instance=~"$instance"')

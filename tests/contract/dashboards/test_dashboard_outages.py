@@ -73,6 +73,10 @@ def test_other_service_with_the_job_and_instance_of_the_exporter_is_not_counted(
     expect(series, {"Exporter / Not scraped": not_scraped})
 
 
+def test_exporter_is_counted_although_relabelling_has_given_its_series_a_label_that_up_lacks(expect):
+    expect({'nomad_exporter_build_info{added="1"}': 1, "up": 0}, {"Exporter / Not scraped": 1})
+
+
 def test_no_alert_is_good_news_only_if_the_rules_are_loaded(expect):
     scraped = {"nomad_exporter_build_info": 1}
     recorded = {f"nomad:region_agents:count{{{EAST}}}": 3}

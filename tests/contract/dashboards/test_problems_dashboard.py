@@ -174,7 +174,9 @@ def test_dead_exporter_is_named_with_its_last_scrape(tmp_path, scraped, rows):
         selector("up", instance="a:9441"): scraped,
         selector("up", instance="another-program"): "0x3",
         selector("up", instance="a:9441", service="another-program"): "0x3",
-        selector("nomad_exporter_build_info", instance="a:9441", version="2", pythonversion="3"): "1 1 stale",
+        selector("nomad_exporter_build_info", instance="a:9441", version="2", pythonversion="3"): (
+            scraped.replace("0 0", "stale")
+        ),
         selector("nomad_cluster_state", **EAST, instance="a:9441", state="ok"): "1 1 stale",
         selector("nomad_cluster_clients", **EAST, instance="a:9441", state="ready"): "0 0 stale",
     }

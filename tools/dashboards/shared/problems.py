@@ -24,7 +24,6 @@ from tools.dashboards.queries import (
     JOB,
     JOINED,
     OF_REGION,
-    SAME_TARGET,
     Parts,
     missing,
     one_of,
@@ -130,8 +129,9 @@ _EXPORTER_DOWN = "exporter_down"
 
 def _dead_exporters() -> str:
     """Return a row for each exporter that Prometheus cannot scrape, but has scraped within a day."""
-    not_scraped = f"nomad_exporter_build_info and {SAME_TARGET} up @ end() == 0"
-    dead = f"{clusters.EACH_VIEW} and on (job, instance) ({not_scraped})"
+    # The target that is down may be another service with the exporter's job and instance.
+    scraped = "nomad_exporter_build_info @ end()"
+    dead = f"{clusters.EACH_VIEW} and on (job, instance) up @ end() == 0 unless on (job, instance) {scraped}"
     rows = with_copy(f"max_over_time((time() + 0 * ({dead}))[1d:1m])", "subject", "instance")
     labels = {
         "kind": _EXPORTER_DOWN,
