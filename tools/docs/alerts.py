@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 from nomad_exporter.base import durations
 from nomad_exporter.problems.alerts import conditions
-from nomad_exporter.problems.alerts.table import ALL_ROWS, AlertRow, RuleRow
+from nomad_exporter.problems.alerts.table import ALL_ROWS, OF_OUTAGES, AlertRow, RuleRow
 from nomad_exporter.problems.finders.failed_polls import UNREADABLE_SECONDS
 from nomad_exporter.problems.finders.nodes import REBOOT_SECONDS
 from nomad_exporter.problems.record.all_clear import SETTLE
@@ -24,7 +24,7 @@ _WITHOUT_ALL_CLEAR = (
 
 def alerts() -> str:
     """Return a table with one row for each alert: how soon it fires, when it ends, and what it needs."""
-    rules_by_name: dict[str, list[Rule]] = {}
+    rules_by_name: dict[str, list[Rule]] = {row.name: [] for row in OF_OUTAGES}  # The worst come first.
     for rule in load_alerts():
         rules_by_name.setdefault(rule["alert"], []).append(rule)
     rows = [_row(name, rules) for name, rules in rules_by_name.items()]
