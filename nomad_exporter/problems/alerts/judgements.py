@@ -117,11 +117,15 @@ def _find_judged_asides(
     places = judged - held_back
     watched = {place for place in places if _has_watched_for_returns(place[0], seen[place], context)}
     asides = {Aside.BESIDE_CAUSE: places, Aside.RECURRING: watched}
-    slow_regions = {region for region in context.regions if context.detection_of(region).is_slow}
+    slow_regions = _find_slow_regions(context)
     if slow_regions:
         undecided = {region for region in slow_regions if _has_undecided_jobs(region, alerts, context)}
         asides[Aside.UNKNOWN_JOB] = {(row, region) for row, region in places if region not in undecided}
     return asides
+
+
+def _find_slow_regions(context: Context) -> set[RegionKey]:
+    return {region for region in context.regions if context.detection_of(region).is_slow}
 
 
 def _has_watched_for_returns(row: AlertRow, since: Instant, context: Context) -> bool:
@@ -198,9 +202,10 @@ def set_aside(
     alerts: Mapping[AlertKey, Alert], explained: Collection[AlertKey], context: Context
 ) -> dict[AlertKey, Alert]:
     """Return the alerts, each with its present reason to be judged apart. The ``explained`` ones have a due cause."""
+    slow_regions = _find_slow_regions(context)
 
     def reason(key: AlertKey, alert: Alert) -> Aside | None:
-        if is_job_unknown(key, alert, context) and context.detection_of(key.region).is_slow:
+        if key.region in slow_regions and is_job_unknown(key, alert, context):
             return Aside.UNKNOWN_JOB
         if key.row in _SECONDS_TO_WATCH and _recurs(alert.problem):
             return Aside.RECURRING
@@ -208,7 +213,12 @@ def set_aside(
             return Aside.BESIDE_CAUSE
         return None
 
-    return {key: alert._replace(aside=reason(key, alert)) for key, alert in alerts.items()}
+    changed = {}
+    for key, alert in alerts.items():
+        aside = reason(key, alert)
+        if aside is not alert.aside:
+            changed[key] = alert._replace(aside=aside)
+    return {**alerts, **changed}
 
 
 def _recurs(problem: Problem) -> bool:

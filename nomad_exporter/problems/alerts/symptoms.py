@@ -16,14 +16,16 @@ from nomad_exporter.problems.alerts.table import ALERTS, Causes
 Rule = tuple[str, str]
 """The name and the severity of an alert."""
 
-_CAUSES = {causes for row in ALERTS for causes in row.held_by}
-_CAUSES_BY_ROW = {row: [causes for causes in _CAUSES if row.name in causes.names] for row in ALERTS}
-
 
 def find_explained(alerts: Mapping[AlertKey, Alert], due: Iterable[AlertKey]) -> set[AlertKey]:
     """Return the alerts whose wait is over, and that have a cause among the ``due`` alerts."""
-    links = {_link(causes, alerts[key]) for key in due for causes in _CAUSES_BY_ROW.get(key.row, ())}
+    # A thousand jobs can be down, so only the causes of the present rows are looked for.
+    rows = {key.row for key in alerts}
+    wanted = {causes for row in rows for causes in row.held_by}
+    links = {_link(causes, alerts[key]) for key in due for causes in wanted if key.row.name in causes.names}
     links.discard(None)
+    if not links:
+        return set()
     return {
         key
         for key, alert in alerts.items()
