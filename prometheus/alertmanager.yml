@@ -100,7 +100,7 @@ inhibit_rules:
     target_matchers: [alert_source="nomad-exporter", alertname=~"NomadPollFailing|NomadJobsUnread"]
     equal: [cluster, job, nomad_cluster, nomad_region]
 
-  # One exporter reports the lost quorum. Another, which knows fewer servers, reports a minute later that none leads.
+  # The quorum is lost, and the servers return but elect nobody. A partner that starts then only sees no leader.
   - source_matchers: [alert_source="nomad-exporter", alertname="NomadQuorumLost", nomad_cluster!=""]
     target_matchers: [alert_source="nomad-exporter", alertname="NomadNoLeader"]
     equal: [cluster, job, nomad_cluster, nomad_region]

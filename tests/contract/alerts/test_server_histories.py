@@ -406,6 +406,18 @@ def test_restart_in_a_total_outage_neither_ends_nor_repeats_the_page(watched, ex
     assert repair <= span.last < repair + 4
 
 
+def test_clients_raise_no_second_page_after_a_restart_in_a_total_outage():
+    with WatchedCluster(machines(servers=1, clients=2)) as watched:
+        exporter = watched.start_exporter(listing(watched.setups))
+        watched.watch(START)
+        watched.cluster.kill(S1)
+        watched.watch(3)
+        exporter.start()
+        watched.watch(8)
+
+    assert pages(exporter.scrapes) == {"NomadQuorumLost"}
+
+
 def test_listed_region_whose_servers_never_answered_pages_although_another_region_works():
     site = Site(FEDERATED.setups, listing(FEDERATED.setups))
 
