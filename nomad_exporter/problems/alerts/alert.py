@@ -56,7 +56,7 @@ class Alert(NamedTuple):
     """Whether the exporter's first look has found the problem, so that a predecessor may have called the alert due."""
 
     labels: Labels = ()
-    """The labels, which stay once the alert has begun. Before that, only an old alert has labels."""
+    """The labels, which stay once the alert has begun. While it waits, only an old alert has labels."""
 
     due_at: float = 0.0
     """The Unix time at which the exporter last saw the fault, or that its all-clear is not due."""
@@ -68,6 +68,11 @@ class Alert(NamedTuple):
     """Whether the wait is over, but the alert has not begun because its cause is due."""
 
     aside: Aside | None = None
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether the alert's own wait is not over yet."""
+        return not self.has_begun and not self.is_held_back
 
     @property
     def series(self) -> Labels:

@@ -209,7 +209,7 @@ def set_aside(
             return Aside.UNKNOWN_JOB
         if key.row in _SECONDS_TO_WATCH and _recurs(alert.problem):
             return Aside.RECURRING
-        if key in explained and key.row in JOB_ALERTS:
+        if key.row in JOB_ALERTS and (alert.is_held_back or key in explained):
             return Aside.BESIDE_CAUSE
         return None
 
@@ -231,14 +231,10 @@ def _has_undecided_jobs(region: RegionKey, alerts: Mapping[AlertKey, Alert], con
         return True
     for key, alert in alerts.items():
         if key.region == region and key.row in JOB_ALERTS:
-            is_waiting = _is_waiting(alert) and alert.problem.severity is not Severity.NOTICE
+            is_waiting = alert.is_waiting and alert.problem.severity is not Severity.NOTICE
             if is_waiting or is_job_unknown(key, alert, context):
                 return True
     return False
-
-
-def _is_waiting(alert: Alert) -> bool:
-    return not alert.has_begun and not alert.is_held_back
 
 
 def _is_switched_off(row: AlertRow, region: RegionKey, context: Context) -> bool:
@@ -300,9 +296,9 @@ def _find_doubts(alerts: Mapping[AlertKey, Alert], context: Context) -> Iterator
 
 def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[AlertRow]:
     problem = alert.problem
-    if _is_waiting(alert) and key.row not in JOB_ALERTS:
+    if alert.is_waiting and key.row not in JOB_ALERTS:
         yield key.row
-    elif _is_waiting(alert) and problem.severity is not Severity.NOTICE:
+    elif alert.is_waiting and problem.severity is not Severity.NOTICE:
         yield from JOB_ALERTS  # The fault of a job can take on another kind until it is confirmed.
 
     if problem.kind is Kind.POLL_FAILING and not context.has_answers_from(key.region):

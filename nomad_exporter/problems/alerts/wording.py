@@ -27,7 +27,7 @@ def word_alerts(
 ) -> Mapping[str, Wording]:
     """Return the texts by the ``id`` of their alert.
 
-    An old alert has texts while it waits, because Prometheus may hold the same alert of a predecessor.
+    An alert has texts while it is held back, or old and waiting, because Prometheus may hold it for another exporter.
     """
     rows: dict[str, AlertRow] = {}
     parts: dict[str, list[Alert]] = defaultdict(list)

@@ -2,11 +2,13 @@
 
 import pytest
 
+from nomad_exporter.cluster.jobs.judge.region import GapReason, RegionJobs, waiting_gap
 from nomad_exporter.problems.alerts.symptoms import list_symptoms
 from nomad_exporter.problems.alerts.table import ALERTS, JOB_ALERTS
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About
 from tests.support.job_reports import job_key, region_of, service
+from tests.support.node_lists import REGION
 from tests.support.situations import situation_of, with_dead
 from tests.unit.problems.alerts.runs import HEALTHY, ONE_DEAD, STEP, TWO_DEAD, Run, problem, settled
 
@@ -82,6 +84,7 @@ def test_symptom_with_a_shorter_wait_at_the_start_does_not_overtake_the_cause_th
 # Jobs.
 
 WITH_JOBS = situation_of(with_dead(), jobs=[region_of(service("web"), service("api"))])
+JOBS_UNREAD = situation_of(with_dead(), jobs=[RegionJobs(REGION, waiting_gap(GapReason.UNREAD, can_ask_server=True))])
 STUCK = "NomadDeploymentStuck"
 
 
@@ -112,3 +115,19 @@ def test_successor_ends_the_alerts_of_other_jobs_but_not_the_one_that_it_holds_b
     assert scopes_of(STUCK, successor) == {alone}
     assert scopes_of("NomadJobDown", successor) >= {alone}
     assert scopes_of(STUCK, successor.see(WITH_JOBS, STEP, degraded)) == {alone, beside_cause}
+
+
+def test_successor_ends_the_symptom_of_a_repaired_job_although_it_holds_back_that_of_another():
+    web = [of_job(Kind.JOB_DEGRADED), of_job(Kind.DEPLOYMENT_STUCK)]
+    api = [of_job(Kind.JOB_DEGRADED, "api"), of_job(Kind.DEPLOYMENT_STUCK, "api")]
+    predecessor = settled(WITH_JOBS).see(WITH_JOBS, STEP, web[1]).see(WITH_JOBS, STEP, *web)
+    claim = (*predecessor.values_of("id", STUCK), *predecessor.values_of("scope", STUCK))
+    successor = settled(WITH_JOBS, *web, *api)
+
+    def is_ended():
+        return claim in {(judgement.id, judgement.scope) for judgement in successor.alerts.last_clear}
+
+    successor.see(JOBS_UNREAD, 300)
+    assert not is_ended()
+    successor.see(WITH_JOBS, STEP, *web, *api).see(WITH_JOBS, 150, *api)
+    assert is_ended()
