@@ -172,6 +172,14 @@ def test_lost_exporter_is_missed_after_a_day_only_while_its_target_fails(alert, 
     assert firing(alert, LATE, series | up(REMOVED), tmp_path) == []
 
 
+def test_old_name_of_a_cluster_is_not_missed_a_day_later_because_a_dead_partner_had_it(tmp_path):
+    renamed = exporter("e2", "1x20 stale") | exporter("e2", f"_x20 1x{LATE}", cluster="new")
+
+    alerts = firing("NomadExporterDown", LATE, lost() | up(FAILING) | renamed, tmp_path)
+
+    assert [labels["severity"] for labels, _ in alerts] == ["warning"]
+
+
 @pytest.mark.parametrize(("own", "services"), [(REMOVED, []), (FAILING, ["exporter"])], ids=["moved", "both down"])
 def test_service_with_the_job_and_instance_of_an_exporter_raises_nothing(own, services, tmp_path):
     series = lost(service="exporter") | up(own, service="exporter") | up(FAILING, service="shop") | running()
