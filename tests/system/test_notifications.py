@@ -254,7 +254,7 @@ def test_all_clear_about_an_exporter_says_that_it_may_be_missing(alertmanager: A
     all_clear = slack.wait_for("[ENDED] Scrape job nomad: “exporter down” is no longer reported")
 
     assert "still missing" not in warning["text"]
-    assert "This alert also ends if the exporter is still missing, but its target is gone." in all_clear["text"]
+    assert "After a day, this alert can also end although the exporter is still missing." in all_clear["text"]
 
 
 def held(firing: Alert, last_words: str = "") -> Alert:
@@ -268,7 +268,9 @@ def lost_exporter(hours: int) -> Alert:
 
 
 NOBODY_CAN_TELL = " Nobody can tell any more whether this is over."
-EXPORTER_UNKNOWN = "[UNKNOWN] Scrape job nomad: nobody can tell any more whether “exporter down” is over"
+EXPORTER_UNKNOWN = (
+    "[UNKNOWN] Scrape job nomad: “exporter down” has ended, but nobody can tell from that whether it is over"
+)
 QUOTED = "[ENDED] “client c1 is down in prod/eu” is no longer reported"
 
 LAST_TITLES = {
@@ -283,8 +285,8 @@ LAST_TITLES = {
     "end was seen long ago": (held(over(dead_client("c1"))), QUOTED),
     "end was seen before the hold": (held(over(dead_client("c1")), NOBODY_CAN_TELL), QUOTED),
     "removed exporter": (lost_exporter(25), EXPORTER_UNKNOWN),
-    "forgotten exporter": (lost_exporter(15 * 24), EXPORTER_UNKNOWN),
-    "exporter after a weekend": (lost_exporter(60), "[ENDED] Scrape job nomad: “exporter down” is no longer reported"),
+    "target that Consul has reaped": (lost_exporter(72), EXPORTER_UNKNOWN),
+    "exporter within a day": (lost_exporter(23), "[ENDED] Scrape job nomad: “exporter down” is no longer reported"),
 }
 
 
