@@ -254,7 +254,7 @@ OF_SERVERS = (
     AlertRow(
         "NomadConflictingViews", Topic.SERVERS, [Kind.SERVERS_CONFLICT],
         needs="servers", texts=say.CONFLICTING_VIEWS, wait=_wait_of(Kind.SERVERS_CONFLICT),
-        held_by=[Causes(("NomadTwoLeaders",))],
+        begins=when.has_no_second_leader, held_by=[Causes(("NomadTwoLeaders",))],
     ),
     # The alert lasts until the next election, because this fault keeps returning.
     AlertRow(
