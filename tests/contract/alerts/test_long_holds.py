@@ -172,8 +172,15 @@ def test_lost_exporter_is_missed_after_a_day_only_while_its_target_fails(alert, 
     assert firing(alert, LATE, series | up(REMOVED), tmp_path) == []
 
 
+def test_warning_about_a_failing_target_does_not_pause_after_a_day(tmp_path):
+    series = lost() | up(FAILING) | running()
+
+    assert len(firing("NomadExporterDown", STOP + 25 * 60 + 5, series, tmp_path)) == 1
+
+
 def test_old_name_of_a_cluster_is_not_missed_a_day_later_because_a_dead_partner_had_it(tmp_path):
     renamed = exporter("e2", "1x20 stale") | exporter("e2", f"_x20 1x{LATE}", cluster="new")
+    renamed[selector("up", job="nomad", instance="e2")] = f"1x{LATE}"
 
     alerts = firing("NomadExporterDown", LATE, lost() | up(FAILING) | renamed, tmp_path)
 
@@ -181,10 +188,11 @@ def test_old_name_of_a_cluster_is_not_missed_a_day_later_because_a_dead_partner_
 
 
 @pytest.mark.parametrize(("own", "services"), [(REMOVED, []), (FAILING, ["exporter"])], ids=["moved", "both down"])
-def test_service_with_the_job_and_instance_of_an_exporter_raises_nothing(own, services, tmp_path):
+@pytest.mark.parametrize("minute", [20, LATE])
+def test_service_with_the_job_and_instance_of_an_exporter_raises_nothing(own, services, minute, tmp_path):
     series = lost(service="exporter") | up(own, service="exporter") | up(FAILING, service="shop") | running()
 
-    assert [labels["service"] for labels, _ in firing("NomadExporterDown", 20, series, tmp_path)] == services
+    assert [labels["service"] for labels, _ in firing("NomadExporterDown", minute, series, tmp_path)] == services
 
 
 def test_service_with_the_job_and_instance_of_a_stalled_exporter_is_not_called_stalled(tmp_path):
