@@ -398,21 +398,24 @@ def test_texts_are_complete_and_name_what_is_wrong(name):
 
 
 SYMPTOMS = {
-    OUTAGE: ("has no leader", "Start Nomad on s2.global, s3.global "),
-    "isolated server": ("knows 2 alive servers", "4648"),
-    "overloaded server": ("misses gossip probes", "score is 3, and 0"),
+    OUTAGE: ("NomadNoLeader", "has no leader", "Start Nomad on s2.global, s3.global "),
+    "isolated server": ("NomadServersNotConverging", "knows 2 alive servers", "4648"),
+    "overloaded server": ("NomadGossipUnhealthy", "misses gossip probes", "score is 3, and 0"),
+    "server that starts its own cluster": ("NomadConflictingViews", "report different leaders", "Stop no server"),
 }
-"""A part of the summary and a part of the description of an alert that its cause holds back."""
+"""An alert that its cause keeps from beginning, a part of its summary, and a part of its description."""
 
 
 @incidents(SYMPTOMS)
-def test_new_exporter_words_a_symptom_that_its_predecessor_may_have_raised(name):
-    summary, description = SYMPTOMS[name]
+def test_new_exporter_words_a_symptom_that_its_predecessor_may_have_raised_and_does_not_judge_it(name):
+    alert, summary, description = SYMPTOMS[name]
     page = parse_page(play(name).late.until(INCIDENTS[name].repair)[-1].body)
 
     served = [labels for labels, _ in page.samples["nomad_alert_text_timestamp_seconds"]]
     [texts] = [labels for labels in served if summary in labels["summary"]]
 
+    judged = {labels.get("alert") for labels, _ in page.samples["nomad_alert_judged_timestamp_seconds"]}
+    assert (alert in judged, "NomadQuorumLost" in judged) == (False, True)
     assert description in texts["description"]
 
 

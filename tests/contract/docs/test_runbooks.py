@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.problems.alerts.table import ALL_ROWS, OTHER_PROBLEM
+from nomad_exporter.problems.alerts.table import ALL_ROWS, OF_OUTAGES, OTHER_PROBLEM
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.traits import NEVER
 from nomad_exporter.web.routes import ROUTES
@@ -32,8 +32,10 @@ def test_every_alert_has_a_section_and_every_section_an_alert() -> None:
     assert SECTIONS.keys() == NAMES_OF_ALERTS
 
 
-def test_sections_are_in_the_order_of_the_rules() -> None:
-    assert list(SECTIONS) == list(dict.fromkeys(alert["alert"] for alert in load_alerts()))
+def test_sections_are_in_the_order_of_the_rules_with_the_outages_first() -> None:
+    names = [*(row.name for row in OF_OUTAGES), *(alert["alert"] for alert in load_alerts())]
+
+    assert list(SECTIONS) == list(dict.fromkeys(names))
 
 
 @pytest.mark.parametrize("alert", sorted(NAMES_OF_ALERTS))
