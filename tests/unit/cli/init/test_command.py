@@ -256,7 +256,7 @@ def test_people_get_the_external_url_and_prometheus_the_address(init, flags, pre
 
     everything = "".join(written().values())
     links = re.findall(r"(?:runbook|exporter)_url: '(.*)'", everything)
-    assert {re.sub(r"\{\{.*?\}\}|#\w+", "", link) for link in links} == {url, f"{url}/runbooks"}
+    assert {re.sub(r"\{\{.*?\}\}|#\w+", "", link) for link in links} == {f"{url}/runbooks"}
     assert f"runbook_url: '{url}/runbooks#NomadQuorumLost'" in everything
     assert f'"query": "{url}/runbooks"' in everything
     assert f" {url}/\n" in output.out
