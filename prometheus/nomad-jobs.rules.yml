@@ -11,7 +11,8 @@ groups:
         expr: nomad:alerts:due{alert="NomadPeriodicJobFailed", severity="warning"}
         labels: {severity: warning, alert_source: nomad-exporter, alert: "", id: ""}
         annotations:
-          # These templates look up the newest texts by the id. The empty values above remove two labels.
+          # These templates look up the newest texts of an alert by its id.
+          # The empty values above remove the labels alert and id from the alert.
           summary: &summary >-
             {{ with printf "time() - topk(1, last_over_time(nomad_alert_text_timestamp_seconds{job=%q, id=%q}[4h]))"
             $labels.job $labels.id | query -}}

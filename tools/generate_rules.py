@@ -44,7 +44,8 @@ _EXPORTER = (
 _LOOKUP = "topk(1, last_over_time(nomad_alert_text_timestamp_seconds{job=%q, id=%q}[4h]))"
 
 _FIRST_TEXTS = """\
-# These templates look up the newest texts by the id. The empty values above remove two labels.
+# These templates look up the newest texts of an alert by its id.
+# The empty values above remove the labels alert and id from the alert.
 summary: &summary >-
   {{ with printf "time() - LOOKUP"
   $labels.job $labels.id | query -}}

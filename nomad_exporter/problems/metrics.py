@@ -141,7 +141,10 @@ def _refuted(alerts: Alerts) -> Samples:
 
 
 _NEEDED_LABELS = ("alert", "id", "premise", "scope", "severity", "topic")
-"""The labels by which the rules select and judge. A healthy cluster must have them, too, so that a loss shows early."""
+"""The labels by which the rules select and judge alerts.
+
+``WATCHED`` always has them, so the rules notice before any fault that Prometheus drops one of them.
+"""
 
 
 def _watched(alerts: Alerts) -> Samples:

@@ -42,7 +42,7 @@ _SAME_TARGET = "ignoring (version, pythonversion)"
 """Joins ``nomad_exporter_build_info`` to a series that has only the labels of its target, such as ``up``.
 
 ``job`` and ``instance`` are not enough, because another service in the same scrape job can have the same ``instance``.
-They must do if no target matches, because ``metric_relabel_configs`` changes the labels of every series but ``up``.
+If ``metric_relabel_configs`` has changed the exporter's labels, no ``up`` matches. The join then uses those two.
 """
 
 _EXPORTERS = f"last_over_time(nomad_exporter_build_info{WHOLE_RANGE})"

@@ -68,6 +68,7 @@ class Alert(NamedTuple):
     """Whether the wait is over, but the alert has not begun because its cause is due."""
 
     aside: Aside | None = None
+    """Why the alert is judged apart from the other alerts of its name, or None if it is not."""
 
     @property
     def is_waiting(self) -> bool:

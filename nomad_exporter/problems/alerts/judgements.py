@@ -17,7 +17,8 @@ Some doubts about one alert last for long, and the other alerts of its name must
 
 - If the servers are slow to notice a death, a job on a silent client can stay unknown for hours.
 - If a fault keeps coming back, a successor must watch for long enough to count its returns.
-- A job's alert that is due beside its cause is held back by a successor, for as long as that job is broken.
+- If a job has an alert about a symptom and one about its cause, a successor holds back the symptom. That lasts for as
+  long as the job is broken.
 """
 
 from __future__ import annotations
@@ -55,7 +56,10 @@ _ROWS = (*ALERTS, OTHER_PROBLEM)
 _AGENT_ROWS = [row for row in ALERTS if row.topic is Topic.AGENTS]
 
 RECURRENCE_SECONDS = 1.5 * STARTS_WINDOW
-"""How long a new exporter needs to find that a fault recurs. The first of the counted starts can come late."""
+"""How long a new exporter needs to find that a fault recurs.
+
+It counts the starts within ``STARTS_WINDOW``, and the first start can come up to half a window after the exporter's.
+"""
 
 _RECURRING_KINDS = {Kind.LEADER_FLAPPING, *(kind for kind in Kind if kind.value.normal_starts != ANY_NUMBER)}
 
@@ -201,7 +205,7 @@ def is_job_unknown(key: AlertKey, alert: Alert, context: Context) -> bool:
 def set_aside(
     alerts: Mapping[AlertKey, Alert], explained: Collection[AlertKey], context: Context
 ) -> dict[AlertKey, Alert]:
-    """Return the alerts, each with its present reason to be judged apart. The ``explained`` ones have a due cause."""
+    """Return the alerts with the field ``aside`` up to date. ``explained`` has the alerts whose cause is due."""
     slow_regions = _find_slow_regions(context)
 
     def reason(key: AlertKey, alert: Alert) -> Aside | None:

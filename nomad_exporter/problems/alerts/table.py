@@ -195,8 +195,8 @@ _FAILED_DEPLOYMENTS = (Kind.DEPLOYMENT_FAILING, Kind.JOB_ROLLED_BACK)
 _SERVERS = FaultyPart.SERVERS
 _CLIENTS = FaultyPart.CLIENTS
 
-# A partner can refute the premise of a cause. So no cause holds back what only this exporter would then report, as
-# NomadPollFailing and NomadRegionLost do.
+# NomadPollFailing and NomadRegionLost are never held back. If a partner refutes the premise of their cause, that cause
+# does not fire, and these two are the only alerts about the fault.
 _NO_LEADER = Causes(("NomadQuorumLost", "NomadNoLeader"))
 _NO_WORKING_LEADER = Causes((*_NO_LEADER.names, "NomadLeaderHangs"))
 _SAME_SERVER = Causes(("NomadAgentNotLive", "NomadLeaderContactLost", "NomadApplyLag"), same=("member",))
