@@ -1,5 +1,7 @@
 """A symptom does not begin while its cause is due."""
 
+from dataclasses import replace
+
 import pytest
 
 from nomad_exporter.cluster.jobs.judge.region import GapReason, RegionJobs, waiting_gap
@@ -131,3 +133,14 @@ def test_successor_ends_the_symptom_of_a_repaired_job_although_it_holds_back_tha
     assert not is_ended()
     successor.see(WITH_JOBS, STEP, *web, *api).see(WITH_JOBS, 150, *api)
     assert is_ended()
+
+
+def test_symptom_that_is_held_back_does_not_end_when_its_fault_begins_to_recur():
+    degraded, stuck = of_job(Kind.JOB_DEGRADED), of_job(Kind.DEPLOYMENT_STUCK)
+    successor = settled(WITH_JOBS, degraded, stuck)
+
+    successor.see(WITH_JOBS, STEP, degraded, replace(stuck, returns=1))
+
+    [held] = [alert for key, alert in successor.alerts.by_key.items() if key.row.name == STUCK]
+    assert (held.is_held_back, held.aside) == (True, "recurring")
+    assert STUCK not in {judgement.alert for judgement in successor.alerts.last_clear}
