@@ -10,7 +10,8 @@ new state behind, also end it in ``repair.py``.
 The simulator differs from Nomad in these ways:
 
 - There is no Consul, and no list of services.
-- The versions of a job and the resources of allocations are not served.
+- Of the versions of a job, only the newest is served.
+- The scheduler does not add up resources. It only keeps two allocations of a large job apart.
 - The telemetry does not keep outdated series.
 - The job ``load``, whose allocations start and stop all the time, exists only in the telemetry.
 - Only ``load`` keeps its allocations on a disconnected client.

@@ -12,7 +12,7 @@ from nomad_sim.model.agents import Agent, Server, State
 from nomad_sim.model.clients import Client
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.drivers import Health
-from nomad_sim.model.jobs.catalogue import CRASHES, LEAKS, SUBMITTED, TOO_BIG
+from nomad_sim.model.jobs.catalogue import CRASHES, DATABASE, LEAKS, SUBMITTED, TOO_BIG
 from nomad_sim.runtime import ClusterServer
 from nomad_sim.sockets import ListenError, PortInUse
 from nomad_sim.versions import VERSIONS
@@ -88,6 +88,13 @@ async def _replace_client(server: ClusterServer, name: str) -> None:
 
 _ALIVE = frozenset({State.RUNNING, State.PAUSED})
 _RUNNING = frozenset({State.RUNNING})
+
+
+def _fill_clients(cluster: Cluster, name: str) -> None:
+    nodes = cluster.world.nodes[cluster.world.agents[name].setup.region]
+    count = sum(node.is_schedulable for node in nodes.values())
+    cluster.jobs_of(name).run(DATABASE.with_groups(count=count))
+
 
 FAULTS: Mapping[str, Fault] = {
     "kill": Fault(_cluster_method(Cluster.kill), "kill the process", "start", _ALIVE),
@@ -213,6 +220,13 @@ FAULTS: Mapping[str, Fault] = {
     "run-leaking-job": Fault(
         _operation(lambda cluster, name: cluster.jobs_of(name).run(LEAKS)),
         "submit a job whose task is killed for lack of memory once a minute",
+        "purge-jobs",
+        _RUNNING,
+        server_only=True,
+    ),
+    "fill-clients": Fault(
+        _operation(_fill_clients),
+        "submit a job that takes more than half of the memory of each client",
         "purge-jobs",
         _RUNNING,
         server_only=True,

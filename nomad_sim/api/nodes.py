@@ -6,11 +6,14 @@ from typing import Any
 
 from nomad_sim import go
 from nomad_sim.model.drivers import Health
+from nomad_sim.model.jobs.specs import NODE_CPU, NODE_MEMORY
 from nomad_sim.model.nodes import Drain, Event, Node
 
 Json = dict[str, Any]
 
 _NO_DOCKER = "Failed to connect to docker daemon"
+
+_DISK = 100_000
 
 
 def node_stub(node: Node) -> Json:
@@ -40,7 +43,7 @@ def node_stub(node: Node) -> Json:
 
 
 def whole_node(node: Node) -> Json:
-    """Return a node as ``/v1/node/:node_id`` does, without the resources and most attributes."""
+    """Return a node as ``/v1/node/:node_id`` does, without most attributes."""
     setup = node.setup
     stub = {key: value for key, value in node_stub(node).items() if key not in ("Address", "Version", "Drain")}
     attributes = {
@@ -58,10 +61,16 @@ def whole_node(node: Node) -> Json:
         "LastMissedHeartbeatIndex": node.first_missed_index,
         "Links": {},
         "Meta": {},
+        "NodeResources": {**_amounts(NODE_CPU, NODE_MEMORY, _DISK), "Networks": [{"Mode": "host"}]},
+        "ReservedResources": _amounts(0, 0, 0),
         "SecretID": "",
         "StatusUpdatedAt": int(max(node.last_heartbeat, node.last_missed)),
         "TLSEnabled": setup.tls is not None,
     }
+
+
+def _amounts(cpu: int, memory: int, disk: int) -> Json:
+    return {"Cpu": {"CpuShares": cpu}, "Memory": {"MemoryMB": memory}, "Disk": {"DiskMB": disk}}
 
 
 def _event(event: Event) -> Json:

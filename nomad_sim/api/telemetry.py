@@ -7,7 +7,7 @@ from uuid import UUID, uuid5
 
 from nomad_sim.api.http import ApiRequest, ApiResponse, error_response
 from nomad_sim.model.agents import Agent, Server
-from nomad_sim.model.jobs.specs import TaskKind
+from nomad_sim.model.jobs.specs import LARGE_MEMORY, NODE_CPU, NODE_MEMORY, TASK_CPU, TASK_MEMORY, TaskKind
 from nomad_sim.model.jobs.state import COMPLETE, DEAD, FAILED, PENDING, RUNNING, Job
 from nomad_sim.model.nodes import DISCONNECTED, DOWN, READY
 from nomad_sim.model.world import World
@@ -23,8 +23,6 @@ _STATUS_OF_LOAD = {READY: "running", DISCONNECTED: "unknown", DOWN: "lost"}
 MIB = 2**20
 
 # In MHz and MiB.
-NODE_CPU, NODE_MEMORY = 8000, 16384
-TASK_CPU, TASK_MEMORY = 500, 512
 AGENT_MEMORY = 110
 
 # In milliseconds.
@@ -102,7 +100,8 @@ def _job(job: Job) -> Iterator[str]:
         yield from _summary(name, namespace, group.name, **counts)
     if job.queued:
         is_too_big = any(group.is_too_big for group in job.spec.groups)
-        lacking = {"cpu": 2 * NODE_CPU if is_too_big else 0, "memory": 0}
+        is_large = any(group.is_large for group in job.spec.groups)
+        lacking = {"cpu": 2 * NODE_CPU if is_too_big else 0, "memory": LARGE_MEMORY if is_large else 0}
         yield from _lines("nomad_blocked_evals_job", lacking, job=name, namespace=namespace)
 
 

@@ -5,7 +5,17 @@ from __future__ import annotations
 from nomad_sim import go
 from nomad_sim.api.jobs import checks
 from nomad_sim.api.jobs.task_states import SECRET, Json, task_states
-from nomad_sim.model.jobs.specs import BATCH, SERVICE, Group, Schedule, Spec, TaskKind
+from nomad_sim.model.jobs.specs import (
+    BATCH,
+    LARGE_MEMORY,
+    SERVICE,
+    TASK_CPU,
+    TASK_MEMORY,
+    Group,
+    Schedule,
+    Spec,
+    TaskKind,
+)
 from nomad_sim.model.jobs.state import COMPLETE, DEAD, FAILED, LOST, PENDING, RUNNING, Allocation, Deployment, Job
 from nomad_sim.model.nodes import Nodes
 from nomad_sim.model.timing import Timing
@@ -132,7 +142,12 @@ def _periodic(schedule: Schedule, version: Version) -> Json:
 
 def _task_group(spec: Spec, group: Group, version: Version, timing: Timing) -> Json:
     environment = {"VERSION": str(spec.release), "DATABASE_PASSWORD": SECRET}
-    common = {"Driver": "raw_exec", "Config": {"command": "/usr/local/bin/app"}, "Env": environment}
+    common = {
+        "Driver": "raw_exec",
+        "Config": {"command": "/usr/local/bin/app"},
+        "Env": environment,
+        "Resources": {"CPU": TASK_CPU, "MemoryMB": _memory_of_task(group)},
+    }
     tasks = [{"Name": kind.value, "Lifecycle": _LIFECYCLES[kind], "Services": None, **common} for kind in group.tasks]
     update = {"HealthCheck": "checks", "HealthyDeadline": go.nanoseconds(timing.healthy_deadline)}
     return {
@@ -143,6 +158,10 @@ def _task_group(spec: Spec, group: Group, version: Version, timing: Timing) -> J
         "Services": checks.services(group, timing) if version.runs_checks else None,
         "Tasks": tasks,
     }
+
+
+def _memory_of_task(group: Group) -> int:
+    return LARGE_MEMORY if group.is_large else TASK_MEMORY
 
 
 def scale_status(job: Job) -> Json:
@@ -173,6 +192,17 @@ def allocation_stub(job: Job, allocation: Allocation, *, has_task_states: bool) 
     """Return an allocation as the lists have it."""
     common = _common_allocation_fields(job, allocation, has_task_states=has_task_states)
     return {**common, "JobType": job.spec.type, "JobVersion": allocation.version}
+
+
+def allocated_resources(job: Job, allocation: Allocation) -> Json:
+    """Return what an allocation holds on its client."""
+    memory = _memory_of_task(job.spec.group(allocation.group))
+    of_task = {"Cpu": {"CpuShares": TASK_CPU}, "Memory": {"MemoryMB": memory}}
+    return {
+        "Tasks": {task.kind.value: of_task for task in allocation.tasks},
+        "TaskLifecycles": {task.kind.value: _LIFECYCLES[task.kind] for task in allocation.tasks},
+        "Shared": {"DiskMB": 300},
+    }
 
 
 def whole_allocation(job: Job, allocation: Allocation, job_body: Json) -> Json:
@@ -278,7 +308,7 @@ def blocked_evaluation(job: Job, nodes: Nodes) -> Json:
         "StatusDescription": "created to place remaining allocations",
         "TriggeredBy": "queued-allocs",
         "PreviousEval": job.uuid(f"evaluation {job.spec_index}"),
-        "FailedTGAllocs": {name: _placement_metrics(job.queued.count(name), available) for name in job.queued},
+        "FailedTGAllocs": {name: _placement_metrics(job, name, available) for name in job.queued},
         "SnapshotIndex": job.summary_index,
         "CreateIndex": job.summary_index,
         "ModifyIndex": job.summary_index,
@@ -305,14 +335,15 @@ def pending_evaluation(job: Job, created: float) -> Json:
     }
 
 
-def _placement_metrics(queued: int, available: int) -> Json:
-    """Return why a group was not placed: all ``available`` nodes lack CPU, or there is no node."""
+def _placement_metrics(job: Job, group: str, available: int) -> Json:
+    """Return why a group was not placed: all ``available`` nodes lack CPU or memory, or there is no node."""
+    dimension = "memory" if job.spec.group(group).is_large else "cpu"
     unused = ("ClassExhausted", "ClassFiltered", "ConstraintFiltered", "QuotaExhausted", "ResourcesExhausted")
     return {
         **dict.fromkeys((*unused, "ScoreMetaData", "Scores")),
         "AllocationTime": 15000,
-        "CoalescedFailures": queued - 1,
-        "DimensionExhausted": {"cpu": available} if available else None,
+        "CoalescedFailures": job.queued.count(group) - 1,
+        "DimensionExhausted": {dimension: available} if available else None,
         "NodePool": NODE_POOL,
         "NodesAvailable": {"dc1": available} if available else {},
         "NodesInPool": available,

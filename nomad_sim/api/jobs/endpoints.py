@@ -137,6 +137,11 @@ def _list_jobs(query: Query) -> ApiResponse:
 
 def _list_allocations(query: Query) -> ApiResponse:
     has_task_states = parse_bool(query.request.first("task_states")) is not False
+    has_resources = parse_bool(query.request.first("resources")) is True
+
+    def body(job: Job, allocation: Allocation) -> Json:
+        stub = bodies.allocation_stub(job, allocation, has_task_states=has_task_states)
+        return {**stub, "AllocatedResources": bodies.allocated_resources(job, allocation)} if has_resources else stub
 
     @cache
     def whole_job(key: Key) -> Json:
@@ -149,7 +154,7 @@ def _list_allocations(query: Query) -> ApiResponse:
             allocation.id,
             f"{allocation.create_index}.{allocation.id}",
             fields=lambda: bodies.whole_allocation(job, allocation, whole_job(job.spec.key)),
-            body=partial(bodies.allocation_stub, job, allocation, has_task_states=has_task_states),
+            body=partial(body, job, allocation),
         )
 
     items = (item(job, allocation) for job in query.jobs() for allocation in job.allocations)
@@ -233,6 +238,12 @@ def _specification(job: Job | None, query: Query) -> ApiResponse:
     return query.response(query.whole_job(job), job.modify_index)
 
 
+def _versions(job: Job | None, query: Query) -> ApiResponse:
+    if job is None:
+        return error_response(query.version, 404, "job versions not found")
+    return query.response({"Versions": [query.whole_job(job)], "Diffs": None}, job.modify_index)
+
+
 def _scale(job: Job | None, query: Query) -> ApiResponse:
     if job is None:
         return error_response(query.version, 404, "job not found")
@@ -250,6 +261,7 @@ def _allocations(job: Job | None, query: Query) -> ApiResponse:
 _BY_SUFFIX: Mapping[str, tuple[Callable[[Job | None, Query], ApiResponse], tuple[str, ...]]] = {
     "/scale": (_scale, (READ_JOB_SCALING, READ_JOB)),
     "/allocations": (_allocations, (READ_JOB,)),
+    "/versions": (_versions, (READ_JOB,)),
     "": (_specification, (READ_JOB,)),
 }
 """The answer and the sufficient capabilities, by the end of the path."""

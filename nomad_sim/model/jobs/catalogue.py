@@ -55,5 +55,8 @@ CRASHES = Spec(
 LEAKS = Spec(Key("default", "leaks"), groups=(Group(behavior=Behavior.LEAKS, restart=Restart.FOR_EVER),))
 """A job whose task is killed for lack of memory again and again."""
 
-SUBMITTED = (TOO_BIG, CRASHES, LEAKS)
+DATABASE = Spec(Key("shop", "database"), groups=(Group(is_large=True),), team="shop")
+"""A job that fills more than half of a client. Its fault gives it one allocation for each client."""
+
+SUBMITTED = (TOO_BIG, CRASHES, LEAKS, DATABASE)
 """The jobs that faults submit."""

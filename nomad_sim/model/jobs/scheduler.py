@@ -156,7 +156,8 @@ def _place(job: Job, place: Place, nodes: Nodes, now: float, *, is_canary: bool 
     name, slot = place
     group = job.spec.group(name)
     node_id = slot if job.spec.type == SYSTEM else _least_used_node(job, nodes)
-    if node_id is None or group.is_too_big:
+    is_full = group.is_large and any(each.node_id == node_id for each in job.live)
+    if node_id is None or group.is_too_big or is_full:
         return replace(job, queued=(*job.queued, name))
     id_ = job.uuid(f"allocation {len(job.allocations)} at {now}")
     new = Allocation(

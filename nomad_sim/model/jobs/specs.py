@@ -9,6 +9,15 @@ from typing import Any, NamedTuple
 
 SERVICE, SYSTEM, BATCH = "service", "system", "batch"
 
+NODE_CPU, NODE_MEMORY = 8000, 16384
+"""What each client offers, in MHz and MB."""
+
+TASK_CPU, TASK_MEMORY = 500, 512
+"""What each task reserves."""
+
+LARGE_MEMORY = 9000
+"""What a task of a large group reserves instead. All standard jobs still fit beside it."""
+
 
 class Key(NamedTuple):
     """What identifies a job in its region."""
@@ -95,6 +104,8 @@ class Group:
     reschedule: Reschedule = Reschedule.LATER
     is_too_big: bool = False
     """Whether the group needs more CPU than any client has."""
+    is_large: bool = False
+    """Whether the group needs so much memory that a client has room for only one of its allocations."""
     service: Service | None = None
 
     def behavior_in(self, slot: str, task: TaskKind) -> Behavior:
