@@ -101,6 +101,14 @@ groups:
           description: *description
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentAwaitsPromotion'
 
+      - alert: NomadNoRoomForLoss # The exporter waits for 1h.
+        expr: nomad:alerts:due{alert="NomadNoRoomForLoss", severity="warning"}
+        labels: {severity: warning, alert_source: nomad-exporter, alert: "", id: ""}
+        annotations:
+          summary: *summary
+          description: *description
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoRoomForLoss'
+
       - alert: NomadJobsIncomplete # The exporter waits for 15m.
         expr: nomad:alerts:due{alert="NomadJobsIncomplete", severity="warning"}
         labels: {severity: warning, alert_source: nomad-exporter, alert: "", id: ""}

@@ -11,6 +11,7 @@ from nomad_exporter.agents.metrics.clusters import CLUSTERS
 from nomad_exporter.agents.metrics.polls import OMITTED_FAMILIES
 from nomad_exporter.app.job_subjects import job_subjects
 from nomad_exporter.app.node_subject import node_subject
+from nomad_exporter.app.room_subject import room_subject
 from nomad_exporter.base.clock import now
 from nomad_exporter.cluster.discovery.metrics import DISCOVERY, OMITTED_TARGETS
 from nomad_exporter.cluster.jobs.checks import allocations
@@ -20,6 +21,9 @@ from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
 from nomad_exporter.cluster.nodes.read.source import NODE_LIST
 from nomad_exporter.cluster.nodes.subject import NODES
+from nomad_exporter.cluster.regions.render import render_listing
+from nomad_exporter.cluster.regions.store import RegionStore
+from nomad_exporter.cluster.room.subject import ROOM
 from nomad_exporter.config.model import build_config
 from nomad_exporter.nomad.session import NomadRequest
 from nomad_exporter.nomad.sources import SOURCES, Source
@@ -28,12 +32,12 @@ from nomad_exporter.problems.metrics import BESIDE_DUE, DUE, PROBLEMS
 from tests.support.settings import settings
 
 _CONFIG = build_config(settings(), agents=())
-_SUBJECTS = [node_subject(_CONFIG), *job_subjects(_CONFIG)]
+_SUBJECTS = [node_subject(_CONFIG), *job_subjects(_CONFIG), room_subject(_CONFIG, RegionStore(render_listing), now, 1)]
 _JOB_METRICS = job_metrics(())
 _SUBJECT_METRICS = [subject.metrics for subject in _SUBJECTS]
 
-ALL_SOURCES: tuple[Source[Any], ...] = (*SOURCES, *(subject.source for subject in _SUBJECTS))
-"""The sources about an agent, followed by the sources about a region."""
+ALL_SOURCES: tuple[Source[Any], ...] = (*SOURCES, *(each.source for each in _SUBJECTS if each.source is not ROOM))
+"""The sources about an agent, followed by those about a region. The room is left out, because its polls never fail."""
 
 MAIN_REQUESTS: Mapping[Source[Any], NomadRequest[Any]] = {
     **{source: source for source in SOURCES},

@@ -38,6 +38,7 @@ from nomad_exporter.cluster.regions.listing import Listing
 from nomad_exporter.cluster.regions.reader import RegionReader
 from nomad_exporter.cluster.regions.render import render_listing
 from nomad_exporter.cluster.regions.store import RegionStore
+from nomad_exporter.cluster.room.subject import PAUSE_SECONDS
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.reload import reject_unsafe_reload
@@ -82,7 +83,8 @@ class Exporter:
     ``dropped_lines`` returns how many lines the log has dropped. ``file_limit`` is the limit of open files of the
     process, and ``max_descriptor`` is the highest file descriptor that polls may use. ``notify`` sends a message to
     systemd. ``on_fleet`` is called for each new fleet, and is told whether healthy clients are polled less often.
-    ``web_chain`` returns the certificates of the exporter's own port.
+    ``web_chain`` returns the certificates of the exporter's own port. Only the demo sets ``alert_speed`` and
+    ``room_pause``.
     """
 
     def __init__(
@@ -98,6 +100,7 @@ class Exporter:
         on_fleet: Callable[[bool], None] = lambda _: None,
         runtime: Runtime = SYSTEM_RUNTIME,
         alert_speed: float = 1.0,
+        room_pause: float = PAUSE_SECONDS,
     ) -> None:
         self._runtime = runtime
         self._clock = runtime.clock
@@ -106,6 +109,7 @@ class Exporter:
         self._on_fleet = on_fleet
         self._has_reported_ready = False
         self._file_limit = file_limit
+        self._room_pause = room_pause
 
         self._load_config = load_config
         self._initial_config = config
@@ -306,6 +310,7 @@ class Exporter:
         if config.jobs.clusters:
             # An exporter beside one agent reads no jobs, and saves the memory of that code.
             from nomad_exporter.app.job_subjects import job_subjects
+            from nomad_exporter.app.room_subject import room_subject
 
             find_nodes = partial(self._regions.get, source=NODES)
             find_jobs = partial(self._regions.get, source=JOBS)
@@ -320,6 +325,7 @@ class Exporter:
             subjects += job_subjects(
                 config, find_nodes, self._find_checks, consul, find_jobs, find_silent_nodes, are_silent_nodes_known
             )
+            subjects.append(room_subject(config, self._regions, self._clock, self._room_pause))
         self._regions.configure(subjects)
         region_sources = [subject.source for subject in self._regions.subjects]
         self._agents.keep([*_agent_sources(config), *region_sources])

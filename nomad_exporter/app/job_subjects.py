@@ -68,7 +68,7 @@ def job_subjects(
         source=JOBS,
         read=partial(_read_jobs, config.jobs, find_nodes, find_jobs, find_silent_nodes),
         clusters=config.jobs.clusters,
-        is_prepared=are_silent_nodes_known,
+        is_due=lambda region: find_jobs(region) is not None or are_silent_nodes_known(region),
         has_jobs_token=True,
         interval=config.jobs.interval,
         timeout=config.jobs.timeout,
@@ -106,7 +106,7 @@ def _read_jobs(
     nodes = _recent_nodes(find_nodes, server)
     jobs = find_jobs(region) if region else None
     options = replace(
-        _options_of(server),
+        options_of(server),
         meta_keys=config.meta_keys,
         is_required=server.agent.cluster in config.required_clusters,
         eligible_nodes=nodes.answer.eligible if nodes else None,
@@ -137,7 +137,7 @@ def _read_checks(
     config: Config, consul: Send | None, session: Session, server: Snapshot, previous: Checks | None
 ) -> Checks | Failure:
     options = CheckOptions(
-        jobs=_options_of(server),
+        jobs=options_of(server),
         wants_nomad=config.checks.nomad,
         may_have_acls=may_have_acls(server),
         consul=consul,
@@ -147,7 +147,7 @@ def _read_checks(
     return read_checks(session, options, previous)
 
 
-def _options_of(server: Snapshot) -> JobOptions:
+def options_of(server: Snapshot) -> JobOptions:
     """Return the options that follow from what is known about a server."""
     answer = server.server_answer
     return JobOptions(

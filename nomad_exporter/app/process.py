@@ -16,6 +16,7 @@ from nomad_exporter.app.open_files import raise_file_limit, share_files
 from nomad_exporter.app.warnings import log_warnings, warn_of_file_limit
 from nomad_exporter.base import logs
 from nomad_exporter.base.text import shorten
+from nomad_exporter.cluster.room.subject import PAUSE_SECONDS, PAUSE_VARIABLE
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.watch import WATCH_SECONDS, FileWatch
 from nomad_exporter.config.web_current import WEB_WATCH_SECONDS, CurrentWebConfig
@@ -49,6 +50,7 @@ def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None)
         notify=notifier(os.environ),
         on_fleet=set_switch_interval,
         alert_speed=float(os.environ.get(SPEED_VARIABLE, "1")),
+        room_pause=float(os.environ.get(PAUSE_VARIABLE, PAUSE_SECONDS)),
     )
     listeners = open_listeners(config.server, web, lambda: exporter.site, files.connections)
     exporter.address = address_of(listeners[0].sockets[0])

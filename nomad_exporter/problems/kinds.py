@@ -341,6 +341,16 @@ class Kind(Enum):
         of_one="polls of {names} fail{place}", of_several="",
     )
 
+    NO_ROOM_FOR_CRITICAL_JOB = KindRow(
+        Severity.NOTICE, FaultyPart.CAPACITY, _CLIENTS, SymptomGroup.ALONE,
+        wait=3600, normal_starts=ANY_NUMBER, is_risk=True,
+        of_one="the loss of a client would leave a critical job of {regions} without room", of_several="",
+    )
+    NO_ROOM_FOR_LOSS = KindRow(
+        Severity.NOTICE, FaultyPart.CAPACITY, _CLIENTS, SymptomGroup.ALONE,
+        wait=NEVER, normal_starts=ANY_NUMBER, is_risk=True,
+        of_one="the loss of a client would leave a service of {regions} without room", of_several="",
+    )
     DEPLOYMENT_WAITS = KindRow(
         Severity.NOTICE, FaultyPart.JOB, _JOBS, SymptomGroup.JOB,
         wait=BY_EVIDENCE, normal_starts=ANY_NUMBER, is_risk=False,
@@ -391,6 +401,11 @@ class Kind(Enum):
         Severity.NOTICE, FaultyPart.MONITORING, _JOBS, SymptomGroup.ALONE,
         wait=NEVER, normal_starts=ANY_NUMBER, is_risk=False,
         of_one="not all service checks{place} are monitored", of_several="",
+    )
+    ROOM_NOT_JUDGED = KindRow(
+        Severity.NOTICE, FaultyPart.MONITORING, _CLIENTS, SymptomGroup.ALONE,
+        wait=NEVER, normal_starts=ANY_NUMBER, is_risk=False,
+        of_one="room for the loss of a client is not judged{place}", of_several="",
     )
     CERTIFICATES_NOT_MONITORED = KindRow(
         Severity.NOTICE, FaultyPart.MONITORING, _NONE, SymptomGroup.ALONE,

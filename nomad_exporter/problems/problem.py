@@ -14,6 +14,7 @@ from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
 from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.nodes.read.node import Node
+from nomad_exporter.cluster.room.subject import Room
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.output.reports.remedy import Remedy
@@ -66,7 +67,7 @@ class About(NamedTuple):
     node: Node | None = None
     driver: str = ""
     affected_jobs: frozenset[JobKey] = frozenset()
-    """The jobs whose allocations show the fault of a node."""
+    """The jobs whose allocations show the fault of a node, or the critical jobs that have a shortage of ``room``."""
 
     last_jobs: tuple[JobKey, ...] = ()
     """The jobs that last ran on a client that does not respond, sorted and without the muted jobs."""
@@ -80,6 +81,9 @@ class About(NamedTuple):
 
     is_muted: bool = False
     """Whether ``--verdict.muted-jobs`` selects the job."""
+
+    room: Room | None = None
+    """The shortages of a region that has no room for the loss of a client."""
 
     def tell_last_jobs(self) -> str:
         """Return the sentence that names the ``last_jobs``, or an empty text if there are none."""

@@ -6,13 +6,14 @@ from tools.dashboards import alerts
 from tools.dashboards.board import LEADER_CHANGES, Board, Row
 from tools.dashboards.links import Link, row_link
 from tools.dashboards.overview import TILES
-from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
+from tools.dashboards.panels.frame import ANY_IS_BAD, BELOW, NONE_IS_GOOD
 from tools.dashboards.panels.tables import Label, Value, since, table
 from tools.dashboards.queries import CLUSTER, JOB, JOINED, Parts, limited, unless_any
 from tools.dashboards.shared import clusters, jobs, needs, problems
 from tools.dashboards.shared.agents import VERSION, VERSION_COLUMN
 from tools.dashboards.shared.clusters import BY_URGENCY, STATE
 from tools.dashboards.shared.problem_timeline import all_problems_timeline, summary_strip
+from tools.dashboards.states import Color
 
 NOT_OK = f"{clusters.CLUSTERS_WITH_SERVERS} unless on ({CLUSTER}) {clusters.in_state('ok')}"
 
@@ -22,6 +23,11 @@ CLIENTS_LOST = f"""min by ({CLUSTER}) (
   or sum by (job, instance, {CLUSTER}) (nomad_cluster_nodes) == 0
 )"""
 """The number of lost and disconnected nodes by the best evidence. It is 0 only if the nodes are known."""
+
+INDISPENSABLE_CLIENTS = f"max by ({CLUSTER}) (nomad_cluster_indispensable_clients)"
+
+INDISPENSABLE_STEPS = {BELOW: Color.PLAIN, 1: Color.NOTICE}
+"""0 is not green, because the exporter counts only certain shortages."""
 
 EACH_ALERT = f"group by (alertname, {JOB}, agent, member) ({alerts.firing(alerts.NOTIFYING)})"
 
@@ -55,6 +61,8 @@ TO_JOBS = cluster_link("Show the jobs", "jobs")
 CLUSTERS = table(
     "Clusters, the worst first",
     "Click a name or a count to see the cause. Since is when the control plane was last OK. "
+    "No room counts the clients whose loss would certainly leave a service without room. "
+    "Not ready counts the clients that cannot do their work. "
     "Lost counts the lost and disconnected clients, but not drained, replaced or vanished ones. "
     "Impaired counts the degraded and faulty jobs. Alerts needs the rule files.",
     [
@@ -63,7 +71,8 @@ CLUSTERS = table(
         Value("Control plane", STATE, states=BY_URGENCY),
         since('nomad_cluster_state{state="ok"}', CLUSTER, NOT_OK, clusters.KINDS),
         Value("Tolerance", clusters.TOLERANCE, steps=clusters.TOLERANCE_STEPS, link=TO_SERVERS),
-        Value("Clients not ready", clusters.CLIENTS_NOT_READY, steps=NONE_IS_GOOD, link=TO_CLIENTS),
+        Value("No room", INDISPENSABLE_CLIENTS, steps=INDISPENSABLE_STEPS),
+        Value("Not ready", clusters.CLIENTS_NOT_READY, steps=NONE_IS_GOOD, link=TO_CLIENTS),
         Value("Lost", CLIENTS_LOST, steps=NONE_IS_GOOD, link=TO_CLUSTER),
         Value("Jobs down", jobs_by_cluster(jobs.DOWN_JOBS), steps=ANY_IS_BAD, link=TO_JOBS),
         Value("Impaired", jobs_by_cluster(jobs.IMPAIRED_JOBS), steps=NONE_IS_GOOD, link=TO_JOBS),
@@ -72,7 +81,7 @@ CLUSTERS = table(
     sort=["Control plane", "Jobs down", "Lost", "Alerts"],
     needs=needs.Need("--nomad.discover to fill every column"),
     height=6,
-).min_width(100)  # The names of clusters are short, and a laptop has no room to spare.
+).min_width(95)  # The names of clusters are short, and a laptop has no room to spare.
 
 VERSIONS = table(
     "Versions of Nomad",

@@ -89,9 +89,9 @@ class RegionReader:
         return next((subject for subject in self.regions.subjects if subject.source is source), None)
 
     def can_read(self, region: RegionKey, source: RegionSource[Any, Any]) -> bool:
-        """Return whether the region has a server that can be asked, and a first read has nothing else to wait for."""
+        """Return whether the region has a server that can be asked, and the read has nothing else to wait for."""
         subject = self._find_subject(source)
-        if subject and self.regions.get(region, source) is None and not subject.is_prepared(region):
+        if subject and not subject.is_due(region):
             return False
         return bool(servers_to_ask(self.agents.servers_of(region), source))
 

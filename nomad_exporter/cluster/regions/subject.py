@@ -41,8 +41,8 @@ class Subject(Generic[A, J, M]):
     """Sends all requests of one read, given the session, the server that is asked, and the previous answer or None."""
     clusters: frozenset[str] | None = None
     """The clusters whose regions are read, or None for all clusters."""
-    is_prepared: Callable[[RegionKey], bool] = lambda _: True
-    """Returns whether the exporter knows enough about a region to read the subject for the first time."""
+    is_due: Callable[[RegionKey], bool] = lambda _: True
+    """Returns False if a region is not to be read now, although the ``interval`` has passed. It must be quick."""
     has_jobs_token: bool = False
     """Whether the readings of this subject say how long the jobs token is valid."""
     interval: float

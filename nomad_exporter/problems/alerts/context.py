@@ -132,6 +132,11 @@ class Context:
         """Return whether the verdicts about a region's jobs are up to date."""
         return isinstance(self.jobs.get(region), JudgedJobs)
 
+    def can_see_room(self, region: RegionKey) -> bool:
+        """Return whether the room in a region was judged or is exempt, and a change of the region would be noticed."""
+        room = self.situation.rooms.get(region)
+        return room is not None and bool(room.judged_at or room.exemption) and self.can_see_jobs(region)
+
     @property
     def has_single_agent(self) -> bool:
         """Whether the exporter monitors only one agent, as the exporter on a node does."""

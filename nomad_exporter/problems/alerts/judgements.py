@@ -242,7 +242,7 @@ def _has_undecided_jobs(region: RegionKey, alerts: Mapping[AlertKey, Alert], con
 
 
 def _is_switched_off(row: AlertRow, region: RegionKey, context: Context) -> bool:
-    return row.topic is Topic.JOBS and context.jobs.get(region) in (SWITCHED_OFF, NOT_SWITCHED_ON)
+    return row.topic in (Topic.JOBS, Topic.ROOM) and context.jobs.get(region) in (SWITCHED_OFF, NOT_SWITCHED_ON)
 
 
 def scope_of(row: AlertRow, region: RegionKey, context: Context) -> str:

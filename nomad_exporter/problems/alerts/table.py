@@ -42,6 +42,7 @@ class Topic(StrEnum):
     AGENTS = auto()
     NODES = auto()
     JOBS = auto()
+    ROOM = auto()
 
 
 _CAN_SEE: Mapping[Topic, CanSee] = {
@@ -49,6 +50,7 @@ _CAN_SEE: Mapping[Topic, CanSee] = {
     Topic.AGENTS: lambda *_: True,  # Even a failed poll says something about an agent.
     Topic.NODES: Context.can_see_nodes,
     Topic.JOBS: Context.can_see_jobs,
+    Topic.ROOM: Context.can_see_room,
 }
 
 
@@ -429,6 +431,7 @@ OF_RUNS = (
         "NomadDeploymentAwaitsPromotion", Topic.JOBS, [Kind.DEPLOYMENT_WAITS], about.job,
         needs="jobs", lasts=when.until_all_clear,
     ),
+    AlertRow("NomadNoRoomForLoss", Topic.ROOM, [Kind.NO_ROOM_FOR_CRITICAL_JOB], needs="jobs"),
     AlertRow(
         "NomadJobsIncomplete", Topic.JOBS, [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN],
         needs="jobs", texts=say.JOBS_INCOMPLETE, wait=900, held_by=[_NO_WORKING_LEADER],

@@ -18,6 +18,7 @@ from nomad_exporter.problems.finders.failed_polls import with_failed_polls
 from nomad_exporter.problems.finders.failing_clients import problems_of_failing_clients
 from nomad_exporter.problems.finders.jobs import problems_of_jobs
 from nomad_exporter.problems.finders.nodes import problems_of_nodes
+from nomad_exporter.problems.finders.room import problems_of_room
 from nomad_exporter.problems.finders.scheduler import problems_of_scheduler
 from nomad_exporter.problems.finders.servers import problems_of_servers
 from nomad_exporter.problems.problem import Problem
@@ -50,6 +51,7 @@ def _ask_finders(situation: Situation, earlier: Sequence[Problem]) -> Iterator[P
     yield from problems_of_critical_jobs(situation)
     yield from problems_of_jobs(situation, earlier)
     yield from problems_of_checks(situation)
+    yield from problems_of_room(situation)
     yield from problems_of_exporter(situation)
     yield from problems_of_coverage(situation)
 

@@ -16,6 +16,7 @@ from nomad_exporter.cluster.jobs.subject import JOBS
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.cluster.nodes.subject import NODES
 from nomad_exporter.cluster.regions.store import RegionStore
+from nomad_exporter.cluster.room.subject import ROOM, Room
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.situation.fleet_state import FleetState
 from nomad_exporter.problems.situation.region_jobs import all_regions, region_jobs
@@ -64,6 +65,10 @@ class Knowledge:
     def nodes(self, now: Instant) -> Mapping[RegionKey, JudgedNodes]:
         """Return the judged nodes of each region whose list of nodes is recent enough to be shown."""
         return self.regions.fresh_judgements(NODES, now)
+
+    def rooms(self, now: Instant) -> Mapping[RegionKey, Room]:
+        """Return what is known about the room in each region, however old that is."""
+        return self.regions.fresh_judgements(ROOM, now)
 
     def last_known_nodes(self) -> Mapping[RegionKey, JudgedNodes]:
         """Return the newest judged nodes of each discovered region, however old they are."""

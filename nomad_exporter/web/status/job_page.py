@@ -16,6 +16,7 @@ from nomad_exporter.cluster.jobs.judge.texts import describe_queued, format_time
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
 from nomad_exporter.cluster.jobs.read.check_results import GroupChecks
 from nomad_exporter.cluster.jobs.read.model import Group, Job, JobKind, PeriodicSchedule, Runs
+from nomad_exporter.problems.finders.room import room_of_job
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.selection import with_causes_and_effects
@@ -88,6 +89,7 @@ def build_job_page(
 
     problems = with_causes_and_effects(shown_problems(record, [listed.read], site.fleet_state()), is_about_job)
     own_problems = [problem for problem in problems if problem.about.job_key in (None, job.key)]
+    own_problems += room_of_job(record.problems, listed.region, job.key, now)
     ended = [each for each in record.ended if is_about_job(each.problem)]
     options = {"has_several_regions": has_several_regions, "has_all_rows": has_all_rows}
     faults, notices = faults_and_notices(own_problems, record.alerts, now, **options)

@@ -6,6 +6,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.agents.judge.tone import Tone
+from nomad_exporter.problems.finders.room import room_of_clients
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.selection import with_causes_and_effects
@@ -74,6 +75,8 @@ def build_machine_page(site: Site, machine: Machine, situation: Situation, *, ha
 
     record = site.record(now)
     problems = with_causes_and_effects(shown_problems(record, situation.jobs, situation.fleet_state), is_shown)
+    if machine.node:
+        problems += room_of_clients(record.problems, {machine.node.judged.node.id}, now)
     ended = [each for each in record.ended if any(map(is_shown, each.problem.with_causes()))]
     options = {"has_several_regions": situation.has_several_regions, "has_all_rows": has_all_rows}
     faults, notices = faults_and_notices(problems, record.alerts, now, **options)

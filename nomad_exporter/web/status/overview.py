@@ -11,6 +11,8 @@ from nomad_exporter.agents.judge.tone import Tone, worst_tone
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.finders.agents import are_all_agents_dead
+from nomad_exporter.problems.finders.all_problems import worst_first
+from nomad_exporter.problems.finders.room import room_of_clients
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.record import Record
@@ -98,6 +100,8 @@ def build_overview(
 
     is_on_page = _select_problems(situation, machines, cluster_names, has_roles=bool(roles))
     problems = only(shown_problems(record, situation.jobs, situation.fleet_state), is_on_page)
+    if situation.node_ids is not None:
+        problems = worst_first([*problems, *room_of_clients(record.problems, situation.node_ids, situation.now)])
     ended = [each for each in record.ended if is_on_page(each.problem)]
     has_several_regions = situation.has_several_regions
     faults, notices = faults_and_notices(

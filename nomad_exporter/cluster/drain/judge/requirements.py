@@ -33,6 +33,10 @@ class Requirement(NamedTuple):
     """The constraint, if it limits only the allocations of this task group. ``is_met`` does not count them."""
 
 
+MAX_ALLOCATIONS = Requirement("node_max_allocs", lambda client: None if client.node_max_allocs else True)
+"""The limit of a client on the number of its allocations, which are not counted."""
+
+
 def requirements_of(job: JobDemand, group: GroupDemand) -> list[Requirement]:
     """Return the requirements of a task group, in about the order in which Nomad tests them."""
     owners: list[JobDemand | GroupDemand | TaskDemand] = [job, group, *group.tasks]
@@ -52,7 +56,7 @@ def requirements_of(job: JobDemand, group: GroupDemand) -> list[Requirement]:
         *(requirement for task in group.tasks for requirement in _of_task(task)),
         *map(_of_volume, (group.volumes or {}).values()),
         *_of_networks(group),
-        Requirement("node_max_allocs", lambda client: None if client.node_max_allocs else True),
+        MAX_ALLOCATIONS,
     ]
 
 

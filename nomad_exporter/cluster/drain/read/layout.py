@@ -11,17 +11,19 @@ from nomad_exporter.cluster.drain.read.activity import Activity, read_activity
 from nomad_exporter.cluster.drain.read.allocations import (
     ACCESS_TO_ALL_NAMESPACES,
     ALLOCATIONS,
+    BATCH_TYPES,
     LASTING_ROLES,
     OfJob,
     PlacedAllocation,
     crashed_jobs_request,
 )
+from nomad_exporter.cluster.drain.read.deployments import DEPLOYMENTS
 from nomad_exporter.cluster.drain.read.namespaces import NAMESPACES_WITH_QUOTA
 from nomad_exporter.cluster.drain.read.specifications import JobDemand, versions_request
 from nomad_exporter.cluster.drain.read.tasks import IdleTasks, idle_tasks_request
 from nomad_exporter.cluster.jobs.read.endpoints.node import Client, client_request
 from nomad_exporter.cluster.jobs.read.model import JobKey
-from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_denied
+from nomad_exporter.cluster.jobs.read.session import BODY_LIMIT, MAX_SINGLE_REQUESTS, JobRequest, JobSession, is_denied
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -42,6 +44,14 @@ _TOO_BUSY = Failure(
     remedy="Ask again when the region has calmed down (nomad eval list -namespace '*' -status blocked).",
 )
 
+_TOO_MANY_JOBS = Failure(
+    FailureReason.TOO_LARGE,
+    f"more than {MAX_SINGLE_REQUESTS:,} services and system jobs run",
+    remedy="To judge a single client, run nomad-exporter check drain.",
+)
+
+_NO_NODE = Node("", "")
+
 _NARROW_TOKEN = Failure(
     FailureReason.UNAUTHORIZED,
     "no valid token has the capability read-job in all namespaces",
@@ -55,7 +65,7 @@ class Layout:
     """What runs where in a region, as far as the drain of one client depends on it."""
 
     drained: Node
-    """The client that the question is about."""
+    """The client that the question is about. Its ID is empty if the question is about all clients."""
     others: Sequence[Client]
     """The other clients that are ready and eligible. They are read only if a service must move, or a job returns."""
     itself: Client | None
@@ -101,9 +111,9 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
     ``version`` is that of the server, or empty if it is not known.
     """
     session = sessions[0]
-    access = session.get(ACCESS_TO_ALL_NAMESPACES)
-    if isinstance(access, Failure):
-        return _NARROW_TOKEN if is_denied(access) and not access.has_foreign_body else access
+    denial = _check_access(session)
+    if denial:
+        return denial
     # In this order, work that Nomad places between two requests is seen in at least one of them.
     activity = read_activity(session)
     if isinstance(activity, Failure):
@@ -111,8 +121,60 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
     allocations = session.get(ALLOCATIONS)
     if isinstance(allocations, Failure):
         return allocations
+    layout = _without_details(nodes, drained, version, activity, allocations)
+    if activity.returning:
+        crashed = session.get(crashed_jobs_request(drained.id))
+        if isinstance(crashed, Failure):
+            return crashed
+        return _with_details(sessions, replace(layout, crashed_on_drained=crashed), frozenset(nodes.eligible))
+    return _with_details(sessions, layout, frozenset(nodes.eligible) - {drained.id}) if layout.leaving else layout
+
+
+def read_whole_layout(
+    session: JobSession, nodes: Nodes, version: str, known: Mapping[JobKey, Sequence[JobDemand]]
+) -> Layout | Failure:
+    """Read a layout in which no client is drained, with all eligible clients and all services and system jobs that run.
+
+    The versions of the ``known`` jobs are not read again. Of the activity, only the deployments are read. The
+    running exporter calls this, so the lists have its usual limit instead of the larger limit of ``check``.
+    """
+    denial = _check_access(session)
+    if denial:
+        return denial
+    allocations = session.get(replace(ALLOCATIONS, body_limit=BODY_LIMIT))
+    if isinstance(allocations, Failure):
+        return allocations
+    lasting = {each.job: each for each in allocations if each.is_wanted and each.job_type not in BATCH_TYPES}
+    if len(lasting) > MAX_SINGLE_REQUESTS:
+        return _TOO_MANY_JOBS
+    jobs = _read_for_each_job([session], (each for job, each in lasting.items() if job not in known), versions_request)
+    if isinstance(jobs, Failure):
+        return jobs
+    clients = _read_clients([session], nodes.eligible)
+    if isinstance(clients, Failure):
+        return clients
+    # They come last, so that they show a deployment that has begun during the read.
+    deployments = session.get(replace(DEPLOYMENTS, body_limit=BODY_LIMIT))
+    if isinstance(deployments, Failure):
+        return deployments
+    activity = Activity(now=session.began.wall, evaluations=(), deployments=deployments, restarts={}, periodic=())
+    layout = _without_details(nodes, _NO_NODE, version, activity, allocations)
+    all_jobs = {job: known[job] if job in known else jobs[job] for job in lasting}
+    return replace(layout, others=[*clients.values()], jobs=all_jobs)
+
+
+def _check_access(session: JobSession) -> Failure | None:
+    access = session.get(ACCESS_TO_ALL_NAMESPACES)
+    if not isinstance(access, Failure):
+        return None
+    return _NARROW_TOKEN if is_denied(access) and not access.has_foreign_body else access
+
+
+def _without_details(
+    nodes: Nodes, drained: Node, version: str, activity: Activity, allocations: Sequence[PlacedAllocation]
+) -> Layout:
     release = major_and_minor(version)
-    layout = Layout(
+    return Layout(
         drained=drained,
         others=(),
         itself=None,
@@ -126,12 +188,6 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
         idle_tasks={},
         may_try_all_addresses=len(release) < 2 or release >= (1, 8),
     )
-    if activity.returning:
-        crashed = session.get(crashed_jobs_request(drained.id))
-        if isinstance(crashed, Failure):
-            return crashed
-        return _with_details(sessions, replace(layout, crashed_on_drained=crashed), frozenset(nodes.eligible))
-    return _with_details(sessions, layout, frozenset(nodes.eligible) - {drained.id}) if layout.leaving else layout
 
 
 def _with_details(sessions: Sequence[JobSession], layout: Layout, node_ids: frozenset[str]) -> Layout | Failure:
@@ -149,9 +205,7 @@ def _with_details(sessions: Sequence[JobSession], layout: Layout, node_ids: froz
     with_quota = sessions[0].get(NAMESPACES_WITH_QUOTA)
     if isinstance(with_quota, Failure):
         return with_quota
-    clients = _read_each(
-        sessions, sorted(node_ids), lambda session, each: session.get_with_agent_token(client_request(each))
-    )
+    clients = _read_clients(sessions, node_ids)
     if isinstance(clients, Failure):
         return clients
     itself = clients.pop(layout.drained.id, None)
@@ -163,6 +217,12 @@ def _with_details(sessions: Sequence[JobSession], layout: Layout, node_ids: froz
         jobs=jobs,
         namespaces_with_quota=with_quota,
         idle_tasks=idle_tasks,
+    )
+
+
+def _read_clients(sessions: Sequence[JobSession], node_ids: Iterable[str]) -> dict[str, Client] | Failure:
+    return _read_each(
+        sessions, sorted(node_ids), lambda session, each: session.get_with_agent_token(client_request(each))
     )
 
 
@@ -187,6 +247,8 @@ def _read_each(
             answers[key] = answer
         return answers
 
+    if len(sessions) == 1:
+        return read_in_turn(sessions[0], keys)  # In the exporter, only the thread of a worker may send requests.
     shares = [keys[position :: len(sessions)] for position in range(len(sessions))]
     with ThreadPoolExecutor(len(sessions)) as threads:
         outcomes = list(threads.map(read_in_turn, sessions, shares))

@@ -71,6 +71,16 @@ class _Disk(Struct, frozen=True, gc=False, rename="pascal"):
     megabytes: int = msgspec.field(name="SizeMB", default=0)
 
 
+class _Disconnect(Struct, frozen=True, gc=False, rename="pascal"):
+    lost_after: int | None = None
+    replace: bool | None = None
+
+
+class _Reschedule(Struct, frozen=True, gc=False, rename="pascal"):
+    attempts: int = 0
+    unlimited: bool = True
+
+
 class GroupDemand(Struct, frozen=True, gc=False, rename="pascal"):
     """A ``group`` block."""
 
@@ -83,6 +93,21 @@ class GroupDemand(Struct, frozen=True, gc=False, rename="pascal"):
     migrate: _Migrate | None = None
     ephemeral_disk: _Disk = _Disk()
     own_update: Update | None = msgspec.field(name="Update", default=None)
+    disconnect: _Disconnect | None = None
+    reschedule_policy: _Reschedule | None = None
+    max_client_disconnect: int | None = None
+    prevent_reschedule_on_lost: bool = False
+    """The block ``disconnect`` has replaced these two settings since Nomad 1.8."""
+
+    @property
+    def is_replaced_when_lost(self) -> bool:
+        """Whether Nomad replaces an allocation as soon as its client has missed its heartbeats."""
+        disconnect = self.disconnect or _Disconnect()
+        if disconnect.replace is False or self.prevent_reschedule_on_lost:
+            return False
+        # A lost allocation is always replaced, but a disconnected one only if the policy allows that.
+        policy = self.reschedule_policy or _Reschedule()
+        return policy.unlimited or policy.attempts > 0 or not (disconnect.lost_after or self.max_client_disconnect)
 
     @property
     def update(self) -> Update:
@@ -113,6 +138,7 @@ class JobDemand(Struct, frozen=True, gc=False, kw_only=True, rename="pascal"):
     id: Name = msgspec.field(name="ID")
     type: Name
     version: int
+    priority: int = 0
     create_index: int = 0
     is_stopped: bool = msgspec.field(name="Stop", default=False)
     is_stable: bool = msgspec.field(name="Stable", default=False)

@@ -52,7 +52,7 @@ from nomad_exporter.cluster.jobs.read.endpoints.dispatched import REVERSE_VERSIO
 from nomad_exporter.cluster.jobs.read.endpoints.job_list import JobList, read_job_list
 from nomad_exporter.cluster.jobs.read.endpoints.starts import read_starts
 from nomad_exporter.cluster.jobs.read.fact_kinds import JobFacts, read_job_facts
-from nomad_exporter.cluster.jobs.read.model import Capability, Jobs, Obstacle
+from nomad_exporter.cluster.jobs.read.model import Capability, JobKey, Jobs, Obstacle
 from nomad_exporter.cluster.jobs.read.obstacles import OBSTACLES, POLICY_REMEDY
 from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.jobs.read.run_lists import RunLists, read_run_lists
@@ -67,7 +67,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.versions import major_and_minor
 
-__all__ = ["JobOptions", "is_too_old", "read_jobs"]
+__all__ = ["JobOptions", "is_too_old", "list_indexes", "read_jobs", "specification_indexes"]
 
 OLDEST_VERSION = (1, 4)
 """The oldest Nomad whose jobs are read."""
@@ -126,6 +126,18 @@ def read_jobs(session: Session, options: JobOptions, previous: Jobs | None) -> J
         omitted={"jobs": job_list.invalid_entries},
         memory=Memory(answers, jobs, starts, placements),
     )
+
+
+def list_indexes(jobs: Jobs) -> tuple[int | None, int | None]:
+    """Return the Raft indexes of the newest change of any job and of any allocation, as far as they were read."""
+    answers: Answers | None = jobs.memory.answers if jobs.memory else None
+    return (answers.job_list.index, answers.details.unstable.index) if answers else (None, None)
+
+
+def specification_indexes(jobs: Jobs) -> dict[JobKey, int]:
+    """Return the Raft index at which the specification of each job last changed."""
+    answers: Answers | None = jobs.memory.answers if jobs.memory else None
+    return {key: job.spec_index for key, job in answers.job_list.jobs.items()} if answers else {}
 
 
 def is_too_old(version: str) -> bool:

@@ -8,6 +8,7 @@ from nomad_exporter.agents.judge.all_agents import judge_agents
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cluster.discovery.cluster import with_seeds
 from nomad_exporter.cluster.jobs.judge.region import SWITCHED_OFF, GapReason, RegionJobs, waiting_gap
+from nomad_exporter.cluster.room.subject import Exemption, Room
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
@@ -40,6 +41,7 @@ NODES_DENIED = {REGION: NodesGap(is_monitored=False)}
 def seeing(fleet=None, **changed):
     """Return a situation in which nodes and jobs are read, unless ``changed`` says otherwise."""
     usual = {"nodes": {REGION: listed(node("c1"))}, "jobs": [region_of(service("web"))]}
+    usual["rooms"] = {REGION: Room(exemption=Exemption.TOO_SMALL)}
     return situation_of(fleet or with_dead(), **usual | changed)
 
 
@@ -205,7 +207,8 @@ def test_exporter_of_a_single_agent_judges_only_that_agent_but_the_servers_of_it
         pytest.param(seeing(jobs=JOBS_OFF), ALL_TOPICS, id="jobs are switched off"),
         pytest.param(seeing(nodes=NODES_DENIED), ALL_TOPICS, id="nodes are not monitored"),
         pytest.param(situation_of({"c1": client()}), ALL_TOPICS, id="only a client is monitored"),
-        pytest.param(seeing(jobs=JOBS_UNREAD), ALL_TOPICS - {Topic.JOBS}, id="jobs are unread"),
+        pytest.param(seeing(jobs=JOBS_UNREAD), ALL_TOPICS - {Topic.JOBS, Topic.ROOM}, id="jobs are unread"),
+        pytest.param(seeing(rooms={REGION: Room()}), ALL_TOPICS - {Topic.ROOM}, id="the room has no result yet"),
         pytest.param(
             seeing(nodes=NODES_DENIED, jobs=JOBS_UNREAD),
             ALL_TOPICS - {Topic.JOBS},
@@ -213,12 +216,12 @@ def test_exporter_of_a_single_agent_judges_only_that_agent_but_the_servers_of_it
         ),
         pytest.param(
             seeing(nodes={REGION: NodesGap()}, jobs=JOBS_OFF),
-            {Topic.SERVERS, Topic.JOBS},
+            {Topic.SERVERS, Topic.JOBS, Topic.ROOM},
             id="nodes are unread, and jobs are switched off",
         ),
         pytest.param(
             seeing({name: leaderless(each) for name, each in cluster(3).items()}, nodes=NODES_DENIED, jobs=JOBS_OFF),
-            {Topic.JOBS},
+            {Topic.JOBS, Topic.ROOM},
             id="no leader, and nodes are not monitored",
         ),
     ],

@@ -1,0 +1,68 @@
+"""When the room in a region is read: at the start, and then after a change, but not while work is in motion.
+
+A deployment, a drain or a lost client takes or frees room for a while. A result from such a time would begin or end a
+problem that the region does not have afterwards. All times are Unix times by Nomad's clock.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container
+
+from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs
+from nomad_exporter.cluster.jobs.read.model import DeploymentStatus, JobKey, Jobs
+from nomad_exporter.cluster.jobs.read.source import list_indexes
+from nomad_exporter.cluster.nodes.judge.conditions import MISSING, RUNNING, NodeCondition
+from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.cluster.room.subject import MAX_CLIENTS, Exemption, Room
+
+PROGRESS_SECONDS = 600.0
+"""A deployment that has not changed for this long is stuck, and no longer keeps a region from being judged."""
+
+WORK_SECONDS = 2 * 3600.0
+"""For how long a drained client is expected back, and a job with a shortage may keep the result from changing."""
+
+_IN_MOTION = (*MISSING, NodeCondition.DRAINING, NodeCondition.INITIALIZING)
+
+
+def find_marks(jobs: Jobs, nodes: JudgedNodes) -> object:
+    """Return a value that changes whenever a job, an allocation or a node does."""
+    return list_indexes(jobs), nodes.listed, nodes.ephemeral
+
+
+def find_exemption(nodes: JudgedNodes) -> Exemption | None:
+    """Return why a region is not judged, or None if it is. A client that may return still counts."""
+    if len(nodes.answer.eligible) > MAX_CLIENTS:
+        return Exemption.TOO_LARGE
+    clients = nodes.with_condition(*RUNNING, *_IN_MOTION, NodeCondition.DRAINED)
+    if len(clients) < 2 or all(nodes.ephemeral.includes(judged.node) for judged in clients):
+        return Exemption.TOO_SMALL
+    return None
+
+
+def is_calm(jobs: JudgedJobs, nodes: JudgedNodes, previous: Room, now: float) -> bool:
+    """Return whether a read would show the region as it is between deployments, drains and losses."""
+    if len(nodes.answer.eligible) < 2:
+        return False
+    if any(_is_away(judged, now) for judged in nodes.nodes if not nodes.ephemeral.includes(judged.node)):
+        return False
+    short_jobs = {job for shortage in previous.shortages for job in shortage.needs}
+    return not any(_is_changing(judged, short_jobs, now) for judged in (*jobs.tally.with_deployment, *jobs.not_ok))
+
+
+def _is_away(judged: JudgedNode, now: float) -> bool:
+    if judged.condition in _IN_MOTION:
+        return True
+    # A client that was already drained when the exporter started may have been so for months.
+    return judged.node.is_drained and judged.is_since_exact and now - judged.since < WORK_SECONDS
+
+
+def _is_changing(judged: JudgedJob, short_jobs: Container[JobKey], now: float) -> bool:
+    deployment = judged.job.deployment
+    if judged.job.key not in short_jobs:
+        is_running = deployment is not None and deployment.status is DeploymentStatus.RUNNING
+        return deployment is not None and is_running and now - deployment.last_change < PROGRESS_SECONDS
+    # The shortage of a job would seem to be over while the job has a smaller canary, or has crashed.
+    if deployment and deployment.status not in (DeploymentStatus.FAILED, DeploymentStatus.ROLLED_BACK):
+        return now - deployment.last_change < WORK_SECONDS
+    lacks_allocations = any((group.running or 0) < (group.wanted or 0) for group in judged.job.groups)
+    return lacks_allocations and now - judged.since < WORK_SECONDS

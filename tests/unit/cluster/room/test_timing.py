@@ -1,0 +1,75 @@
+"""When a region is calm enough to be judged."""
+
+import pytest
+
+from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
+from nomad_exporter.cluster.nodes.judge.ephemeral import EphemeralNodes
+from nomad_exporter.cluster.nodes.read.node import Drain
+from nomad_exporter.cluster.room.subject import LossShortage, Room
+from nomad_exporter.cluster.room.timing import find_exemption, is_calm
+from tests.support.job_reports import deployed, job_key, region_of, service
+from tests.support.node_lists import down, judged, node
+from tests.support.pages import NOW
+
+HOUR = 3600
+TWO = (node("c1"), node("c2"))
+DRAINED = {"eligible": False, "last_drain": Drain(is_complete=True)}
+DB_IS_SHORT = Room(shortages=[LossShortage("id-c1", {job_key("db"): 1}, 0, "600 MB of memory")])
+
+
+def is_calm_after(seconds, *jobs, nodes=None):
+    return is_calm(region_of(*jobs).known, nodes or judged(*TWO), DB_IS_SHORT, NOW.wall + seconds)
+
+
+@pytest.mark.parametrize(
+    ("third", "seconds", "expected"),
+    [
+        (node("c3"), 0, True),
+        (node("c3", eligible=False), 0, True),
+        (node("c3", status="initializing"), 0, False),
+        (node("c3", eligible=False, draining=True), 20 * HOUR, False),
+        (down("c3"), 20 * HOUR, False),
+        (node("c3", status="disconnected"), 20 * HOUR, False),
+        (node("c3", **DRAINED), HOUR, False),
+        (down("c3", **DRAINED), HOUR, False),
+        (node("c3", **DRAINED), 2 * HOUR, True),
+        (down("c3", pool="spot"), 0, True),
+        (node("c3", pool="spot", eligible=False, draining=True), 0, True),
+    ],
+)
+def test_client_that_is_away_keeps_the_result(third, seconds, expected):
+    ephemeral = EphemeralNodes(pools=frozenset({"spot"}))
+    before = judged(*TWO, node("c3", pool=third.pool), ago=15, ephemeral=ephemeral)
+
+    assert is_calm_after(seconds, nodes=judged(*TWO, third, after=before, ephemeral=ephemeral)) is expected
+
+
+def test_client_that_was_drained_before_the_start_delays_nothing():
+    assert is_calm_after(0, nodes=judged(*TWO, node("c3", **DRAINED)))
+
+
+@pytest.mark.parametrize("second", [down("c2"), down("c2", **DRAINED), node("c2", eligible=False)])
+def test_region_that_is_left_with_one_eligible_client_keeps_its_result(second):
+    nodes = judged(node("c1"), second)
+
+    assert find_exemption(nodes) is None
+    assert not is_calm_after(20 * HOUR, nodes=nodes)
+
+
+@pytest.mark.parametrize(
+    ("job", "seconds", "expected"),
+    [
+        (deployed("web", DeploymentStatus.RUNNING), 599, False),
+        (deployed("web", DeploymentStatus.RUNNING), 600, True),
+        (deployed("web", DeploymentStatus.AWAITING_PROMOTION), 0, True),
+        (service("web", running=0), 0, True),
+        (deployed("db", DeploymentStatus.AWAITING_PROMOTION), HOUR, False),
+        (deployed("db", DeploymentStatus.AWAITING_PROMOTION), 2 * HOUR, True),
+        (deployed("db", DeploymentStatus.FAILED), 0, True),
+        (service("db", running=1), HOUR, False),
+        (service("db", running=1), 2 * HOUR, True),
+        (service("db", running=0, is_stopped=True), 0, True),
+    ],
+)
+def test_job_that_changes_keeps_the_result_for_a_limited_time(job, seconds, expected):
+    assert is_calm_after(seconds, job) is expected
