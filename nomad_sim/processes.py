@@ -16,8 +16,11 @@ from pathlib import Path
 from nomad_sim import alerts
 from nomad_sim.go import join_host_port
 from nomad_sim.layout import CLUSTER, exporter_name
-from nomad_sim.options import Options
+from nomad_sim.options import ROOM_PAUSE, Options
 from nomad_sim.setup import Setup
+
+ROOM_PAUSE_VARIABLE = "NOMAD_SIM_ROOM_PAUSE"
+"""The variable that tells the exporter the ``ROOM_PAUSE``."""
 
 EXPORTER = "nomad-exporter"
 
@@ -83,7 +86,9 @@ def exporter_program(options: Options, setups: Sequence[Setup], credentials: Cre
     listen_address = join_host_port(options.host, options.exporter_port)
     # -P: no module in the current folder is imported.
     command = (sys.executable, "-P", "-m", "nomad_exporter", "--config.file", str(file), "--log.level", "error")
-    variables = {alerts.SPEED_VARIABLE: str(alerts.speed(options.pace))} if options.prometheus else {}
+    variables = {ROOM_PAUSE_VARIABLE: str(ROOM_PAUSE / options.pace)}
+    if options.prometheus:
+        variables[alerts.SPEED_VARIABLE] = str(alerts.speed(options.pace))
     return Program(
         EXPORTER, (*command, "--web.listen-address", listen_address), options.host, options.exporter_port, variables
     )

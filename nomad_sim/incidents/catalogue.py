@@ -39,6 +39,7 @@ _ALL = (
     workloads.CHECKS_FAIL,
     workloads.DEPLOYMENT_FAILS,
     workloads.JOB_DOES_NOT_FIT,
+    workloads.NO_ROOM_FOR_LOSS,
     workloads.TASK_CRASHES,
     workloads.TASK_OUT_OF_MEMORY,
     workloads.SCHEDULER_PAUSED,

@@ -33,6 +33,7 @@ def describe_sample(sample: SampleExpectation, role_map: RoleMap) -> str:
     series = f"{sample.name}{{{labels}}}" if labels else sample.name
     texts = {
         Match.EQUALS: f"{sample.value:g}",
+        Match.AT_LEAST: f"is at least {sample.value:g}",
         Match.ABSENT: "is absent",
         Match.INCREASED: f"increases by {sample.value:g}",
     }
@@ -59,6 +60,8 @@ def describe_step(step: Step, role_map: RoleMap) -> Iterator[str]:
     for job in step.jobs:
         cause = f", cause {job.cause}" if job.cause else ""
         yield f"  expect {job.key}: {job.state}{cause}"
+    for sample in step.of_region:
+        yield f"  expect {describe_sample(sample, role_map)}"
 
 
 def _role_name(role: Role, role_map: RoleMap) -> str:

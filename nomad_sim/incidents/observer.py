@@ -33,7 +33,7 @@ _LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
 class Observation:
     """A sample that is expected of each of some agents, named as in the exporter, and a text about it.
 
-    A sample about a job has no agents.
+    A sample about a job or a region has no agents.
     """
 
     agents: tuple[str, ...]
@@ -56,6 +56,8 @@ class Observation:
         values = _values(samples, self.sample, selector)
         if self.sample.match is Match.INCREASED:
             return sum(values) - sum(_values(first, self.sample, selector)) >= self.sample.value
+        if self.sample.match is Match.AT_LEAST:
+            return any(value >= self.sample.value for value in values)
         if self.sample.match is Match.ABSENT:
             # An agent that the exporter does not know lacks every sample, which proves nothing.
             is_monitored = bool(_values(samples, SampleExpectation(_OF_EVERY_AGENT), selector))
@@ -80,8 +82,10 @@ def expected_observations(step: Step, role_map: RoleMap) -> Iterator[Observation
         for sample in expectation.samples:
             labels = {name: fill_roles(value, role_map) for name, value in sample.labels.items()}
             yield Observation(agents, replace(sample, labels=labels), describe_sample(sample, role_map))
+    region = role_map[Role.LEADER].member.partition(".")[2]
+    for sample in step.of_region:
+        yield Observation((), replace(sample, labels={"nomad_region": region}), describe_sample(sample, role_map))
     for job in step.jobs:
-        region = role_map[Role.LEADER].member.partition(".")[2]
         labels = {"nomad_region": region, "nomad_namespace": job.key.namespace, "nomad_job": job.key.id}
         state = SampleExpectation("nomad_job_state", 1, {**labels, "state": job.state})
         yield Observation((), state, f"{job.key}: {job.state}")

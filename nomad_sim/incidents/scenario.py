@@ -68,6 +68,7 @@ class Match(Enum):
     """The comparison of a sample with its expected value."""
 
     EQUALS = "equals"
+    AT_LEAST = "at least"
     ABSENT = "absent"
     INCREASED = "increased"
     """A counter that has increased by at least the value since the incident began."""
@@ -126,6 +127,8 @@ class Step:
     actions: tuple[Action | ApiCall, ...] = ()
     expectations: tuple[Expectation, ...] = ()
     jobs: tuple[JobExpectation, ...] = ()
+    of_region: tuple[SampleExpectation, ...] = ()
+    """The expected samples about the first region. They are due when the states of the ``jobs`` are."""
 
     @property
     def duration(self) -> float:

@@ -2,10 +2,23 @@
 
 from __future__ import annotations
 
-from nomad_sim.incidents.expectations import HEARTBEAT, client_ready, healthy
-from nomad_sim.incidents.scenario import SERVERS, Action, Incident, JobExpectation, Requirements, Role, Step
+from dataclasses import replace
+
+from nomad_sim.incidents.expectations import HEARTBEAT, client_ready, equals, healthy
+from nomad_sim.incidents.scenario import (
+    SERVERS,
+    Action,
+    Incident,
+    JobExpectation,
+    Match,
+    Requirements,
+    Role,
+    SampleExpectation,
+    Step,
+)
 from nomad_sim.job_faults import REPAIR
-from nomad_sim.model.jobs.catalogue import API, CRASHES, LEAKS, PAYMENTS, TOO_BIG, WEB
+from nomad_sim.model.jobs.catalogue import API, CRASHES, DATABASE, LEAKS, PAYMENTS, TOO_BIG, WEB
+from nomad_sim.options import ROOM_PAUSE
 
 DEPLOYMENT = 15.0
 """The time until a new allocation has started and is healthy."""
@@ -23,6 +36,7 @@ TWO_MEMORY_KILLS = 130.0
 """The time until a task with a memory leak was killed twice."""
 
 _HEALTHY = (healthy(SERVERS), client_ready(Role.CLIENT))
+_INDISPENSABLE = "nomad_cluster_indispensable_clients"
 _PURGE = Step("The job is stopped and purged.", (Action("purge-jobs", (Role.LEADER,)),), _HEALTHY)
 
 SERVICE_DOWN = Incident(
@@ -99,6 +113,26 @@ JOB_DOES_NOT_FIT = Incident(
         _PURGE,
     ),
     alerts=("NomadJobDown", "NomadAllocationsQueued"),
+)
+
+NO_ROOM_FOR_LOSS = Incident(
+    "no-room-for-loss",
+    "Every job runs, but the other clients have no room for the allocations of a client that is lost.",
+    (
+        Step(
+            "A job takes more than half of the memory of each client. The status page gets a notice.",
+            (Action("fill-clients", (Role.LEADER,)),),
+            _HEALTHY,
+            (JobExpectation(DATABASE.key, "running", DEPLOYMENT + ROOM_PAUSE),),
+            (SampleExpectation(_INDISPENSABLE, match=Match.AT_LEAST),),
+        ),
+        replace(
+            _PURGE,
+            jobs=(JobExpectation(PAYMENTS.key, "running", ROOM_PAUSE),),
+            of_region=(equals(_INDISPENSABLE, 0),),
+        ),
+    ),
+    Requirements(clients=2, versions=("2.0", "1.10", "1.6")),
 )
 
 TASK_CRASHES = Incident(

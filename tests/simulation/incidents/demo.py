@@ -16,7 +16,7 @@ from nomad_sim.incidents.scenario import Incident, Role
 from nomad_sim.model.agents import Agent
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.timing import Timing
-from nomad_sim.options import Options
+from nomad_sim.options import ROOM_PAUSE, Options
 from nomad_sim.processes import Credentials, write_exporter_config
 from nomad_sim.run import CLUSTER_AGE_SECONDS
 from nomad_sim.runtime import ClusterServer
@@ -119,7 +119,7 @@ class SimulatedDemo:
     def _start_exporter(self) -> None:
         self._loop = Loop(self.now, self.datacenter.advance)
         runtime = simulated_runtime(self._loop, self.datacenter)
-        self._exporter = Exporter(self._load_config(), self._load_config, runtime=runtime)
+        self._exporter = Exporter(self._load_config(), self._load_config, runtime=runtime, room_pause=ROOM_PAUSE)
         self._exporter.start()
 
     def _load_config(self) -> Config:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
+from nomad_sim.incidents.observer import Observation, parse_samples
 from nomad_sim.incidents.requirements import fit_options
 from nomad_sim.incidents.scenario import Expectation, Incident, Role, Step
 from nomad_sim.model.jobs.specs import Key
@@ -90,6 +91,9 @@ class _Play:
             found = [*_about_job(seen.page, job.key, "state"), *_about_job(seen.page, job.key, "cause")]
             expected = [job.state, job.cause] if job.cause else [job.state]
             assert found == expected, f"{job.key} must be {expected} (got {found})"
+        samples = parse_samples(self._demo.get("/metrics")[1]) if step.of_region else ()
+        for sample in step.of_region:
+            assert Observation((), sample, "").is_met(samples, ()), sample
         # By now the exporter has had the time to notice every fault, even one that its metrics do not show.
         self._safety.try_stops(seen)
 

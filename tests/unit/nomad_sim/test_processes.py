@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.cluster.room.subject import PAUSE_VARIABLE
 from nomad_exporter.problems.alerts.speed import SPEED_VARIABLE
 from nomad_sim import processes
 from nomad_sim.certificates import CertificateFiles
@@ -54,7 +55,7 @@ def test_alerts_are_faster_only_with_prometheus(has_prometheus: bool, expected: 
 
     program = processes.exporter_program(options, setups(options, None), Credentials(), tmp_path)
 
-    assert program.variables == expected
+    assert program.variables == {PAUSE_VARIABLE: "7.5", **expected}
 
 
 def test_credentials_are_passed_as_files(tmp_path: Path) -> None:
