@@ -8,7 +8,7 @@ from nomad_exporter.cluster.drain.read.layout import Layout, read_whole_layout
 from nomad_exporter.cluster.jobs.read.endpoints.scheduler import MAY_SERVICES_PREEMPT
 from nomad_exporter.cluster.jobs.read.model import Jobs
 from nomad_exporter.cluster.jobs.read.options import JobOptions
-from nomad_exporter.cluster.jobs.read.session import JobSession
+from nomad_exporter.cluster.jobs.read.session import JobSession, is_denied
 from nomad_exporter.cluster.jobs.read.source import specification_indexes
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.cluster.nodes.read.model import Nodes
@@ -39,9 +39,10 @@ def read_room(session: Session, options: JobOptions, jobs: Jobs, nodes: JudgedNo
         return replace(unchanged, failure=nodes_now)
     if _have_nodes_changed(nodes, nodes_now) or _has_new_deployment(jobs, layout):
         return unchanged
+    may_preempt = _read_preemption(servers)
+    if isinstance(may_preempt, Failure):
+        return replace(unchanged, failure=may_preempt)
 
-    # A token without operator:read leaves open whether services preempt.
-    may_preempt = servers.get_from_leader(MAY_SERVICES_PREEMPT) is not False
     ephemeral = {node.id for node in nodes.listed if nodes.ephemeral.includes(node)}
     names = {judged.node.id: judged.node.name for judged in nodes.nodes}
     shortages = [
@@ -54,6 +55,13 @@ def read_room(session: Session, options: JobOptions, jobs: Jobs, nodes: JudgedNo
         marks=marks,
         versions={(job, indexes[job]): versions for job, versions in layout.jobs.items() if job in indexes},
     )
+
+
+def _read_preemption(servers: JobSession) -> bool | Failure:
+    """Return whether services may preempt. They may if the token or a proxy keeps the exporter from asking."""
+    outcome = servers.get_from_leader(MAY_SERVICES_PREEMPT)
+    is_hidden = is_denied(outcome) or (isinstance(outcome, Failure) and outcome.status == 404)
+    return True if is_hidden else outcome
 
 
 def _have_nodes_changed(before: JudgedNodes, now: Nodes) -> bool:

@@ -19,6 +19,11 @@ def repaired():
     return region, previous
 
 
+def fail_requests(region, path, reply):
+    send = region.send
+    region.send = lambda asked, *rest, **options: reply if asked.startswith(path) else send(asked, *rest, **options)
+
+
 def test_new_result_replaces_the_previous_one():
     region, previous = repaired()
 
@@ -39,14 +44,22 @@ def test_only_requests_about_nodes_lack_the_jobs_token():
 def test_failed_read_keeps_the_previous_result_and_is_repeated(path, reply):
     region, previous = repaired()
     nodes = region.list_nodes()
-    send = region.send
-    region.send = lambda asked, *rest, **options: reply if asked.startswith(path) else send(asked, *rest, **options)
+    fail_requests(region, path, reply)
 
     room = region.read(previous, nodes=nodes)
 
     assert shortages_of(room) == DB_IS_SHORT
     assert room.failure
     assert room.is_outdated
+
+
+@pytest.mark.parametrize(("status", "expected"), [(500, DB_IS_SHORT), (404, set())])
+def test_only_a_lasting_doubt_about_preemption_leaves_out_a_job(status, expected):
+    region = tight_region(Priority=10)
+    previous = region.read()
+    fail_requests(region, "/v1/operator/", Reply(status, b"error"))
+
+    assert shortages_of(region.read(previous)) == expected
 
 
 @pytest.mark.parametrize("change", [{"Status": "down"}, {"Drain": True, "SchedulingEligibility": "ineligible"}])
