@@ -37,7 +37,7 @@ _JOB_METRICS = job_metrics(())
 _SUBJECT_METRICS = [subject.metrics for subject in _SUBJECTS]
 
 ALL_SOURCES: tuple[Source[Any], ...] = (*SOURCES, *(each.source for each in _SUBJECTS if each.source is not ROOM))
-"""The sources about an agent, followed by those about a region. The room is left out, because its polls never fail."""
+"""The sources about an agent, followed by those about a region, except the room, whose failures are only notices."""
 
 MAIN_REQUESTS: Mapping[Source[Any], NomadRequest[Any]] = {
     **{source: source for source in SOURCES},

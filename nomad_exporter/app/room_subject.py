@@ -16,7 +16,7 @@ from nomad_exporter.cluster.regions.metrics import SubjectMetrics
 from nomad_exporter.cluster.regions.store import RegionStore
 from nomad_exporter.cluster.regions.subject import Subject
 from nomad_exporter.cluster.room.read import read_room
-from nomad_exporter.cluster.room.subject import ROOM, ROOM_METRICS, Room
+from nomad_exporter.cluster.room.subject import ROOM, ROOM_METRICS, Exemption, Room
 from nomad_exporter.cluster.room.timing import find_exemption, find_marks, is_calm
 from nomad_exporter.config.model import Config
 from nomad_exporter.nomad.agent import RegionKey
@@ -57,8 +57,8 @@ def _is_due(regions: RegionStore[Any], clock: Clock, pause: float, region: Regio
     nodes = regions.get(region, NODES)
     if jobs is None or nodes is None or jobs.answer.obstacle or not (jobs.is_fresh(now) and nodes.is_fresh(now)):
         return False
-    if find_exemption(nodes.judgement):
-        return True
+    if find_exemption(nodes.judgement) is Exemption.TOO_LARGE:
+        return True  # A large fleet is hardly ever calm.
     return is_calm(jobs.judgement, nodes.judgement, last.answer if last else Room(), now.wall + jobs.skew_at(now))
 
 
@@ -68,7 +68,8 @@ def _read(regions: RegionStore[Any], session: Session, server: Snapshot, previou
     nodes = regions.get(region, NODES) if region else None
     if jobs is None or nodes is None:
         return Room(is_outdated=True)  # A reload has removed the region.
-    return read_room(session, options_of(server), jobs.answer, nodes.judgement, previous or Room())
+    room = read_room(session, options_of(server), jobs.answer, nodes.judgement, previous or Room())
+    return replace(room, server=server.agent.name)
 
 
 def _with_changes(regions: RegionStore[Any], region: RegionKey, room: Room) -> Room:

@@ -26,12 +26,13 @@ def read_room(session: Session, options: JobOptions, jobs: Jobs, nodes: JudgedNo
     exemption = find_exemption(nodes)
     if exemption:
         return Room(exemption=exemption, marks=marks)
-    unchanged = replace(previous, exemption=None, failure=None, is_outdated=True)
 
     servers = JobSession(session, options)
     indexes = specification_indexes(jobs)
     known = {job: versions for (job, index), versions in previous.versions.items() if indexes.get(job) == index}
     layout = read_whole_layout(servers, nodes.answer, options.version, known)
+    kept_versions = {(job, indexes[job]): versions for job, versions in known.items() if job in indexes}
+    unchanged = replace(previous, exemption=None, failure=None, is_outdated=True, versions=kept_versions)
     if isinstance(layout, Failure):
         return replace(unchanged, failure=layout)
     nodes_now = read_node_list(session, None)
@@ -53,7 +54,7 @@ def read_room(session: Session, options: JobOptions, jobs: Jobs, nodes: JudgedNo
         names={each.node_id: names[each.node_id] for each in shortages},
         judged_at=session.began,
         marks=marks,
-        versions={(job, indexes[job]): versions for job, versions in layout.jobs.items() if job in indexes},
+        versions=kept_versions,
     )
 
 

@@ -45,12 +45,8 @@ class _TightGroup(NamedTuple):
 def find_loss_shortages(layout: Layout, ephemeral: Container[str], *, may_preempt: bool) -> Iterator[LossShortage]:
     """Yield the shortages after the loss of each client, except the ``ephemeral`` ones, whose room can grow."""
     states = [state for state in find_groups(layout) if state.variants]
-    lowest_priority = min((version.priority for state in states for version in state.versions), default=0)
-    needs = {
-        state: need_of(state)
-        for state in states
-        if _is_replaced(state) and not (may_preempt and _can_preempt(state, lowest_priority))
-    }
+    needs = {state: need_of(state) for state in states if _is_replaced(state)}
+    preempting = _find_preempting_clients(states) if may_preempt else set()
     temporary = {each.id for each in layout.allocations if each.job_type in BATCH_TYPES}
     temporary |= {each.id for state in states for each in state.allocations if state.is_extra(each)}
     measured = find_rooms(layout, {resource for need in needs.values() for resource in need}, temporary)
@@ -64,7 +60,7 @@ def find_loss_shortages(layout: Layout, ephemeral: Container[str], *, may_preemp
         most_rivals = max((loads[client] for client in counts), default=0)
         group = _find_tight_group(state, need, layout.others, rooms, endless, most_rivals)
         for client, count in counts.items():
-            if group and client not in ephemeral:
+            if group and client not in ephemeral and client not in preempting:
                 on_clients[client][state] = (group, count)
     for client, groups in on_clients.items():
         yield from _after_loss(client, list(groups.values()), rooms, endless)
@@ -76,8 +72,14 @@ def _is_replaced(state: GroupState) -> bool:
     return is_service and not state.has_surplus and all(group.is_replaced_when_lost for _, group in state.variants)
 
 
-def _can_preempt(state: GroupState, priority: int) -> bool:
-    return any(version.priority >= priority + PRIORITY_GAP for version, _ in state.variants)
+def _find_preempting_clients(states: Sequence[GroupState]) -> set[str]:
+    """Return the clients with a service that outranks another job. What that service evicts is room for others, too."""
+    lowest = min((version.priority for state in states for version in state.versions), default=0)
+    services = (state for state in states if state.newest.type == "service")
+    outranking = (
+        state for state in services if any(job.priority >= lowest + PRIORITY_GAP for job, _ in state.variants)
+    )
+    return {allocation.node_id for state in outranking for allocation in state.allocations}
 
 
 def _find_tight_group(

@@ -29,11 +29,11 @@ class LossShortage(NamedTuple):
 
     node_id: str
     needs: Mapping[JobKey, int]
-    """What each job needs. If there are several jobs, Nomad decides which of them stays short."""
+    """The allocations of a single task group, or else what each of the competing jobs needs of one resource."""
     free: int
     """What the other clients offer at most, in the unit of ``needs``."""
     amounts: str
-    """What the jobs need of the resources that are short, such as ``600 MB of memory``."""
+    """What the jobs need at least of the resources that are short, such as ``600 MB of memory``."""
 
     def is_certain_for(self, jobs: Container[JobKey]) -> bool:
         """Return whether one of these jobs would stay short even if Nomad placed them before all other jobs."""
@@ -44,7 +44,7 @@ class Exemption(Enum):
     """Why a region is not judged."""
 
     TOO_SMALL = auto()
-    """It has only one client, or only ephemeral clients."""
+    """It has only one eligible client, or only ephemeral clients."""
     TOO_LARGE = auto()
 
 
@@ -60,6 +60,8 @@ class Room:
     exemption: Exemption | None = None
     failure: Failure | None = None
     """The failure of the newest read. It is no failed poll, because a failed poll raises an alert."""
+    server: str = ""
+    """The server that the newest read has asked."""
     marks: object = None
     """What ``timing.find_marks`` returned when the result was made."""
     is_outdated: bool = False

@@ -7,11 +7,12 @@ problem that the region does not have afterwards. All times are Unix times by No
 from __future__ import annotations
 
 from collections.abc import Container
+from datetime import datetime
 
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.cluster.jobs.read.model import DeploymentStatus, JobKey, Jobs
 from nomad_exporter.cluster.jobs.read.source import list_indexes
-from nomad_exporter.cluster.nodes.judge.conditions import MISSING, RUNNING, NodeCondition
+from nomad_exporter.cluster.nodes.judge.conditions import MISSING, NodeCondition
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.cluster.room.subject import MAX_CLIENTS, Exemption, Room
 
@@ -30,30 +31,39 @@ def find_marks(jobs: Jobs, nodes: JudgedNodes) -> object:
 
 
 def find_exemption(nodes: JudgedNodes) -> Exemption | None:
-    """Return why a region is not judged, or None if it is. A client that may return still counts."""
-    if len(nodes.answer.eligible) > MAX_CLIENTS:
+    """Return why a region is not judged, or None if it is."""
+    eligible = nodes.answer.eligible
+    if len(eligible) > MAX_CLIENTS:
         return Exemption.TOO_LARGE
-    clients = nodes.with_condition(*RUNNING, *_IN_MOTION, NodeCondition.DRAINED)
-    if len(clients) < 2 or all(nodes.ephemeral.includes(judged.node) for judged in clients):
+    if len(eligible) < 2 or all(nodes.ephemeral.includes(nodes.answer.by_id[node_id]) for node_id in eligible):
         return Exemption.TOO_SMALL
     return None
 
 
 def is_calm(jobs: JudgedJobs, nodes: JudgedNodes, previous: Room, now: float) -> bool:
     """Return whether a read would show the region as it is between deployments, drains and losses."""
-    if len(nodes.answer.eligible) < 2:
-        return False
     if any(_is_away(judged, now) for judged in nodes.nodes if not nodes.ephemeral.includes(judged.node)):
+        return False
+    # One of two clients that is made ineligible before its drain must not make the region exempt.
+    ineligible = nodes.with_condition(NodeCondition.INELIGIBLE)
+    if previous.shortages and find_exemption(nodes) and any(now - each.since < WORK_SECONDS for each in ineligible):
         return False
     short_jobs = {job for shortage in previous.shortages for job in shortage.needs}
     return not any(_is_changing(judged, short_jobs, now) for judged in (*jobs.tally.with_deployment, *jobs.not_ok))
 
 
 def _is_away(judged: JudgedNode, now: float) -> bool:
+    node = judged.node
     if judged.condition in _IN_MOTION:
         return True
-    # A client that was already drained when the exporter started may have been so for months.
-    return judged.node.is_drained and judged.is_since_exact and now - judged.since < WORK_SECONDS
+    if not node.is_drained or node.last_drain is None:
+        return False
+    # Only Nomad knows when the drain has ended, because the drain may have moved the exporter itself.
+    try:
+        drained_at = datetime.fromisoformat(node.last_drain.updated_at).timestamp()
+    except ValueError:
+        return False
+    return abs(now - drained_at) < WORK_SECONDS
 
 
 def _is_changing(judged: JudgedJob, short_jobs: Container[JobKey], now: float) -> bool:

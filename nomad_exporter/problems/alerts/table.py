@@ -431,7 +431,10 @@ OF_RUNS = (
         "NomadDeploymentAwaitsPromotion", Topic.JOBS, [Kind.DEPLOYMENT_WAITS], about.job,
         needs="jobs", lasts=when.until_all_clear,
     ),
-    AlertRow("NomadNoRoomForLoss", Topic.ROOM, [Kind.NO_ROOM_FOR_CRITICAL_JOB], needs="jobs"),
+    AlertRow(
+        "NomadNoRoomForLoss", Topic.ROOM, [Kind.NO_ROOM_FOR_CRITICAL_JOB],
+        needs="jobs", texts=say.NO_ROOM_FOR_LOSS,
+    ),
     AlertRow(
         "NomadJobsIncomplete", Topic.JOBS, [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN],
         needs="jobs", texts=say.JOBS_INCOMPLETE, wait=900, held_by=[_NO_WORKING_LEADER],

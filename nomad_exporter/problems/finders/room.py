@@ -14,7 +14,7 @@ from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.room.subject import MAX_CLIENTS, Exemption, LossShortage, Room
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.nomad.failures import failure_remedy
+from nomad_exporter.nomad.failures import FailureReason, failure_remedy
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import MAX_NAME_LENGTH, About, Problem, since_instant
@@ -24,6 +24,9 @@ _ADVICE = "Add a client, or lower the resources that a job reserves."
 
 _TOO_LARGE = f"The region has more than {MAX_CLIENTS} eligible clients."
 _ASK_FOR_ONE = Remedy("To judge a single client, run nomad-exporter check drain.")
+
+_DENIED = "The exporter may not read the jobs of all namespaces."
+_WIDEN_TOKEN = Remedy('If you want this judgement, give the jobs token the capability read-job in the namespace "*".')
 
 
 def problems_of_room(situation: Situation) -> Iterator[Problem]:
@@ -36,8 +39,10 @@ def problems_of_room(situation: Situation) -> Iterator[Problem]:
             yield _of_shortages(entry.region, room, _find_critical_jobs(room, entry.last_known), situation.now)
         if room.exemption is Exemption.TOO_LARGE:
             yield Problem(kind=Kind.ROOM_NOT_JUDGED, region=entry.region, message=_TOO_LARGE, remedy=_ASK_FOR_ONE)
-        if room.failure:
-            message = f"The last read has failed ({room.failure.detail})."
+        if room.failure and room.failure.reason is FailureReason.UNAUTHORIZED:
+            yield Problem(kind=Kind.ROOM_NOT_JUDGED, region=entry.region, message=_DENIED, remedy=_WIDEN_TOKEN)
+        elif room.failure:
+            message = f"The last read from {room.server} has failed ({room.failure.detail})."
             remedy = Remedy(failure_remedy(room.failure))
             yield Problem(kind=Kind.ROOM_NOT_JUDGED, region=entry.region, message=message, remedy=remedy)
 
@@ -87,7 +92,7 @@ def _of_shortages(region: RegionKey, room: Room, critical: frozenset[JobKey], no
     details = f"if {_shorten(room.names[worst])} is lost, the other clients have no room for {lacks}."
     if others:
         names = format_list([_shorten(room.names[node_id]) for node_id in others])
-        details += f" Room is also short for the loss of {names}."
+        details += f" Other clients whose loss would leave a service short: {names}."
     judged_at = room.judged_at or now
     is_critical = by_client[worst][0].is_certain_for(critical)
     return Problem(
@@ -105,8 +110,8 @@ def _of_shortages(region: RegionKey, room: Room, critical: frozenset[JobKey], no
 def _describe(shortage: LossShortage) -> str:
     names = format_list([_shorten(str(job)) for job in sorted(shortage.needs)], limit=3)
     if len(shortage.needs) == 1:
-        return f"{names} ({shortage.amounts})"
-    return f"{format_count(len(shortage.needs), 'job')} together ({shortage.amounts} for {names})"
+        return f"{names} (needs at least {shortage.amounts})"
+    return f"{format_count(len(shortage.needs), 'job')} together ({names} need at least {shortage.amounts})"
 
 
 def _describe_age(seconds: float) -> str:

@@ -43,7 +43,7 @@ def test_pages_and_gauge_show_the_shortage_and_nothing_is_wrong():
         assert get("/health/problems")
         assert get("/").startswith("Status: ok")
         assert "If c1 is lost" in get("/")
-        assert "shop/database (9000 MB of memory)" in get("/?job=database")
+        assert "shop/database (needs at least 9000 MB of memory)" in get("/?job=database")
         assert "If c3 is lost" in get("/?agent=c3")
         assert "is lost" not in get("/?job=web") + get("/?agent=s1")
 
@@ -106,6 +106,13 @@ def test_lasting_shortage_of_a_critical_job_is_one_warning_after_an_hour(lasting
 
     assert deviations({ALERT: minutes[ALERT]}, {ALERT: Once(RESTART - 1, REPAIR, ends_within=17)}) == {}
     assert minutes[ALERT][0].start > 60
+
+
+@pytest.mark.ci
+def test_new_exporter_words_the_alert_that_prometheus_holds(lasting):
+    [text] = re.findall(r"(?m)^nomad_alert_text.*", lasting.restarted[1].body)
+
+    assert "shop/database" in text
 
 
 @pytest.mark.ci

@@ -131,12 +131,12 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
 
 
 def read_whole_layout(
-    session: JobSession, nodes: Nodes, version: str, known: Mapping[JobKey, Sequence[JobDemand]]
+    session: JobSession, nodes: Nodes, version: str, known: dict[JobKey, Sequence[JobDemand]]
 ) -> Layout | Failure:
     """Read a layout in which no client is drained, with all eligible clients and all services and system jobs that run.
 
-    The versions of the ``known`` jobs are not read again. Of the activity, only the deployments are read. The
-    running exporter calls this, so the lists have its usual limit instead of the larger limit of ``check``.
+    The versions of the ``known`` jobs are not read again. Those of other jobs are added to ``known``, even if the read
+    fails later. Of the activity, only the deployments are read. The lists have the usual limit of the running exporter.
     """
     denial = _check_access(session)
     if denial:
@@ -147,9 +147,11 @@ def read_whole_layout(
     lasting = {each.job: each for each in allocations if each.is_wanted and each.job_type not in BATCH_TYPES}
     if len(lasting) > MAX_SINGLE_REQUESTS:
         return _TOO_MANY_JOBS
-    jobs = _read_for_each_job([session], (each for job, each in lasting.items() if job not in known), versions_request)
-    if isinstance(jobs, Failure):
-        return jobs
+    for job in sorted(lasting.keys() - known.keys()):
+        versions = session.get(versions_request(lasting[job].namespace, lasting[job].job_id))
+        if isinstance(versions, Failure):
+            return versions
+        known[job] = versions
     clients = _read_clients([session], nodes.eligible)
     if isinstance(clients, Failure):
         return clients
@@ -159,8 +161,7 @@ def read_whole_layout(
         return deployments
     activity = Activity(now=session.began.wall, evaluations=(), deployments=deployments, restarts={}, periodic=())
     layout = _without_details(nodes, _NO_NODE, version, activity, allocations)
-    all_jobs = {job: known[job] if job in known else jobs[job] for job in lasting}
-    return replace(layout, others=[*clients.values()], jobs=all_jobs)
+    return replace(layout, others=[*clients.values()], jobs={job: known[job] for job in lasting})
 
 
 def _check_access(session: JobSession) -> Failure | None:

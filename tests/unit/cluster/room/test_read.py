@@ -94,6 +94,16 @@ def test_only_changed_jobs_are_read_again(monkeypatch):
     assert shortages_of(room) == DB_IS_SHORT
 
 
+def test_failed_read_keeps_the_jobs_that_it_has_read(monkeypatch):
+    monkeypatch.setattr(read, "specification_indexes", lambda _: {job_key("db"): 1, job_key("logs"): 2})
+    region = tight_region()
+    fail_requests(region, "/v1/job/logs", Reply(500, b"error"))
+
+    region.read(region.read())
+
+    assert not any(path.startswith("/v1/job/db") for path, _ in region.requests)
+
+
 @pytest.mark.parametrize(
     ("clients", "exemption"),
     [(1, Exemption.TOO_SMALL), (2, None), (MAX_CLIENTS, None), (MAX_CLIENTS + 1, Exemption.TOO_LARGE)],

@@ -119,6 +119,15 @@ def test_job_that_may_preempt_is_left_out(may_preempt, priority, expected):
     assert shortages_of(region.read()) == expected
 
 
+@pytest.mark.parametrize(("client", "expected"), [("c1", set()), ("c2", DB_IS_SHORT)])
+def test_job_is_left_out_if_its_neighbour_may_free_the_room_by_preemption(client, expected):
+    region = tight_region()
+    region.may_preempt = True
+    region.put("proxy", client, memory=100, Priority=10)
+
+    assert shortages_of(region.read()) == expected
+
+
 @pytest.mark.parametrize("ephemeral", ["c1", "c2"])
 def test_ephemeral_client_is_never_lost_and_never_full(ephemeral):
     region = tight_region(NodePool="all")

@@ -1,19 +1,22 @@
 """When a region is calm enough to be judged."""
 
+from datetime import UTC, datetime
+
 import pytest
 
 from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
 from nomad_exporter.cluster.nodes.judge.ephemeral import EphemeralNodes
 from nomad_exporter.cluster.nodes.read.node import Drain
 from nomad_exporter.cluster.room.subject import LossShortage, Room
-from nomad_exporter.cluster.room.timing import find_exemption, is_calm
+from nomad_exporter.cluster.room.timing import is_calm
 from tests.support.job_reports import deployed, job_key, region_of, service
 from tests.support.node_lists import down, judged, node
 from tests.support.pages import NOW
 
 HOUR = 3600
 TWO = (node("c1"), node("c2"))
-DRAINED = {"eligible": False, "last_drain": Drain(is_complete=True)}
+JUST_NOW = datetime.fromtimestamp(NOW.wall, UTC).strftime("%Y-%m-%dT%H:%M:%S.000000000Z")
+DRAINED = {"eligible": False, "last_drain": Drain(is_complete=True, updated_at=JUST_NOW)}
 DB_IS_SHORT = Room(shortages=[LossShortage("id-c1", {job_key("db"): 1}, 0, "600 MB of memory")])
 
 
@@ -44,16 +47,16 @@ def test_client_that_is_away_keeps_the_result(third, seconds, expected):
     assert is_calm_after(seconds, nodes=judged(*TWO, third, after=before, ephemeral=ephemeral)) is expected
 
 
-def test_client_that_was_drained_before_the_start_delays_nothing():
-    assert is_calm_after(0, nodes=judged(*TWO, node("c3", **DRAINED)))
+@pytest.mark.parametrize(("ended", "expected"), [(JUST_NOW, False), ("2001-01-01T00:00:00Z", True), ("soon", True)])
+def test_new_exporter_takes_the_end_of_a_drain_from_nomad(ended, expected):
+    drained = node("c3", eligible=False, last_drain=Drain(is_complete=True, updated_at=ended))
+
+    assert is_calm_after(0, nodes=judged(*TWO, drained)) is expected
 
 
-@pytest.mark.parametrize("second", [down("c2"), down("c2", **DRAINED), node("c2", eligible=False)])
-def test_region_that_is_left_with_one_eligible_client_keeps_its_result(second):
-    nodes = judged(node("c1"), second)
-
-    assert find_exemption(nodes) is None
-    assert not is_calm_after(20 * HOUR, nodes=nodes)
+@pytest.mark.parametrize(("seconds", "expected"), [(HOUR, False), (2 * HOUR, True)])
+def test_region_that_is_left_with_one_eligible_client_keeps_its_shortage_for_a_limited_time(seconds, expected):
+    assert is_calm_after(seconds, nodes=judged(node("c1"), node("c2", eligible=False))) is expected
 
 
 @pytest.mark.parametrize(

@@ -38,8 +38,8 @@ def test_one_notice_describes_the_client_with_the_most_jobs():
 
     assert problem.kind is Kind.NO_ROOM_FOR_LOSS
     assert problem.message == (
-        "If c2 is lost, the other clients have no room for 2 jobs together (600 MHz of CPU for default/api, "
-        "default/web). Room is also short for the loss of c1. This was judged 5m ago."
+        "If c2 is lost, the other clients have no room for 2 jobs together (default/api, default/web need at least "
+        "600 MHz of CPU). Other clients whose loss would leave a service short: c1. This was judged 5m ago."
     )
     assert problem.remedy.command == "nomad node status -region=global id-c2"
 
@@ -48,7 +48,7 @@ def test_client_with_a_critical_job_is_the_worst():
     [problem] = found(critical=("default/db",))
 
     assert problem.details.startswith(
-        "if c1 is lost, the other clients have no room for default/db (600 MB of memory)."
+        "if c1 is lost, the other clients have no room for default/db (needs at least 600 MB of memory)."
     )
 
 
@@ -87,6 +87,13 @@ def test_only_a_current_result_about_a_critical_job_is_confirmed_after_an_hour(c
 )
 def test_region_that_cannot_be_judged_says_so(room, kinds):
     assert [problem.kind for problem in found(room)] == kinds
+
+
+@pytest.mark.parametrize(("reason", "word"), [(FailureReason.UNAUTHORIZED, "namespaces"), (FailureReason.STATUS, "s1")])
+def test_failed_read_names_the_token_or_the_server(reason, word):
+    [problem] = found(Room(failure=Failure(reason, "refused"), server="s1"))
+
+    assert word in problem.message
 
 
 @pytest.mark.parametrize(
