@@ -54,7 +54,9 @@ def with_failed_polls(problems: Sequence[Problem], situation: Situation) -> list
 
 def _failed_polls(problems: Sequence[Problem], situation: Situation) -> Iterator[Problem]:
     of_agents = {(each.region, each.name): each for each in problems if _is_about_verdict(each)}
-    of_regions = {(each.region, each.remedy): each for each in problems if not each.name}
+    # A failed read of the room can have the same remedy as a failed poll, but says far less.
+    about_regions = [each for each in problems if not each.name and each.kind is not Kind.ROOM_NOT_JUDGED]
+    of_regions = {(each.region, each.remedy): each for each in about_regions}
     unreadable_regions = find_unreadable_regions(situation)
     for judged in situation.agents_in_service:
         snapshot = judged.snapshot

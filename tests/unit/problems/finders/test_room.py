@@ -6,14 +6,16 @@ import pytest
 
 from nomad_exporter.cluster.room.subject import Exemption, LossShortage, Room
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.sources import MEMBERS
 from nomad_exporter.problems.finders.room import room_of_job
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Since
 from nomad_exporter.problems.record.confirmation import confirm
+from tests.support.fleets import after_poll
 from tests.support.job_reports import job_key, region_of, service
 from tests.support.node_lists import REGION
 from tests.support.pages import NOW
-from tests.support.situations import problems_of
+from tests.support.situations import problems_of, with_dead
 
 API, DB, WEB = map(job_key, ("api", "db", "web"))
 
@@ -94,6 +96,16 @@ def test_failed_read_names_the_token_or_the_server(reason, word):
     [problem] = found(Room(failure=Failure(reason, "refused"), server="s1"))
 
     assert word in problem.message
+
+
+def test_failed_read_hides_no_failed_poll_with_the_same_remedy():
+    failure = Failure(FailureReason.STATUS, "HTTP 500")
+    fleet = with_dead()
+    fleet["s1"] = after_poll(fleet["s1"], MEMBERS, failure)
+
+    problems = problems_of(fleet, jobs=[region_of()], rooms={REGION: Room(failure=failure)})
+
+    assert {Kind.POLL_FAILING, Kind.ROOM_NOT_JUDGED} <= {problem.kind for problem in problems}
 
 
 @pytest.mark.parametrize(
