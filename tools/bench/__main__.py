@@ -9,6 +9,7 @@ import argparse
 import json
 import shutil
 import tempfile
+import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
@@ -17,11 +18,13 @@ from pathlib import Path
 from statistics import median
 
 from tools import rules
-from tools.bench import broken_jobs, check_cost, discovered, fleet, job_cost, rule_cost, rule_series
+from tools.bench import broken_jobs, check_cost, discovered, fleet, job_cost, room_cost, rule_cost, rule_series
 from tools.bench.builds import Build, Figures, Rows, in_turn
 from tools.bench.job_cost import Load
+from tools.bench.jobs import JobsAPI
 from tools.bench.polling import measure_fleet
 from tools.bench.rest import measure_rest
+from tools.bench.room_layout import Layout
 from tools.progress import announce
 
 CLIENT, SERVER = "2.0.5/healthy/c1-client", "2.0.5/healthy/s2-leader"
@@ -34,6 +37,8 @@ JOBS_BY_FLEET = {300: 1000, 20_000: 10_000}
 
 BROKEN_JOBS = 1000
 """The size of the region in which no job finds a client."""
+
+ROOM_LAYOUTS = (Layout(10), Layout(100), Layout(100, is_nearly_full=True), Layout(100, count=1))
 
 RULE_FILES = "*.rules.yml"
 
@@ -79,7 +84,7 @@ def _measure_discovered_fleet(size: int, build: Build) -> Rows:
     """Measure a fleet at rest. Then a few clients fail, or half of the clients of a huge fleet."""
     jobs = JOBS_BY_FLEET.get(size, 0)
     name = f"{size:,} with {jobs:,} jobs" if jobs else f"{size:,}"
-    with discovered.running_setup(SERVER, CLIENT, size, jobs, build) as setup:
+    with discovered.running_setup(SERVER, CLIENT, size, JobsAPI(jobs, time.time()), build) as setup:
         at_rest = discovered.measure_cost(setup)
         if size < discovered.HUGE_FLEET:
             return {name: {**at_rest, **discovered.measure_delays(setup)}}
@@ -108,6 +113,14 @@ def measure_checks(sizes: Sequence[int], repeats: int) -> Table:
     for size in sizes:
         measure = partial(check_cost.measure, SERVER, size)
         table |= repeat_together(f"the service checks of {size:,} allocations", measure, repeats)
+    return table
+
+
+def measure_room(repeats: int) -> Table:
+    """Measure the reads of the room in each of the ``ROOM_LAYOUTS``, beside the whole exporter."""
+    table: dict[str, Sequence[Figures]] = {}
+    for layout in ROOM_LAYOUTS:
+        table |= repeat_together(f"the room of {layout}", partial(room_cost.measure, SERVER, CLIENT, layout), repeats)
     return table
 
 
@@ -259,6 +272,10 @@ def _measure_check_tables(arguments: argparse.Namespace) -> TitledTables:
     yield "Service checks", measure_checks(arguments.allocations, arguments.repeats)
 
 
+def _measure_room_tables(arguments: argparse.Namespace) -> TitledTables:
+    yield "Room", measure_room(arguments.repeats)
+
+
 def _measure_rule_tables(arguments: argparse.Namespace) -> TitledTables:
     for program in filter(_has, arguments.prometheus):
         title = f"Rules on Prometheus {rule_cost.major_version(program)}"
@@ -275,6 +292,7 @@ _PARTS: Mapping[str, Callable[[argparse.Namespace], TitledTables]] = {
     "jobs": _measure_job_tables,
     "crashes": _measure_crash_tables,
     "checks": _measure_check_tables,
+    "room": _measure_room_tables,
     "rules": _measure_rule_tables,
 }
 """What measures each part of the benchmark, by its name for ``--only``."""

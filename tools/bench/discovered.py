@@ -1,7 +1,8 @@
 """What a discovered fleet with mutual TLS costs while Prometheus scrapes it, also when its clients fail.
 
 The exporter has the default settings, and is scraped as often as the manual says. The region is busy, so the
-exporter fetches the whole list of nodes every time.
+exporter fetches the whole list of nodes every time. The figures lack the reads of the room, which ``room_cost.py``
+measures.
 
 - ``cores``: the share of a core that the exporter takes, including the scrapes
 - ``scrape CPU ms``: the median CPU time of the exporter during a scrape, without the estimated share of the polls
@@ -41,12 +42,14 @@ from typing import NamedTuple
 
 import requests
 
+from nomad_exporter.cluster.room.subject import MAX_CLIENTS
 from nomad_exporter.nomad.sizes import MIB
 from tests.support.exporter import Exporter, running
 from tools.bench import fleet
 from tools.bench.builds import Build, Figures, Rows, variables_of_build
 from tools.bench.certificates import agent_context, exporter_settings, write_certificates
 from tools.bench.fleet import Fault, Fleet, on_core
+from tools.bench.jobs import JobsAPI
 from tools.bench.nodes import listed_node, node_name
 from tools.bench.polling import (
     INTERVAL,
@@ -89,6 +92,7 @@ class Setup:
     clients: Fleet
     size: int
     seconds_to_ready: float
+    certificates: Path
 
 
 class _Scrape(NamedTuple):
@@ -101,7 +105,7 @@ class _Scrape(NamedTuple):
 
 
 @contextmanager
-def running_setup(server: str, client: str, size: int, jobs: int, build: Build) -> Iterator[Setup]:
+def running_setup(server: str, client: str, size: int, api: JobsAPI, build: Build) -> Iterator[Setup]:
     """Run a recorded server, recorded clients and an exporter, once that has polled all agents and read all jobs."""
     for number in range(size):
         listed_node(number, is_down=False)  # Fill the cache now, so that the exporter does not wait for it.
@@ -109,7 +113,7 @@ def running_setup(server: str, client: str, size: int, jobs: int, build: Build) 
         folder = Path(name)
         write_certificates(folder)
         with fleet.controlled(client, folder) as clients:
-            region = Region(server, clients.port, size, jobs, agent_context(folder, "server"))
+            region = Region(server, clients.port, size, api, agent_context(folder, "server"))
             config = folder / "discover.yml"
             config.write_text(json.dumps({"discover": [{"address": region.url, **exporter_settings(folder)}]}))
             began = time.monotonic()
@@ -117,9 +121,12 @@ def running_setup(server: str, client: str, size: int, jobs: int, build: Build) 
             with region.running(), on_core(0), exporter_process as exporter, on_core(1):
                 _wait_until(partial(_is_ready, exporter), pause=0.5)
                 seconds_to_ready = time.monotonic() - began
-                _wait_until(partial(_has_read_jobs, exporter, jobs), pause=INTERVAL)
+                _wait_until(partial(_has_read_jobs, exporter, api.size), pause=INTERVAL)
+                # The first read of the room must not fall into a measurement. Another build may make no such read.
+                if build is None and 1 < size <= MAX_CLIENTS:
+                    _wait_until(partial(_has_judged_room, exporter), pause=CHECK_SECONDS)
                 time.sleep(SETTLE_SECONDS)
-                yield Setup(exporter, region, clients, size, seconds_to_ready)
+                yield Setup(exporter, region, clients, size, seconds_to_ready, folder)
 
 
 def _is_ready(exporter: Exporter) -> bool:
@@ -129,6 +136,10 @@ def _is_ready(exporter: Exporter) -> bool:
 def _has_read_jobs(exporter: Exporter, jobs: int) -> bool:
     page = gzip.decompress(timed_scrape(exporter.url)[0])
     return page.count(b"\nnomad_job_state{") == jobs and not re.search(rb'\nnomad_job_state{.*state="unread"', page)
+
+
+def _has_judged_room(exporter: Exporter) -> bool:
+    return "\nnomad_cluster_indispensable_clients{" in exporter.get("/metrics").text
 
 
 def measure_cost(setup: Setup) -> Figures:

@@ -53,7 +53,7 @@ _NAMESPACES = ("default", "billing", "data", "platform", "shop")
 _WORDS = ("api", "auth", "cache", "checkout", "gateway", "indexer", "mailer", "reports", "search", "worker")
 
 SYSTEM_NODES = 50
-"""The number of allocations of a system job."""
+"""The usual number of clients, and so of the allocations of a system job."""
 
 NANOSECONDS = 10**9
 
@@ -120,7 +120,7 @@ class Job:
         if self.kind is Kind.DEGRADED_SERVICE:
             return self.count - 1
         if self.kind is Kind.SYSTEM:
-            return SYSTEM_NODES
+            return self.nodes
         return 0
 
     @property

@@ -29,6 +29,7 @@ class JobsAPI:
     """
 
     def __init__(self, size: int, now: float, make: Callable[[int, float], Job] = make_job) -> None:
+        self.size = size
         self._jobs: dict[tuple[str, str], Job] = {}
         self._list_items: dict[tuple[str, str], bytes] = {}
         jobs = [make(number, now) for number in range(size)]

@@ -15,6 +15,8 @@ from functools import cache
 from typing import Any
 from uuid import UUID
 
+from tests.support.recordings import read_nodes
+
 _DRIVERS: Mapping[str, Mapping[str, str]] = {
     "docker": {
         "driver.docker": "true",
@@ -43,6 +45,8 @@ _LAST_REGISTRATION = 1_000_000
 """A Raft index. The nodes go down after it, so that no node passes for the replacement of another."""
 
 _NANOSECONDS = 10**9
+
+_MEMORY_MB = 8192
 
 
 def node_id(number: int) -> str:
@@ -85,6 +89,15 @@ def listed_node(number: int, *, is_down: bool) -> bytes:
         "StatusDescription": "",
         "Version": "2.0.5",
     }
+    return json.dumps(node, separators=(",", ":")).encode()
+
+
+@cache
+def ready_node(number: int) -> bytes:
+    """Return the body of ``GET /v1/node/ID`` for a ready client. What the list lacks is from a recorded client."""
+    node = json.loads(read_nodes("workloads/leader/node-c4.json").body)
+    node |= json.loads(listed_node(number, is_down=False))
+    node["NodeResources"]["Memory"]["MemoryMB"] = _MEMORY_MB
     return json.dumps(node, separators=(",", ":")).encode()
 
 

@@ -13,7 +13,7 @@ from urllib.parse import parse_qsl
 from tests.support.recordings import situation
 from tools.bench.jobs import JobsAPI
 from tools.bench.jobs_server import ABOUT_JOBS, JobsServer
-from tools.bench.nodes import listed_node, lost_node, node_id
+from tools.bench.nodes import listed_node, lost_node, node_id, ready_node
 from tools.bench.server import GZIP_LEVEL, format_response
 
 FIRST_INDEX = 2_000_000
@@ -25,27 +25,28 @@ ALLOCATION_UPDATES_PER_SECOND = 100
 _EMPTY_LISTS = ("/v1/jobs", "/v1/deployments", "/v1/evaluations", "/v1/allocations")
 """What is asked about a region without jobs."""
 
+_SCHEDULER = b'{"SchedulerConfig":{"PauseEvalBroker":false,"PreemptionConfig":{"ServiceSchedulerEnabled":false}}}'
+
 
 class Region(JobsServer):
-    """The seed. It has ``size`` nodes, which listen on ``port``, and so many ``jobs`` at rest.
+    """The seed. It has ``size`` nodes, which listen on ``port``, and the jobs of ``api``.
 
     With a ``context``, it speaks TLS, and says that its nodes do so, too.
     ``list_bytes`` counts the bytes of all its responses about the list of nodes, headers included.
     ``health_polls`` has the monotonic time at which each poll of its health began.
     """
 
-    def __init__(
-        self, recording: str, port: int, size: int, jobs: int = 0, context: ssl.SSLContext | None = None
-    ) -> None:
-        super().__init__(recording, JobsAPI(jobs, time.time()), changes_per_second=0)
+    def __init__(self, recording: str, port: int, size: int, api: JobsAPI, context: ssl.SSLContext | None) -> None:
+        super().__init__(recording, api, changes_per_second=0)
         if context:
             self.use_tls(context)
         self.list_bytes = 0
         self.health_polls: list[float] = []
         self._list_lock = threading.Lock()
         self._size = size
-        self._has_jobs = jobs > 0
+        self._has_jobs = api.size > 0
         self._started = time.monotonic()
+        self._numbers = {f"/v1/node/{node_id(number)}": number for number in range(size)}
         self._lost_nodes: dict[str, bytes] = {}
         self._bodies = {path: answer.body for path, answer in situation(recording).answers.items()}
         own = json.loads(self._bodies["/v1/agent/self"])
@@ -80,8 +81,12 @@ class Region(JobsServer):
             return format_response(self._with_moving_log(self._bodies[path]), {})
         if path in _EMPTY_LISTS:
             return format_response(b"[]", {"X-Nomad-Index": "1"})
+        if path in self._numbers:
+            return format_response(self._lost_nodes.get(path) or ready_node(self._numbers[path]), {})
+        if path == "/v1/operator/scheduler/configuration":
+            return format_response(_SCHEDULER, {})
         if path != "/v1/nodes":
-            return format_response(self._lost_nodes.get(path) or self._bodies[target], {})
+            return format_response(self._bodies[target], {})
         response = self._list_nodes(dict(parse_qsl(query)), accepts_gzip)
         with self._list_lock:
             self.list_bytes += len(response)
