@@ -19,6 +19,9 @@ from nomad_exporter.cluster.room.subject import MAX_CLIENTS, Exemption, Room
 PROGRESS_SECONDS = 600.0
 """A deployment that has not changed for this long is stuck, and no longer keeps a region from being judged."""
 
+ARRIVAL_SECONDS = 60.0
+"""How long a client that has become ready may need to detect its drivers, and to get the allocations that wait."""
+
 WORK_SECONDS = 2 * 3600.0
 """For how long a drained client is expected back, and a job with a shortage may keep the result from changing."""
 
@@ -56,6 +59,8 @@ def _is_away(judged: JudgedNode, now: float) -> bool:
     node = judged.node
     if judged.condition in _IN_MOTION:
         return True
+    if judged.condition is NodeCondition.READY:
+        return judged.is_since_exact and now - judged.since < ARRIVAL_SECONDS
     if not node.is_drained or node.last_drain is None:
         return False
     # Only Nomad knows when the drain has ended, because the drain may have moved the exporter itself.

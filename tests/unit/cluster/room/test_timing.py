@@ -47,6 +47,13 @@ def test_client_that_is_away_keeps_the_result(third, seconds, expected):
     assert is_calm_after(seconds, nodes=judged(*TWO, third, after=before, ephemeral=ephemeral)) is expected
 
 
+@pytest.mark.parametrize(("seconds", "expected"), [(0, False), (60, True)])
+def test_client_that_has_just_returned_gets_time_for_its_allocations(seconds, expected):
+    nodes = judged(*TWO, node("c3"), after=judged(*TWO, down("c3"), ago=15))
+
+    assert is_calm_after(seconds, nodes=nodes) is expected
+
+
 @pytest.mark.parametrize(("ended", "expected"), [(JUST_NOW, False), ("2001-01-01T00:00:00Z", True), ("soon", True)])
 def test_new_exporter_takes_the_end_of_a_drain_from_nomad(ended, expected):
     drained = node("c3", eligible=False, last_drain=Drain(is_complete=True, updated_at=ended))
