@@ -42,7 +42,7 @@ def room_subject(
         timeout=READ_SECONDS,
         max_age=math.inf,
         metrics=ROOM_METRICS,
-        annotate=partial(_with_changes, regions),
+        annotate=partial(_with_changes, regions, clock),
         annotates_from=JOBS,
         judge=lambda room, _previous, _now: room,
     )
@@ -51,7 +51,7 @@ def room_subject(
 def _is_due(regions: RegionStore[Any], clock: Clock, pause: float, region: RegionKey) -> bool:
     now = clock()
     last = regions.get(region, ROOM)
-    if last and (now.since(last.answered) < pause or not last.answer.is_outdated):
+    if last and (now.since(last.answered) < pause or last.answer.outdated_at is None):
         return False
     jobs = regions.get(region, JOBS)
     nodes = regions.get(region, NODES)
@@ -67,14 +67,14 @@ def _read(regions: RegionStore[Any], session: Session, server: Snapshot, previou
     jobs = regions.get(region, JOBS) if region else None
     nodes = regions.get(region, NODES) if region else None
     if jobs is None or nodes is None:
-        return Room(is_outdated=True)  # A reload has removed the region.
+        return Room(outdated_at=session.began)  # A reload has removed the region.
     room = read_room(session, options_of(server), jobs.answer, nodes.judgement, previous or Room())
     return replace(room, server=server.agent.name)
 
 
-def _with_changes(regions: RegionStore[Any], region: RegionKey, room: Room) -> Room:
+def _with_changes(regions: RegionStore[Any], clock: Clock, region: RegionKey, room: Room) -> Room:
     jobs = regions.get(region, JOBS)
     nodes = regions.get(region, NODES)
-    if room.is_outdated or jobs is None or nodes is None or room.marks == find_marks(jobs.answer, nodes.judgement):
+    if room.outdated_at or jobs is None or nodes is None or room.marks == find_marks(jobs.answer, nodes.judgement):
         return room
-    return replace(room, is_outdated=True)
+    return replace(room, outdated_at=clock())

@@ -102,7 +102,7 @@ def read_for_an_hour(api: RoomAPI, send: Send) -> Iterator[Read]:
         room = read_room(new_session(), _OPTIONS, jobs, judged_nodes, room)
         cpu_seconds = time.thread_time() - began
         # A read that has given up would look cheap.
-        if room.is_outdated or room.exemption:
+        if room.outdated_at or room.exemption:
             raise RuntimeError(f"the room was not judged: {room.failure or room.exemption}")
         yield Read(room, len(paths), cpu_seconds)
         for _ in range(CHANGED_JOBS):

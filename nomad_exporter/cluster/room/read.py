@@ -32,7 +32,8 @@ def read_room(session: Session, options: JobOptions, jobs: Jobs, nodes: JudgedNo
     known = {job: versions for (job, index), versions in previous.versions.items() if indexes.get(job) == index}
     layout = read_whole_layout(servers, nodes.answer, options.version, known)
     kept_versions = {(job, indexes[job]): versions for job, versions in known.items() if job in indexes}
-    unchanged = replace(previous, exemption=None, failure=None, is_outdated=True, versions=kept_versions)
+    outdated_at = previous.outdated_at or session.began
+    unchanged = replace(previous, exemption=None, failure=None, outdated_at=outdated_at, versions=kept_versions)
     if isinstance(layout, Failure):
         return replace(unchanged, failure=layout)
     nodes_now = read_node_list(session, None)

@@ -64,8 +64,8 @@ class Room:
     """The server that the newest read has asked."""
     marks: object = None
     """What ``timing.find_marks`` returned when the result was made."""
-    is_outdated: bool = False
-    """Whether the region has changed since the result was made."""
+    outdated_at: Instant | None = None
+    """When the region was first seen to differ from the result. While this is None, no read is due."""
     versions: Mapping[tuple[JobKey, int], Any] = field(default_factory=dict)
     """The versions of each job, by the job and the Raft index of its specification. The next read reuses them."""
     invalid_fields: tuple[str, ...] = ()

@@ -102,8 +102,8 @@ def _of_shortages(region: RegionKey, room: Room, critical: frozenset[JobKey], no
         message=f"{details[0].upper()}{details[1:]} This was judged {_describe_age(now.since(judged_at))} ago.",
         details=details,
         remedy=Remedy(_ADVICE, nomad_command("node status", worst, region=region.name)),
-        # The region may have been repaired since, so only a new result can confirm the problem.
-        last_seen=since_instant(judged_at, now).time if room.is_outdated else None,
+        # The region may have been repaired since, so the time after its change does not count towards the wait.
+        last_seen=since_instant(room.outdated_at, now).time if room.outdated_at else None,
     )
 
 

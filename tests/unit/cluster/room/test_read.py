@@ -50,7 +50,7 @@ def test_failed_read_keeps_the_previous_result_and_is_repeated(path, reply):
 
     assert shortages_of(room) == DB_IS_SHORT
     assert room.failure
-    assert room.is_outdated
+    assert room.outdated_at
 
 
 @pytest.mark.parametrize(("status", "expected"), [(500, DB_IS_SHORT), (404, set())])
@@ -71,7 +71,7 @@ def test_read_that_meets_a_loss_or_a_drain_keeps_the_previous_result(change):
     room = region.read(previous, nodes=nodes)
 
     assert shortages_of(room) == DB_IS_SHORT
-    assert room.is_outdated
+    assert room.outdated_at
 
 
 def test_read_that_meets_a_new_deployment_keeps_the_previous_result():

@@ -68,12 +68,13 @@ def test_only_a_certain_shortage_of_a_critical_job_has_an_alert(patterns, kind):
 
 
 @pytest.mark.parametrize(
-    ("critical", "is_outdated", "is_confirmed"), [(("*/*",), False, True), (("*/*",), True, False), ((), False, False)]
+    ("critical", "outdated_at", "is_confirmed"),
+    [(("*/*",), None, True), (("*/*",), NOW + -60, True), (("*/*",), NOW + -200, False), ((), None, False)],
 )
-def test_only_a_current_result_about_a_critical_job_is_confirmed_after_an_hour(critical, is_outdated, is_confirmed):
-    [problem] = found(replace(ROOM, is_outdated=is_outdated), critical=critical)
+def test_shortage_of_a_critical_job_is_confirmed_once_it_was_seen_for_an_hour(critical, outdated_at, is_confirmed):
+    [problem] = found(replace(ROOM, outdated_at=outdated_at), critical=critical)
 
-    [decided] = confirm([replace(problem, since=Since(NOW.wall - 3600))], NOW.wall)
+    [decided] = confirm([replace(problem, since=Since(NOW.wall - 3700))], NOW.wall)
 
     assert decided.is_confirmed is is_confirmed
 
