@@ -433,7 +433,7 @@ OF_RUNS = (
     ),
     AlertRow(
         "NomadNoRoomForLoss", Topic.ROOM, [Kind.NO_ROOM_FOR_CRITICAL_JOB],
-        needs="jobs", texts=say.NO_ROOM_FOR_LOSS,
+        needs="jobs", texts=say.NO_ROOM_FOR_LOSS, lasts=when.until_all_clear,
     ),
     AlertRow(
         "NomadJobsIncomplete", Topic.JOBS, [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN],

@@ -184,7 +184,7 @@ DRIVER_UNHEALTHY = Texts(
 # Jobs.
 
 # A new exporter has no words for a problem that is still a notice, but Prometheus may hold its predecessor's alert.
-NO_ROOM_FOR_LOSS = Texts("The loss of a client would leave a critical job of {place} without room: {details}")
+NO_ROOM_FOR_LOSS = Texts("A critical job of {place} is at risk: {details}")
 JOBS_INCOMPLETE = Texts(
     "Facts about jobs of {place} are not read{gap_in_jobs}",
     f"Alerts that need these facts cannot fire. {_LOOK_AT_REMEDY}",

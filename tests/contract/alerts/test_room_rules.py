@@ -64,7 +64,7 @@ def test_region_is_read_only_after_a_change_and_at_most_every_15_minutes(is_chan
 
 RESTART = 77
 REPAIR = 80
-END = 99
+END = 100
 
 
 @pytest.fixture(scope="module")
@@ -104,7 +104,7 @@ WATCHERS = {
 def test_lasting_shortage_of_a_critical_job_is_one_warning_after_an_hour(lasting, watcher):
     minutes = alert_minutes(watcher(lasting))
 
-    assert deviations({ALERT: minutes[ALERT]}, {ALERT: Once(RESTART - 1, REPAIR, ends_within=17)}) == {}
+    assert deviations({ALERT: minutes[ALERT]}, {ALERT: Once(RESTART - 1, REPAIR, ends_within=19)}) == {}
     assert minutes[ALERT][0].start > 60
 
 
