@@ -146,7 +146,7 @@ KEPT = {
 ABOUT_A_JOB = [
     (rule["alert"], rule["labels"]["severity"])
     for rule in load_job_alerts()
-    if rule["alert"] not in ("NomadJobsUnread", "NomadJobsIncomplete", *SHARED_BY_JOBS)
+    if rule["alert"] not in ("NomadJobsUnread", "NomadJobsIncomplete", "NomadNoRoomForLoss", *SHARED_BY_JOBS)
 ]
 """The name and the severity of each alert about the state of one job."""
 
