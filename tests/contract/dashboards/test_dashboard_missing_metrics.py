@@ -56,7 +56,10 @@ def false_gaps() -> Iterator[tuple[str, str]]:
 @pytest.mark.parametrize("name", [*COMMON, *(pytest.param(name, marks=pytest.mark.full) for name in OTHERS)])
 def test_panels_notice_exactly_the_metrics_that_are_missing(name: str, tmp_path: Path) -> None:
     exprs = {title: expand_to_all(expr, TIMES) for title, expr in (*turning_good(), *false_gaps())}
-    prometheus = record_incident(INCIDENTS[name], [MINUTES], RULES, tmp_path, more_queries=exprs.values())
+    # The panels with and without a metric can agree only if problems and gauges describe the same moment.
+    prometheus = record_incident(
+        INCIDENTS[name], [MINUTES], RULES, tmp_path, more_queries=exprs.values(), has_current_record=True
+    )
 
     assert prometheus.having_results(exprs, HEALTHY_MINUTES + MINUTES, tmp_path) == []
 

@@ -54,6 +54,7 @@ def record_incident(
     more_config: Mapping[str, object] | None = None,
     more_queries: Iterable[str] = (),
     records: dict[int, Record] | None = None,
+    has_current_record: bool = False,
 ) -> SimulatedPrometheus:
     """Play the first steps of an incident, each for its ``step_minutes``. Return the Prometheus that has scraped it.
 
@@ -62,6 +63,7 @@ def record_incident(
     The exporter restarts just before the scrape of ``restart_minute``, which therefore finds it without any result.
     ``more_config`` has further sections of the exporter's configuration file.
     ``records`` receives the exporter's record of problems at the scrape of each minute.
+    The record lags up to one tick behind the gauges, unless ``has_current_record`` is set.
     """
     options = fit_options(Options(interval=POLL_INTERVAL), incident, chosen=())
     demo = SimulatedDemo(options, folder, TIMING, more_config)
@@ -79,6 +81,8 @@ def record_incident(
             minute += 1
             if minute - HEALTHY_MINUTES == restart_minute:
                 demo.restart_exporter()
+            if has_current_record:
+                demo.update_record()
             prometheus.scrape(minute, get_page)
             if records is not None:
                 records[minute - HEALTHY_MINUTES] = demo.record()

@@ -99,6 +99,10 @@ class SimulatedDemo:
         self._exporter.self_metrics.requests.count(target.partition("?")[0], response.status_code, 0.0)
         return response.status_code, response.body.decode()
 
+    def update_record(self) -> None:
+        """Let the exporter find its problems now, instead of at its next tick. No time passes."""
+        self._exporter._tick()  # Only the schedule calls this otherwise.
+
     def record(self) -> Record:
         """Return the exporter's record of problems."""
         return self._exporter.site.record(self._loop.clock())
