@@ -54,16 +54,16 @@ def find_loss_shortages(layout: Layout, ephemeral: Container[str], *, may_preemp
     rooms = {client: endless[client] if client in ephemeral else room for client, room in measured.items()}
 
     loads = Counter(each.node_id for state in needs for each in state.allocations)
-    on_clients: dict[str, dict[GroupState, tuple[_TightGroup, int]]] = defaultdict(dict)
+    on_clients: dict[str, list[tuple[_TightGroup, int]]] = defaultdict(list)
     for state, need in needs.items():
         counts = Counter(each.node_id for each in state.allocations if each.id not in temporary)
         most_rivals = max((loads[client] for client in counts), default=0)
         group = _find_tight_group(state, need, layout.others, rooms, endless, most_rivals)
         for client, count in counts.items():
             if group and client not in ephemeral and client not in preempting:
-                on_clients[client][state] = (group, count)
+                on_clients[client].append((group, count))
     for client, groups in on_clients.items():
-        yield from _after_loss(client, list(groups.values()), rooms, endless)
+        yield from _after_loss(client, groups, rooms, endless)
 
 
 def _is_replaced(state: GroupState) -> bool:

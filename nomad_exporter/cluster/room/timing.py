@@ -74,8 +74,9 @@ def _is_away(judged: JudgedNode, now: float) -> bool:
 def _is_changing(judged: JudgedJob, short_jobs: Container[JobKey], now: float) -> bool:
     deployment = judged.job.deployment
     if judged.job.key not in short_jobs:
-        is_running = deployment is not None and deployment.status is DeploymentStatus.RUNNING
-        return deployment is not None and is_running and now - deployment.last_change < PROGRESS_SECONDS
+        if deployment is None or deployment.status is not DeploymentStatus.RUNNING:
+            return False
+        return now - deployment.last_change < PROGRESS_SECONDS
     # The shortage of a job would seem to be over while the job has a smaller canary, or has crashed.
     if deployment and deployment.status not in (DeploymentStatus.FAILED, DeploymentStatus.ROLLED_BACK):
         return now - deployment.last_change < WORK_SECONDS
