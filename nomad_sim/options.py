@@ -10,7 +10,7 @@ MAX_AGENTS = 1000
 """The maximum number of agents: their ports fit below the ports that the system assigns itself."""
 
 ROOM_PAUSE = 15.0
-"""The least seconds between two reads of the room for the loss of a client. In production, they are minutes."""
+"""The seconds for which the demo's exporter waits before it judges the room again. The usual pause is 15 minutes."""
 
 FAST_INTERVAL = 1.0
 """The default poll interval if the cluster or the alerts run faster than in real time, in seconds."""

@@ -39,7 +39,7 @@ class _TightGroup(NamedTuple):
     roomy: frozenset[str]
     """All clients that may take one more allocation."""
     suited: frozenset[str]
-    """Clients that would certainly take an allocation if they had room. Those beyond the needed number are left out."""
+    """Some clients that would certainly take an allocation if they had room. The search stops when it has enough."""
 
 
 def find_loss_shortages(layout: Layout, ephemeral: Container[str], *, may_preempt: bool) -> Iterator[LossShortage]:

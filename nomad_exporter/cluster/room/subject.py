@@ -29,7 +29,10 @@ class LossShortage(NamedTuple):
 
     node_id: str
     needs: Mapping[JobKey, int]
-    """The allocations of a single task group, or else what each of the competing jobs needs of one resource."""
+    """What each job needs.
+
+    If a task group is short by itself, the unit is allocations. If task groups compete, the unit is MB or MHz.
+    """
     free: int
     """What the other clients offer at most, in the unit of ``needs``."""
     amounts: str

@@ -23,7 +23,10 @@ ARRIVAL_SECONDS = 60.0
 """How long a client that has become ready may need to detect its drivers, and to get the allocations that wait."""
 
 WORK_SECONDS = 2 * 3600.0
-"""For how long a drained client is expected back, and a job with a shortage may keep the result from changing."""
+"""How long maintenance may take. A region is not judged again within this time after a drain.
+
+The same limit applies while a job with a shortage is being deployed, or lacks allocations.
+"""
 
 _IN_MOTION = (*MISSING, NodeCondition.DRAINING, NodeCondition.INITIALIZING)
 
@@ -47,7 +50,8 @@ def is_calm(jobs: JudgedJobs, nodes: JudgedNodes, previous: Room, now: float) ->
     """Return whether a read would show the region as it is between deployments, drains and losses."""
     if any(_is_away(judged, now) for judged in nodes.nodes if not nodes.ephemeral.includes(judged.node)):
         return False
-    # One of two clients that is made ineligible before its drain must not make the region exempt.
+    # Operators make a client ineligible before they drain it. With only two clients, the region would then be
+    # exempt, and its shortage would seem to be repaired.
     ineligible = nodes.with_condition(NodeCondition.INELIGIBLE)
     if previous.shortages and find_exemption(nodes) and any(now - each.since < WORK_SECONDS for each in ineligible):
         return False
