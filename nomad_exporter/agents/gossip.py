@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
+from nomad_exporter.nomad.agent import Agent, name_in_region
 from nomad_exporter.nomad.models import Member
 
 
@@ -20,6 +21,18 @@ def without_old_names(members: Sequence[Member]) -> list[Member]:
     """Return the members, except those that are not alive while their Raft ID is alive under another name."""
     alive_ids = _alive_ids(members)
     return [member for member in members if member.status == "alive" or member.id not in alive_ids]
+
+
+def guess_member(agent: Agent, members: Iterable[Member]) -> Member | None:
+    """Return the one of the ``members`` that has the name of an agent, or else the only member on that agent's host.
+
+    This is for an agent that has never told its ID. Names and hosts get reused, so the guess must not vouch for it.
+    """
+    candidates = {member.name: member for member in members if agent.region in ("", member.region)}.values()
+    named = [each for each in candidates if each.name in (agent.name, name_in_region(agent.name, each.region))]
+    on_host = [each for each in candidates if each.address.rpartition(":")[0].strip("[]") == agent.address.host]
+    matches = named or on_host
+    return matches[0] if len(matches) == 1 else None
 
 
 def find_duplicates(members: Sequence[Member]) -> set[Member]:

@@ -142,6 +142,12 @@ def cluster(voters: int, monitor: Iterable[int] | None = None, **others: Iterabl
     }
 
 
+def with_regions_in_gossip(server: Snapshot) -> Snapshot:
+    """Return the snapshot after the server has reported that its members are in the region ``global``."""
+    members = tuple(replace(each, region="global") for each in server[MEMBERS].answer.members)
+    return after_poll(server, MEMBERS, Members(members))
+
+
 def client(name: str = "c1", **fields: Any) -> Snapshot:
     """Return a registered client; ``fields`` override those of its self answer."""
     numbers = {"client.heartbeat_ttl": 12.0, "client.last_heartbeat": 3.0}

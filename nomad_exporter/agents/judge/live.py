@@ -30,14 +30,14 @@ from nomad_exporter.output.reports.remedy import Remedy
 ANSWERED_BY_ANOTHER = "A gateway or another service responded in place of Nomad, so nothing is known of the agent"
 
 _NEVER_REACHED_SERVER = Remedy(
-    "Check that the agent runs (systemctl status nomad). If it works on its own machine, do not restart it. Check "
+    "Start the agent if it is down (systemctl status nomad). If it works on its own machine, do not restart it. Check "
     "addresses.http, advertise.http and the firewall. If no server answers, name a server as the seed. If you reach "
     f"the agent at another address, {LIST_THE_AGENT}"
 )
 """The remedy if a discovered server has never answered at its address."""
 
 _NEVER_REACHED_CLIENT = Remedy(
-    "Check that the agent runs (systemctl status nomad). If it works on its own machine, do not restart it. Check "
+    "Start the agent if it is down (systemctl status nomad). If it works on its own machine, do not restart it. Check "
     "addresses.http, advertise.http and the firewall. If the client is behind NAT, leave it out with "
     f"--nomad.discover-filter (filter in --config.file). If you reach it at another address, {LIST_THE_AGENT}"
 )

@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey, name_in_region
+from nomad_exporter.agents.gossip import guess_member
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.job_meta import meta_label
 from nomad_exporter.nomad.models import Member
@@ -75,25 +76,16 @@ def silent_agent(problem: Problem, context: Context) -> Iterator[AlertSubject]:
 
 
 def find_in_gossip(problem: Problem, context: Context) -> Member | None:
-    """Return the member that has the name of a silent agent, or else the only member on that agent's host."""
+    """Return the member of gossip that a silent agent seems to be."""
     cluster = problem.region.cluster
     snapshot = context.snapshots.get((cluster, problem.name))
     if snapshot is None or not snapshot.may_be_server:
         return None
     servers = [server for each in context.regions_of(cluster) for server in context.servers_of(each)]
     answers = [server[MEMBERS].answer for server in servers]
-    members = {member.name: member for answer in answers if answer for member in answer.members}
-    for server in servers:
-        if server.server_answer:
-            members.pop(server.server_answer.name, None)  # That member is another agent.
-
-    host = snapshot.agent.address.host
-    named = [
-        each for each in members.values() if each.name in (problem.name, name_in_region(problem.name, each.region))
-    ]
-    on_host = [each for each in members.values() if each.address.rpartition(":")[0].strip("[]") == host]
-    matches = named or on_host
-    return matches[0] if len(matches) == 1 else None
+    members = [member for answer in answers if answer for member in answer.members]
+    of_other_agents = {server.server_answer.name for server in servers if server.server_answer}
+    return guess_member(snapshot.agent, [member for member in members if member.name not in of_other_agents])
 
 
 def unknown_servers(problem: Problem, context: Context) -> Iterator[AlertSubject]:

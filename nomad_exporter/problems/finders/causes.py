@@ -87,8 +87,11 @@ def connect_causes(problems: Sequence[Problem], situation: Situation) -> list[Pr
 
 def _broken_server(problem: Problem, index: _ProblemIndex) -> Problem | None:
     """Return the problem of the first server without whose fault the cluster would be better off."""
+    unknown_region = RegionKey(problem.region.cluster, UNKNOWN_REGION)
     for name in sorted(_missed_servers(problem.kind, index.cluster_of(problem))):
         fault = index.find([Kind.AGENT_SILENT, Kind.AGENT_NOT_READY], problem.region, name)
+        # A listed server that has never answered has not told its region.
+        fault = fault or index.find([Kind.AGENT_SILENT], unknown_region, name)
         # During an outage, a server without a leader is an effect. At any other time, that server is cut off.
         if fault and not (problem.kind in OUTAGES and fault.reason in _REASONS_WITHOUT_LEADER):
             return fault
@@ -99,14 +102,18 @@ def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
     quorum = cluster.quorum
     if quorum is None:
         return []
-    if kind in (Kind.NO_LEADER, Kind.LEADER_HANGS):
-        return [quorum.elected.agent] if quorum.elected else []
     lost_voters = [quorum.names[voter] for voter in quorum.lost]
+    silent = {voter for voter, doubt in quorum.unknown.items() if doubt == NO_RESPONSE_YET}
+    if kind in (Kind.NO_LEADER, Kind.LEADER_HANGS):
+        away = [quorum.names[voter] for voter in silent | quorum.lost.keys()]
+        # Gossip needs up to a minute to report these voters as failed. Only then is the quorum called lost.
+        if silent and quorum.count.total - len(away) < quorum.count.quorum_size:
+            return away
+        return [quorum.elected.agent] if quorum.elected else []
     if kind is Kind.QUORUM_LOST:
         # A stalled leader proves the loss, too, but does not show which voters fail to acknowledge its entries.
         are_enough_left = quorum.count.total - len(lost_voters) >= quorum.count.quorum_size
         return [] if are_enough_left else lost_voters
-    silent = {voter for voter, doubt in quorum.unknown.items() if doubt == NO_RESPONSE_YET}
     doubtful = [quorum.names[voter] for voter in (quorum.unhealthy | silent | quorum.unreachable) - quorum.lost.keys()]
     if kind is Kind.CLUSTER_UNKNOWN:
         return doubtful

@@ -12,10 +12,16 @@ from nomad_exporter.agents.judge.quorum.client import KnownServers, client_verdi
 from nomad_exporter.agents.judge.quorum.group import find_raft_groups
 from nomad_exporter.agents.judge.quorum.server import quorum_verdict, server_verdict
 from nomad_exporter.agents.judge.quorum.state import QuorumState, build_quorum_state
-from nomad_exporter.agents.judge.quorum.view import UnseenServer, View, build_unseen_server, build_view
+from nomad_exporter.agents.judge.quorum.view import (
+    UnseenServer,
+    View,
+    build_unseen_server,
+    build_view,
+    guess_unseen_servers,
+)
 from nomad_exporter.agents.judge.ready import judge_identity
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
-from nomad_exporter.agents.judge.server_health import find_lockout
+from nomad_exporter.agents.judge.server_health import find_lockout, is_unresponsive
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.verdict import Verdict, in_brackets, lockout_verdict
 from nomad_exporter.agents.snapshot import Snapshot
@@ -56,7 +62,7 @@ def server_quorums(
     """
     views = []
     unseen_by_cluster: dict[str, list[UnseenServer]] = defaultdict(list)
-    clusters_with_unidentified = set()
+    unidentified_by_cluster: dict[str, list[Snapshot]] = defaultdict(list)
     for snapshot in fleet:
         view = build_view(snapshot, now, thresholds)
         if view:
@@ -66,7 +72,7 @@ def server_quorums(
         if unseen:
             unseen_by_cluster[snapshot.agent.cluster].append(unseen)
         if _is_unidentified(snapshot):
-            clusters_with_unidentified.add(snapshot.agent.cluster)
+            unidentified_by_cluster[snapshot.agent.cluster].append(snapshot)
 
     quorums: dict[AgentKey, ServerQuorum] = {}
     for group in find_raft_groups(views):
@@ -74,8 +80,10 @@ def server_quorums(
         is_asked_about = any((cluster, view.agent) in agents for view in group)
         if not is_asked_about:
             continue
-        has_unidentified = cluster in clusters_with_unidentified
-        state = build_quorum_state(group, thresholds, has_unidentified, unseen_by_cluster[cluster])
+        unidentified = unidentified_by_cluster[cluster]
+        guessed = guess_unseen_servers(filter(_may_be_dead_server, unidentified), group)
+        # Discovery knows the IDs of its servers, so they come last and replace any guess.
+        state = build_quorum_state(group, thresholds, bool(unidentified), [*guessed, *unseen_by_cluster[cluster]])
         for view in group:
             quorums[cluster, view.agent] = ServerQuorum(view, state)
     return quorums
@@ -85,6 +93,10 @@ def _is_unidentified(snapshot: Snapshot) -> bool:
     """Return whether an agent without a view is listed in the configuration and may be one of the voters."""
     # This includes an agent that is configured as a client and has not confirmed that: its role may be a mistake.
     return not snapshot.agent.is_discovered and snapshot.roles != {Role.CLIENT}
+
+
+def _may_be_dead_server(snapshot: Snapshot) -> bool:
+    return snapshot.may_be_server and snapshot[SELF].answer is None and is_unresponsive(snapshot)
 
 
 def agent_verdict(

@@ -24,7 +24,7 @@ MISSING_EVIDENCE: Mapping[EvidenceSource, str] = {
 """Why a voter is unknown, by the source that has no answer."""
 
 NO_RESPONSE_YET = "no response, although gossip reports no failure"
-"""Why a discovered server is unknown if it has never answered. It may have just died, or it may listen elsewhere."""
+"""Why a server is unknown if it has never answered. It may have just died, or it may listen elsewhere."""
 
 OUT_OF_REACH = "out of the exporter's reach, while another server reaches the leader"
 """Why a voter is unknown if it does not respond, and the other servers contradict its loss."""

@@ -29,7 +29,7 @@ class ServerLookup:
     views: Mapping[ServerKey, Sequence[View]]
     """The views, by each key that can identify their server."""
     unseen: Mapping[ServerKey, UnseenServer]
-    """The discovered servers without a view, by each key that can identify them."""
+    """The monitored servers without a view, by each key that can identify them."""
     has_unidentified: bool
     """Whether a listed agent may be a server but has no view. It may be any voter that seems to be unmonitored."""
 
@@ -64,7 +64,7 @@ class ServerLookup:
         return self.views.get(server_key(server), ())
 
     def unseen_server(self, server: RaftServer) -> UnseenServer | None:
-        """Return what discovery knows of ``server``, or None if the server has a view or was not discovered."""
+        """Return what is known of ``server`` without a view, or None if it has a view or no agent stands for it."""
         if self.views_of(server):
             return None
         return self.unseen.get(server_key(server))

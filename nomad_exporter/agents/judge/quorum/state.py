@@ -246,7 +246,7 @@ def build_quorum_state(
     """Build the quorum state of a Raft group. Return None if the authoritative view has no voters.
 
     ``has_unidentified`` says that a listed agent may be a server but has no view. Any voter that seems to be
-    unmonitored may then be that agent. ``unseen`` are the servers that only discovery identifies.
+    unmonitored may then be that agent. ``unseen`` are the servers that only discovery or gossip identifies.
     """
     authoritative = authoritative_view(group)
     if authoritative is None or not authoritative.voters:

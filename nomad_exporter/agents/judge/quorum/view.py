@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
 from nomad_exporter.agents.contacts import repeated_contacts
-from nomad_exporter.agents.gossip import without_old_names
+from nomad_exporter.agents.gossip import guess_member, without_old_names
 from nomad_exporter.agents.judge.server_health import (
     is_healthy,
     is_lost,
@@ -201,7 +203,7 @@ def _fresh_answer(state: SourceState[A], now: Instant, thresholds: Thresholds) -
 
 @dataclass(frozen=True, slots=True)
 class UnseenServer:
-    """A monitored server that has no view. Its identity is known only from discovery."""
+    """A monitored server that has no view. Its identity is known only from discovery, or guessed from gossip."""
 
     agent: str
     keys: tuple[ServerKey, ...]
@@ -222,3 +224,17 @@ def build_unseen_server(snapshot: Snapshot) -> UnseenServer | None:
         is_unresponsive=is_unresponsive(snapshot),
         is_lost=is_lost(snapshot),
     )
+
+
+def guess_unseen_servers(silent: Iterable[Snapshot], views: Sequence[View]) -> list[UnseenServer]:
+    """Return those of some ``silent`` listed agents without a view that match one member in the gossip of ``views``."""
+    with_view = {view.agent_self.name for view in views}
+    members = [member for view in views for member in view.members if member.name not in with_view]
+    not_given_up = {member.name for member in members if not member.is_given_up}
+    guesses = {snapshot.agent.name: guess_member(snapshot.agent, members) for snapshot in silent}
+    claims = Counter(member.name for member in guesses.values() if member)
+    return [
+        UnseenServer(name, member_keys(member), is_unresponsive=True, is_lost=member.name not in not_given_up)
+        for name, member in guesses.items()
+        if member and claims[member.name] == 1
+    ]

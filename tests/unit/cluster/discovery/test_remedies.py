@@ -49,7 +49,7 @@ def test_client_behind_nat_can_be_left_out(reason):
     verdict = ready(block(Watcher(), reason).run(2))
 
     assert verdict["message"].endswith(" as ready.")
-    assert verdict["remedy"].startswith("Check that the agent runs")
+    assert verdict["remedy"].startswith("Start the agent if it is down")
     assert "If the client is behind NAT, leave it out with --nomad.discover-filter (" in verdict["remedy"]
 
 

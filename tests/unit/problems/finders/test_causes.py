@@ -6,6 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.agents.judge.all_agents import judge_agents
+from nomad_exporter.agents.judge.cluster import cluster_states
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cluster.discovery.cluster import Discovery, Region
 from nomad_exporter.cluster.discovery.inventory import Inventory
@@ -13,6 +15,7 @@ from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.cluster.jobs.judge.region import GapReason
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.finders.causes import connect_causes
 from nomad_exporter.problems.kinds import Kind
@@ -21,9 +24,10 @@ from nomad_exporter.problems.record.confirmation import confirm
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_sim.model.raft_loop import propose
+from tests.support.answers import REFUSED
 from tests.support.clusters import followers, leader, pass_time
 from tests.support.discovery import Watcher
-from tests.support.fleets import AT, agent, cluster, dead, leaderless
+from tests.support.fleets import AT, THRESHOLDS, after_poll, agent, cluster, dead, leaderless, with_regions_in_gossip
 from tests.support.node_lists import REGION, down, judged, node
 from tests.support.region_jobs import gap, given_up, read
 from tests.support.situations import problems_of, situation_of, with_dead
@@ -45,6 +49,20 @@ def test_dead_servers_cause_the_outage_and_the_outage_causes_the_rest():
         ["nodes_unread", "quorum_lost", "agent_silent s2"],
         ["jobs_unread", "quorum_lost", "agent_silent s2"],
     ]
+
+
+@pytest.mark.parametrize(("gossip", "kind"), [({}, Kind.NO_LEADER), ({"failed": [1, 3]}, Kind.QUORUM_LOST)])
+def test_exporter_that_starts_in_an_outage_names_the_listed_servers_to_start(gossip, kind):
+    never_heard = [dead(after_poll(Snapshot(agent(name)), SELF, REFUSED)) for name in ("s1", "s3")]
+    snapshots = [leaderless(with_regions_in_gossip(cluster(3, monitor=[2], **gossip)["s2"])), *never_heard]
+    agents = judge_agents(snapshots, snapshots, AT, THRESHOLDS)
+    situation = Situation(now=AT, agents=agents, clusters=cluster_states(agents, {"default"}, AT, THRESHOLDS))
+
+    outage, *_ = find_problems(situation)
+
+    assert (outage.kind, outage.cause.name) == (kind, "s1")
+    assert "Start Nomad on s1, s3 if it is down" in outage.remedy.advice
+    assert outage.cause.remedy.advice.startswith("Start the agent")
 
 
 def test_faults_at_the_same_time_are_not_cause_and_effect():

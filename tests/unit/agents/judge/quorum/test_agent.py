@@ -14,9 +14,11 @@ from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from tests.support.answers import REFUSED, agent
-from tests.support.fleets import GOSSIP, after_poll, client, cluster, dead, quorum, rpc, safe
+from tests.support.fleets import GOSSIP, after_poll, client, cluster, dead, quorum, rpc, safe, with_regions_in_gossip
 
 EXPIRED = Failure(FailureReason.CERTIFICATE_EXPIRED, "certificate has expired")
+
+ON_HOST_OF_S3 = replace(agent("s3").address, host="10.0.0.3")
 
 
 def never_reached(name: str, role: Role, **fields: Any) -> Snapshot:
@@ -55,6 +57,26 @@ def test_only_a_listed_agent_of_unconfirmed_role_may_be_any_unmonitored_voter(
     fleet = {**cluster(5, monitor=[1, 2, 3]), other.agent.name: other}
 
     assert quorum(fleet, "s2", GOSSIP).reason is reason
+
+
+@pytest.mark.parametrize(
+    ("silent", "name"),
+    [
+        pytest.param([never_reached("s3", Role.SERVER)], "s3", id="name"),
+        pytest.param([never_reached("third", Role.SERVER, address=ON_HOST_OF_S3)], "third", id="host"),
+        pytest.param([never_reached("s3", Role.CLIENT)], "s3.global", id="client"),
+        pytest.param([never_reached("s3", Role.SERVER, region="west")], "s3.global", id="other region"),
+        pytest.param(
+            [never_reached(name, Role.SERVER, address=ON_HOST_OF_S3) for name in "ab"], "s3.global", id="two agents"
+        ),
+    ],
+)
+def test_dead_voter_has_the_name_of_the_one_listed_agent_that_matches_it(silent: list[Snapshot], name: str) -> None:
+    running = map(with_regions_in_gossip, cluster(3, monitor=[1, 2], failed=[3]).values())
+    fleet = {each.agent.name: each for each in (*running, *silent)}
+
+    assert f"({name} is not responding)" in quorum(fleet, "s1").message
+    assert not safe(fleet, GOSSIP)
 
 
 @pytest.mark.parametrize("role", Role)

@@ -226,7 +226,7 @@ def test_discovered_server_that_has_never_answered_comes_before_unmonitored_serv
     verdict = quorum({**cluster(3, monitor=[1]), "s2": silent}, "s1")
 
     assert verdict.reason is VerdictReason.INSUFFICIENT_EVIDENCE
-    assert "Check that Nomad runs on s2" in str(verdict.remedy)
+    assert "Start Nomad on s2 if it is down" in str(verdict.remedy)
 
 
 def test_server_that_responds_without_a_leader_is_not_called_dead() -> None:
