@@ -436,6 +436,9 @@ OUTAGES = (Kind.QUORUM_LOST, Kind.LEADER_HANGS, Kind.NO_LEADER)
 SHORT_OF_SERVERS = (Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED)
 """The kinds in which a region has a leader, but too few healthy servers."""
 
+SILENCES = (Kind.AGENT_SILENT, Kind.CLIENT_SILENT, Kind.CLIENT_UNREACHABLE)
+"""The kinds in which an agent does not respond."""
+
 MISSING_NODES = (Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
 """The kinds in which a node that should work sends no heartbeats."""
 

@@ -11,7 +11,8 @@ from nomad_exporter.problems.alerts.alert import Alert, AlertKey
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.table import ALERTS, OTHER_PROBLEM, VAGUE_KINDS, AlertRow
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import Problem, ProblemKey
+from nomad_exporter.problems.problem import Problem, ProblemKey, SymptomGroupKey
+from nomad_exporter.problems.selection import causes_of_region
 from nomad_exporter.problems.traits import NEVER, Area, Severity
 
 _ROWS_BY_KIND = {kind: [row for row in ALERTS if kind in row.kinds] for kind in Kind}
@@ -43,6 +44,18 @@ def find_paging(candidates: Iterable[tuple[AlertKey, Candidate]]) -> frozenset[P
             reporters = problem.with_causes() if problem.is_implied else [problem]
             paging.update(each.key for each in reporters)
     return frozenset(paging)
+
+
+def find_reported(
+    candidates: Iterable[tuple[AlertKey, Candidate]], alerts: Mapping[AlertKey, Alert], problems: Sequence[Problem]
+) -> frozenset[SymptomGroupKey]:
+    """Return the faults that an alert reports now, as its own problem or as a cause of that problem."""
+    reported: list[Problem] = []
+    for key, (problem, _) in candidates:
+        if alerts[key].has_begun:
+            reported += problem.with_causes()
+            reported += [] if problem.name else causes_of_region(problem, problems)
+    return frozenset(problem.symptom_group_key for problem in reported)
 
 
 def _of_table(problems: Iterable[Problem], context: Context) -> Iterator[tuple[AlertKey, Candidate]]:

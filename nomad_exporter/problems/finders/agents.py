@@ -18,7 +18,7 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.problems.kinds import REBOOT, Kind
+from nomad_exporter.problems.kinds import REBOOT, SILENCES, Kind
 from nomad_exporter.problems.problem import About, Problem, Since, since_instant, since_last_change
 from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
 from nomad_exporter.problems.situation.region_nodes import last_known_nodes
@@ -28,8 +28,6 @@ from nomad_exporter.problems.traits import Severity
 
 ELECTION_SECONDS = 30.0
 """For how long an election can make an agent not ready."""
-
-_SILENT_KINDS = (Kind.AGENT_SILENT, Kind.CLIENT_SILENT, Kind.CLIENT_UNREACHABLE)
 
 _OUT_OF_REACH = "{names} cannot be reached by the exporter{place}"
 
@@ -75,7 +73,7 @@ def _verdict_problem(judged: JudgedAgent, verdict: Verdict, situation: Situation
 
     since = since_last_change(situation.timeline_of_agent(judged), situation.now)
     silent = snapshot[HEALTH] if snapshot[HEALTH].failure else snapshot[SELF]
-    if kind in _SILENT_KINDS and silent.failure and silent.answered:
+    if kind in SILENCES and silent.failure and silent.answered:
         # The timeline begins again when the agent goes from not ready to not live, but the fault is the same.
         # A client may have run until its rest ended. With an earlier start, a reboot would be confirmed as a fault.
         since = since_instant(silent.answered + min(silent.rest, silent.age(situation.now)), situation.now)

@@ -10,70 +10,21 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.read.troubles import Cause
 from nomad_exporter.problems.alerts.lifecycle import Alerts
 from nomad_exporter.problems.finders.all_problems import worst_first
-from nomad_exporter.problems.kinds import BLIND, OUTAGES, REBOOT, SHORT_OF_SERVERS, Kind
+from nomad_exporter.problems.kinds import BLIND, REBOOT, Kind
 from nomad_exporter.problems.problem import ExportedProblem, PendingAllClear, Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.record.all_clear import export_ended, next_all_clears
 from nomad_exporter.problems.record.confirmation import confirm
+from nomad_exporter.problems.record.ended import EndedProblem, end, next_ended
 from nomad_exporter.problems.record.exported import to_exported
+from nomad_exporter.problems.record.ongoing import OngoingProblem, begin, continued, is_superseded
 from nomad_exporter.problems.record.recurrence import ProblemHistories, follow, with_histories
 from nomad_exporter.problems.traits import Severity
 
-KEEP_SECONDS = 24 * 3600.0
-"""For how long an ended problem is kept."""
-
-MAX_ENDED = 1000
-"""How many ended problems are kept. Those that were never confirmed make room first."""
-
 FIRST_LOOK_SECONDS = 600.0
 """The longest time after its start for which the exporter expects to find faults that are older than itself."""
-
-
-class Outage(NamedTuple):
-    """The part of a cluster's problem in which the cluster has had no working leader."""
-
-    began: Instant
-    ended: Instant | None = None
-
-
-class OngoingProblem(NamedTuple):
-    """One fault of one subject, whose symptoms may change. When it is over, it becomes an ``EndedProblem``."""
-
-    problem: Problem
-    """The observation that tells most about the fault. It is confirmed if any observation was."""
-
-    began: Instant
-    is_old: bool
-    """Whether the fault may be much older than its first sight, and so may have been confirmed before a restart.
-
-    That holds for the exporter's first look, and for a job whose region has been unread for long.
-    """
-
-    is_announced: bool = False
-    """Whether a step has reported the fault as confirmed, and so must report its end."""
-
-    paused_at: Instant | None = None
-    """When a recurring fault, or its effect, went away for the last time. None while the fault is present."""
-
-    outage: Outage | None = None
-
-
-class EndedProblem(NamedTuple):
-    """A problem that is over."""
-
-    problem: Problem
-    began: Instant
-    ended: Instant
-    is_start_exact: bool
-
-    @property
-    def seconds(self) -> float:
-        """How long the problem has lasted."""
-        return max(0.0, self.ended.since(self.began))
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -142,28 +93,28 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
     long_unread = {region for kind, region, *_ in confirmed_keys if kind is Kind.JOBS_UNREAD}
     ongoing_problems = {}
     confirmed = []
-    closed = dict(before.ongoing_problems)
+    closed = _with_alerts(before)
     for key, problem in _leading_problems(problems).items():
-        ongoing = before.ongoing_problems.get(key)
-        if ongoing is None or _is_superseded(ongoing, problem):
+        ongoing = closed.get(key)
+        if ongoing is None or is_superseded(ongoing, problem):
             was_hidden = problem.about.job_key is not None and problem.region in long_unread
             is_old = before.first_look_began is not None or was_hidden
-            ongoing = OngoingProblem(problem, _start_of(problem, now), is_old=is_old)
+            ongoing = begin(problem, now, is_old=is_old)
         else:
-            ongoing = _continued(closed.pop(key), problem, now)
+            ongoing = continued(closed.pop(key), problem, now)
         if problem.is_confirmed and not ongoing.is_announced and not problem.repeats_its_cause:
             confirmed.append(problem)
             ongoing = ongoing._replace(is_announced=True)
-        ongoing_problems[key] = _with_outage(ongoing, problem, now)
+        ongoing_problems[key] = ongoing
 
     absent = {key: ongoing for key, ongoing in closed.items() if key not in ongoing_problems}
     for key, ongoing in _left_open(absent, problems, now).items():
         ongoing_problems[key] = ongoing
         del closed[key]
 
-    ended = [
-        _end(ongoing, now) for ongoing in closed.values() if ongoing.is_announced or _is_worth_keeping(ongoing.problem)
-    ]
+    ended = []
+    for key, ongoing in closed.items():
+        ended += end(ongoing, now, has_successor=key in ongoing_problems)
     old = {key for key, ongoing in ongoing_problems.items() if ongoing.is_old}
     pausing = {key for key, ongoing in ongoing_problems.items() if ongoing.paused_at}
     all_clears = next_all_clears(before.all_clears, problems, now, old=old, pausing=pausing)
@@ -171,7 +122,7 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
         at=now,
         problems=problems,
         implied=[problem for problem in decided if problem.is_implied],
-        ended=_next_ended(before.ended, ended, [*confirmed, *(each.problem for each in ended)], now),
+        ended=next_ended(before.ended, ended, [*confirmed, *(each.problem for each in ended)], now),
         ongoing_problems=ongoing_problems,
         histories=histories,
         all_clears=all_clears,
@@ -194,7 +145,13 @@ def _is_first_look_open(before: Record, problems: Iterable[Problem], now: Instan
     return any(problem.severity is Severity.UNKNOWN for problem in problems)
 
 
-# Ongoing problems.
+def _with_alerts(record: Record) -> dict[SymptomGroupKey, OngoingProblem]:
+    """Return the ongoing problems of a record, and note in each whether an alert of that record reports it."""
+    reported = record.alerts.reported if record.alerts else frozenset()
+    return {
+        key: ongoing._replace(has_alerted=True) if key in reported and not ongoing.has_alerted else ongoing
+        for key, ongoing in record.ongoing_problems.items()
+    }
 
 
 def _still_listed(confirmed: Problem) -> Problem:
@@ -233,116 +190,3 @@ def _left_open(
         elif ongoing.problem.repeats_one_of(present):
             left_open[key] = ongoing  # The fault of a lost client does not end because discovery stops its polls.
     return left_open
-
-
-def _is_superseded(ongoing: OngoingProblem, problem: Problem) -> bool:
-    """Return whether a problem is another fault than that of an ongoing problem. What cannot be seen ends nothing."""
-    if ongoing.paused_at and problem.is_confirmed and not any(each.returns for each in problem.with_causes()):
-        return True
-    if ongoing.problem.kind in OUTAGES and problem.reason is VerdictReason.UNKNOWN:
-        return False  # Without answers to self, a lost quorum looks like a missing leader.
-    are_confirmed = bool(ongoing.problem.is_confirmed and problem.is_confirmed)
-    return are_confirmed and problem.kind is not ongoing.problem.kind and problem.severity is not Severity.UNKNOWN
-
-
-def _continued(ongoing: OngoingProblem, problem: Problem, now: Instant) -> OngoingProblem:
-    if ongoing.paused_at and not problem.is_confirmed:
-        return ongoing  # It is not known yet whether this is the next occurrence, or another fault.
-    clearest = problem if _informativeness(problem) > _informativeness(ongoing.problem) else ongoing.problem
-    began = ongoing.began
-    if problem.returns:
-        began = min(began, _start_of(problem, now), key=lambda at: at.monotonic)
-    paused_at = _instant_of(problem.last_seen, now) if problem.returns and problem.last_seen else None
-    return ongoing._replace(problem=clearest, began=began, paused_at=paused_at)
-
-
-def _with_outage(ongoing: OngoingProblem, problem: Problem, now: Instant) -> OngoingProblem:
-    """Return the ongoing problem with the start and the end of its outage.
-
-    If servers die or return one after the other, the cluster has a problem for longer than it has no leader.
-    """
-    outage = ongoing.outage
-    if problem.kind in OUTAGES and outage is None:
-        return ongoing._replace(outage=Outage(_start_of(problem, now)))
-    if problem.kind in OUTAGES and outage and outage.ended:
-        # The time between two outages does not count.
-        return ongoing._replace(outage=Outage(outage.began + now.since(outage.ended)))
-    # An unknown state does not end an outage, because the cluster may still have no leader.
-    if problem.kind in SHORT_OF_SERVERS and outage and not outage.ended:
-        return ongoing._replace(outage=Outage(outage.began, now))
-    return ongoing
-
-
-def _informativeness(problem: Problem) -> tuple[int, ...]:
-    """Return a sort key, which is greatest for the problem that says best what a fault was, and why."""
-    judged = problem.about.job
-    has_cause_in_job = judged is not None and judged.verdict.cause not in (None, Cause.UNKNOWN)
-    is_known = problem.severity is not Severity.UNKNOWN
-    is_fault = not problem.is_excused
-    has_cause = problem.cause is not None
-    return (
-        bool(problem.is_confirmed),
-        is_known,
-        -problem.kind.rank,
-        problem.returns,
-        is_fault,
-        has_cause,
-        has_cause_in_job,
-    )
-
-
-def _start_of(problem: Problem, now: Instant) -> Instant:
-    return _instant_of(problem.since.time, now) if problem.since else now
-
-
-def _instant_of(wall: float, now: Instant) -> Instant:
-    return now + (wall - now.wall)
-
-
-# Ended problems.
-
-
-def _is_worth_keeping(problem: Problem) -> bool:
-    """Return whether a problem says more than its cause, and was neither normal work nor a moment of doubt."""
-    if problem.repeats_its_cause or problem.is_excused:
-        return False
-    return problem.severity is not Severity.UNKNOWN
-
-
-def _end(ongoing: OngoingProblem, now: Instant) -> EndedProblem:
-    since = ongoing.problem.since
-    is_start_exact = not ongoing.is_old or (since is not None and since.is_exact)
-    problem = replace(ongoing.problem, remedy=None)
-    ended = ongoing.paused_at or now
-    if ongoing.outage and problem.kind in OUTAGES and not problem.returns:
-        return EndedProblem(problem, ongoing.outage.began, ongoing.outage.ended or ended, is_start_exact)
-    return EndedProblem(problem, ongoing.began, ended, is_start_exact)
-
-
-def _next_ended(
-    before: Sequence[EndedProblem], new: Sequence[EndedProblem], changed: Iterable[Problem], now: Instant
-) -> Sequence[EndedProblem]:
-    """Return the ended problems with the ``new`` ones. ``changed`` were confirmed or have ended just now."""
-    recurring_since = _recurring_since(changed)
-    has_expired = bool(before) and now.since(before[0].ended) > KEEP_SECONDS
-    if not (new or recurring_since or has_expired):
-        return before
-
-    def is_kept(ended: EndedProblem) -> bool:
-        since = recurring_since.get(ended.problem.symptom_group_key)
-        is_earlier_occurrence = since is not None and now.wall - now.since(ended.ended) >= since
-        return not is_earlier_occurrence and now.since(ended.ended) <= KEEP_SECONDS
-
-    kept = [*filter(is_kept, before), *new]
-    kept.sort(key=lambda ended: (bool(ended.problem.is_confirmed), ended.ended.monotonic))
-    return sorted(kept[-MAX_ENDED:], key=lambda ended: ended.ended.monotonic)
-
-
-def _recurring_since(problems: Iterable[Problem]) -> Mapping[SymptomGroupKey, float]:
-    """Return the start of each recurring fault by its symptom group, and by the symptom groups of its effects."""
-    return {
-        problem.symptom_group_key: each.since.time
-        for problem in problems
-        for each in problem.with_causes()
-        if each.returns and each.since
-    }

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
+from operator import attrgetter
 from typing import NamedTuple
 
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import SymptomGroupKey
 from nomad_exporter.problems.record.confirmation import TOGETHER
-from nomad_exporter.problems.record.record import EndedProblem
+from nomad_exporter.problems.record.ended import EndedProblem
 
 RECOVERY_SECONDS = 300.0
 """An effect that outlasts its cause by more than this is an incident of its own."""
@@ -25,6 +27,21 @@ class EndedIncident(NamedTuple):
     def is_confirmed(self) -> bool:
         """Whether any of the problems was confirmed."""
         return any(each.problem.is_confirmed for each in (*self.causes, *self.effects))
+
+    @property
+    def may_have_notified(self) -> bool:
+        """Whether somebody may have been notified of any of the problems."""
+        return any(each.may_have_notified for each in (*self.causes, *self.effects))
+
+    @property
+    def began(self) -> Instant:
+        """When the first cause began."""
+        return min((each.began for each in self.causes), key=attrgetter("monotonic"))
+
+    @property
+    def ended(self) -> Instant:
+        """When the last cause ended."""
+        return max((each.ended for each in self.causes), key=attrgetter("monotonic"))
 
 
 _Placed = tuple[EndedProblem, EndedIncident]
@@ -63,7 +80,7 @@ def _incident_of_cause(
     _, *causes = effect.problem.with_causes()
     for cause in causes:
         for candidate, incident in placed.get(cause.symptom_group_key, ()):
-            if _overlap(effect, candidate) and effect.ended.since(candidate.ended) <= RECOVERY_SECONDS:
+            if _overlap(effect, candidate) and effect.ended.since(incident.ended) <= RECOVERY_SECONDS:
                 return incident
     return None
 

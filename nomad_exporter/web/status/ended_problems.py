@@ -3,22 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from functools import partial
 from itertools import groupby
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.record import EndedProblem
+from nomad_exporter.problems.record.ended import EndedProblem
 from nomad_exporter.problems.record.recurrence import tell_returns
 from nomad_exporter.web.status.ended_incidents import EndedIncident, find_incidents
 from nomad_exporter.web.status.headline import MAX_NAMES, cause_within_job, title
-from nomad_exporter.web.status.times import Moment, duration_text, moment
+from nomad_exporter.web.status.times import Moment, age_text, moment, span_text
 
 MAX_CONFIRMED = 20
 """How many of the newest confirmed incidents get a row."""
 
 MAX_UNCONFIRMED = 6
 """How many of the newest other incidents get a row. A day of reboots must not push out the fault of last night."""
+
+PRECISE_SECONDS = 3600
+"""A shorter duration has its seconds, so that an outage of 95 seconds is not one of a minute."""
+
+_title = partial(title, cuts_names=False)
+"""Unlike a present problem, an ended problem has no line with its whole name."""
 
 
 class EndedEffect(NamedTuple):
@@ -29,13 +36,20 @@ class EndedEffect(NamedTuple):
 
 
 class EndedRow(NamedTuple):
-    """The row of an incident. Its time and its duration are those of its causes."""
+    """The row of an incident. Its times and its duration are those of its causes."""
 
-    at: Moment
+    began: Moment
+    ended: Moment
     title: str
     duration: str
     details: str
     effects: Sequence[EndedEffect]
+
+    @property
+    def period(self) -> str:
+        """The start and the end, as in ``2026-11-30 12:00:00Z to 12:05:00Z``. The same date is not repeated."""
+        date, _ = self.began.time.split()
+        return f"{self.began.time} to {self.ended.time.removeprefix(date).lstrip()}"
 
 
 class EndedList(NamedTuple):
@@ -51,7 +65,7 @@ def list_ended(
     """Return the table of some ``ended`` problems."""
 
     def age(incident: EndedIncident) -> float:
-        return now.since(_last_end(incident.causes))
+        return now.since(incident.ended)
 
     newest_first = sorted(find_incidents(ended), key=age)
     shown = newest_first
@@ -69,11 +83,12 @@ def _row(incident: EndedIncident, now: Instant, *, has_several_regions: bool, ha
     if len(causes) > 1:
         described = causes if has_all_rows else causes[:MAX_NAMES]
         details = " ".join(f"{each.problem.name} {_duration([each])}: {_describe(each.problem)}" for each in described)
-    if not incident.is_confirmed:
-        details += " It ended before it was confirmed."
+    if not incident.may_have_notified:
+        details += " Nobody was notified, because it ended too soon for an alert."
     return EndedRow(
-        at=moment(_last_end(causes), now),
-        title=title([each.problem for each in causes], has_several_regions=has_several_regions),
+        began=moment(incident.began, now),
+        ended=moment(incident.ended, now),
+        title=_title([each.problem for each in causes], has_several_regions=has_several_regions),
         duration=_duration(causes),
         details=details,
         effects=_list_effects(incident.effects, has_all_rows=has_all_rows),
@@ -84,7 +99,7 @@ def _describe(problem: Problem) -> str:
     cause = cause_within_job([problem])
     # The problem of a cluster has only the first of its dead servers as its cause, but its message names them all.
     if problem.cause and problem.name:
-        cause = title([problem.cause], has_several_regions=False, is_first=False)
+        cause = _title([problem.cause], has_several_regions=False, is_first=False)
     if not cause:
         return problem.message
     if problem.returns:
@@ -100,7 +115,7 @@ def _list_effects(effects: Iterable[EndedProblem], *, has_all_rows: bool) -> lis
     else:
         groups = [list(alike) for _, alike in groupby(worst_first, key=lambda each: each.problem.kind)]
     return [
-        EndedEffect(title([each.problem for each in group], has_several_regions=False), _duration(group))
+        EndedEffect(_title([each.problem for each in group], has_several_regions=False), _duration(group))
         for group in groups
     ]
 
@@ -113,9 +128,6 @@ def _duration(problems: Sequence[EndedProblem]) -> str:
     for each in later:
         start = max(each.began.monotonic, counted_until)
         counted_until = max(each.ended.monotonic, start)
-        seconds += counted_until - start
-    return duration_text(seconds, is_exact=first.is_start_exact)
-
-
-def _last_end(problems: Iterable[EndedProblem]) -> Instant:
-    return max((each.ended for each in problems), key=lambda ended: ended.monotonic)
+        seconds += min(counted_until - start, each.seconds)
+    span = age_text(seconds) if seconds < PRECISE_SECONDS else span_text(seconds)
+    return f"for {span}" if first.is_start_exact else f"for at least {span}"

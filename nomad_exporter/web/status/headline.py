@@ -91,15 +91,18 @@ def title_key(problem: Problem) -> Hashable:
     return problem.kind, bool(problem.name), problem.own_title if needs_own_title else ""
 
 
-def title(problems: Sequence[Problem], *, has_several_regions: bool, is_first: bool = True) -> str:
+def title(
+    problems: Sequence[Problem], *, has_several_regions: bool, is_first: bool = True, cuts_names: bool = True
+) -> str:
     """Return the title of some problems of one kind. ``is_first`` says that the title begins a sentence."""
     subjects = dict.fromkeys((problem.region, problem.name) for problem in problems)
     # The usual title of the kind fits all problems, so it wins unless each of them has a title of its own.
     model = next((problem for problem in problems if not problem.own_plural_title), problems[0])
     template = model.title_template(is_plural=len(subjects) > 1, is_first=is_first)
     regions = format_list([region.place for region in dict.fromkeys(region for region, _ in subjects)])
+    names = [truncate(name, MAX_NAME_LENGTH) if cuts_names else name for _, name in subjects]
     clause = template.format(
-        names=format_list([truncate(name, MAX_NAME_LENGTH) for _, name in subjects], limit=MAX_NAMES),
+        names=format_list(names, limit=MAX_NAMES),
         count=len(subjects),
         regions=regions,
         place=f" in {regions}" if has_several_regions else "",

@@ -9,7 +9,7 @@ from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.report import build_report
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.base.text import format_list, printable, truncate
+from nomad_exporter.base.text import format_list, printable
 from nomad_exporter.http_server.http import Response
 from nomad_exporter.nomad.agent import RegionKey, unique_name
 from nomad_exporter.output.reports.lines import report_lines, to_plain_text
@@ -22,9 +22,6 @@ from nomad_exporter.web.status.problem_groups import ProblemGroup, ProblemList
 from nomad_exporter.web.status.recent_changes import ChangeRow
 from nomad_exporter.web.status.rows import MachineRow
 from nomad_exporter.web.status.strips import Strip
-
-MAX_WIDTH = 120
-"""The maximum width of a line in the sections for people. The lines of ``check`` are not cut, as programs read them."""
 
 STATUS_WORDS: Mapping[Tone, str] = {Tone.BAD: "critical", Tone.WARN: "warning", Tone.UNKNOWN: "unknown", Tone.OK: "ok"}
 """The word for each tone. It is in lower case, so that a search for the states of ``check`` does not find it."""
@@ -153,7 +150,7 @@ def _group_lines(group: ProblemGroup, base_url: str) -> Iterator[str]:
 def _ended_section(ended: EndedList) -> list[str]:
     lines = []
     for row in ended.rows:
-        lines += [f"{row.at.time} {row.title} (lasted {row.duration})", f"  {row.details}"]
+        lines += [f"{row.period} {row.title} (lasted {row.duration})", f"  {row.details}"]
         for effect in row.effects:
             lines.append(f"  as a result: {effect.title} (lasted {effect.duration})")
     if ended.omitted:
@@ -210,7 +207,7 @@ def _value_lines(values: Mapping[str, str]) -> list[str]:
 
 def _section(title: str, lines: Iterable[str]) -> list[str]:
     """Return the title and the indented lines. Return nothing if there are no lines."""
-    indented = [truncate(f"  {to_plain_text(line)}", MAX_WIDTH) for line in lines]
+    indented = [f"  {printable(line)}" for line in lines]
     if not indented:
         return []
     return [title, *indented]

@@ -131,3 +131,18 @@ def test_alert_keeps_its_labels_if_the_name_of_its_agent_becomes_known():
     [labels] = run.alerts.due
 
     assert list(run.see(HEALTHY, STEP, replace(nameless, about=About(member="c1"))).alerts.due) == [labels]
+
+
+@pytest.mark.parametrize(
+    ("fault", "seconds", "expected"),
+    [
+        pytest.param(ONE_DEAD, 150, {"s3": False}, id="reboot"),
+        pytest.param(TWO_DEAD, 150, {"s2": True, "s3": True}, id="named in the alert about the quorum"),
+    ],
+)
+def test_ended_problem_knows_whether_an_alert_has_reported_it(fault, seconds, expected):
+    record = Run().see(HEALTHY, 300).see(fault, seconds).see(HEALTHY, 15).record
+
+    silent = [each for each in record.ended if each.problem.kind is Kind.AGENT_SILENT]
+    assert {each.problem.name: each.may_have_notified for each in silent} == expected
+    assert not any(each.problem.is_confirmed for each in silent)

@@ -7,8 +7,9 @@ import pytest
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About, Since
 from nomad_exporter.problems.record import recurrence
+from nomad_exporter.problems.record.ended import KEEP_SECONDS, MAX_ENDED
 from nomad_exporter.problems.record.exported import RECURRING, cause_label
-from nomad_exporter.problems.record.record import FIRST_LOOK_SECONDS, KEEP_SECONDS, MAX_ENDED
+from nomad_exporter.problems.record.record import FIRST_LOOK_SECONDS
 from tests.support.node_lists import node
 from tests.support.pages import NOW
 from tests.unit.problems.record.recording import NOT_READY, SILENT, STEP, UNREAD, Recording, of_job, problem
@@ -21,16 +22,16 @@ def test_lasting_fault_is_logged_when_it_is_confirmed_and_when_it_ends():
     common = {"kind": "agent_silent", "severity": "warning", **place}
     assert recording.lines == [
         {"event": "problem_confirmed", "message": "Measured.", **common},
-        {"event": "problem_ended", "seconds": "320", **common},
+        {"event": "problem_ended", "seconds": "300", **common},
     ]
-    assert recording.ended == [(Kind.AGENT_SILENT, 320)]
+    assert recording.ended == [(Kind.AGENT_SILENT, 300)]
     assert recording.record.problems == []
 
 
 def test_reboot_is_one_ended_problem_and_no_line():
     recording = Recording().run(10, NOT_READY).run(150, SILENT).run(10, NOT_READY).run(STEP)
 
-    assert (recording.ended, recording.lines) == ([(Kind.AGENT_SILENT, 170)], [])
+    assert (recording.ended, recording.lines) == ([(Kind.AGENT_SILENT, 150)], [])
 
 
 @pytest.mark.parametrize(
@@ -90,7 +91,34 @@ def test_lost_quorum_lasts_only_while_the_cluster_has_no_leader(phases, seconds)
 def test_election_does_not_shorten_a_long_lack_of_tolerance():
     recording = Recording().run(900, WEAK).run(STEP, ELECTION).run(60, WEAK).run(STEP)
 
-    assert recording.ended == [(Kind.NO_TOLERANCE, 965)]
+    assert dict(recording.ended) == {Kind.NO_TOLERANCE: 965, Kind.NO_LEADER: STEP}
+
+
+def test_server_that_dies_in_an_outage_has_its_own_time_of_silence():
+    waiting = replace(NOT_READY, cause=NO_QUORUM)
+    recording = Recording().run(60, NO_QUORUM, waiting).run(20, NO_QUORUM, SILENT)
+    assert recording.record.is_in_doubt(SILENT)
+
+    recording.run(10, NO_QUORUM, waiting).run(STEP)
+
+    assert dict(recording.ended) == {Kind.QUORUM_LOST: 90, Kind.AGENT_NOT_READY: 90, Kind.AGENT_SILENT: 20}
+    assert [kind for _, kind in recording.events].count("agent_silent") == 0
+
+
+@pytest.mark.parametrize(
+    ("is_confirmed", "expected"),
+    [
+        pytest.param(True, [(Kind.JOB_DOWN, 80), (Kind.JOB_DEGRADED, 80)], id="degraded for long"),
+        pytest.param(False, [(Kind.JOB_DOWN, 80)], id="degraded for a moment"),
+    ],
+)
+def test_job_is_down_only_while_it_runs_nowhere_and_only_once(is_confirmed, expected):
+    down = of_job(Kind.JOB_DOWN, is_confirmed=False)
+    recording = Recording().run(60, of_job(Kind.JOB_DEGRADED, is_confirmed=is_confirmed)).run(20, down)
+
+    recording.run(60, replace(down, is_confirmed=True)).run(30, of_job(Kind.JOB_FAULTY, is_confirmed=False))
+
+    assert sorted(recording.run(STEP).ended, key=lambda ended: ended[0].rank) == expected
 
 
 def test_ended_problem_keeps_its_cause_although_the_cause_ends_first():

@@ -2,10 +2,12 @@
 
 from dataclasses import replace
 
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem
-from nomad_exporter.problems.record.record import EndedProblem, Record
+from nomad_exporter.problems.record.ended import EndedProblem
+from nomad_exporter.problems.record.record import Record
 from nomad_exporter.web.status.ended_problems import MAX_CONFIRMED, MAX_UNCONFIRMED
 from tests.support.html_pages import html_of, rows_of, text_of
 from tests.support.pages import NOW, get, handle
@@ -17,7 +19,7 @@ DOWN = replace(LOST, kind=Kind.JOB_DOWN, name="shop/web", about=About(job_key=Jo
 
 def ended(problem, minutes_ago=60, minutes=10):
     end = NOW + -60 * minutes_ago
-    return EndedProblem(problem, end + -60 * minutes, end, is_start_exact=True)
+    return EndedProblem(problem, end + -60 * minutes, end, is_start_exact=True, may_have_notified=problem.is_confirmed)
 
 
 def site_after(*problems):
@@ -33,10 +35,19 @@ def test_ended_problem_has_its_duration_and_its_cause_and_the_newest_is_first():
     site = site_after(ended(DOWN, minutes_ago=90, minutes=12), ended(replace(LOST, is_confirmed=False), minutes=2))
 
     assert rows(site) == [
-        "Client c1 is lost · lasted for 2m · It is lost. It ended before it was confirmed.",
+        "Client c1 is lost · lasted for 2m · It is lost. Nobody was notified, because it ended too soon for an alert.",
         "Job shop/web is down · lasted for 12m · Cause: client c1 is lost.",
     ]
     assert "Cause: client c1 is lost." in handle(site, get("/"), NOW).body.decode()
+
+
+def test_ended_problem_has_its_start_its_end_its_seconds_and_its_whole_name():
+    name = "shop/" + "x" * 200
+    began = Instant(monotonic=NOW.monotonic - 95, wall=3600.0)
+    site = site_after(EndedProblem(replace(DOWN, name=name), began, began + 95, is_start_exact=True))
+
+    line = f"  1970-01-01 01:00:00Z to 01:01:35Z Job {name} is down (lasted for 1m35s)\n"
+    assert line in handle(site, get("/"), NOW).body.decode()
 
 
 def test_page_of_a_job_has_only_its_own_ended_problems():

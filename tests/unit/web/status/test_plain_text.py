@@ -9,7 +9,7 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.web.status.facts import MachineFacts
-from nomad_exporter.web.status.plain_text import MAX_WIDTH, render_text
+from nomad_exporter.web.status.plain_text import render_text
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of
 from tests.support.region_jobs import given_up, read
@@ -134,7 +134,8 @@ def test_single_server_has_its_quorum_and_its_last_failed_poll() -> None:
     ]
 
 
-def test_long_lines_end_at_the_width_of_a_terminal() -> None:
-    store = store_of(*CLIENT, failed(HEALTH), name="c" * 200)
+def test_value_is_neither_cut_nor_changed() -> None:
+    name = "a|" + "c" * 200
+    store = store_of(*CLIENT, failed(HEALTH), name=name)
 
-    assert {len(line) for line in block_of(store, "Last hour")[1:]} == {MAX_WIDTH}
+    assert f"] {name} not responding" in block_of(store, "Last hour")[-1]
