@@ -87,7 +87,7 @@ def build_job_page(
         is_about_all_jobs = not problem.name and Area.JOBS in problem.areas
         return problem.region == listed.region and (problem.about.job_key == job.key or is_about_all_jobs)
 
-    problems = with_causes_and_effects(shown_problems(record, [listed.read], site.fleet_state()), is_about_job)
+    problems = with_causes_and_effects(shown_problems(record, [listed.read]), is_about_job)
     own_problems = [problem for problem in problems if problem.about.job_key in (None, job.key)]
     own_problems += room_of_job(record.problems, listed.region, job.key, now)
     ended = [each for each in record.ended if is_about_job(each.problem)]

@@ -74,7 +74,7 @@ def build_machine_page(site: Site, machine: Machine, situation: Situation, *, ha
         return arose_here or is_about_machine(problem)
 
     record = site.record(now)
-    problems = with_causes_and_effects(shown_problems(record, situation.jobs, situation.fleet_state), is_shown)
+    problems = with_causes_and_effects(shown_problems(record, situation.jobs), is_shown)
     if machine.node:
         problems += room_of_clients(record.problems, {machine.node.judged.node.id}, now)
     ended = [each for each in record.ended if any(map(is_shown, each.problem.with_causes()))]

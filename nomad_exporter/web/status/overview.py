@@ -99,7 +99,7 @@ def build_overview(
     is_whole = not roles and situation.node_ids is None
 
     is_on_page = _select_problems(situation, machines, cluster_names, has_roles=bool(roles))
-    problems = only(shown_problems(record, situation.jobs, situation.fleet_state), is_on_page)
+    problems = only(shown_problems(record, situation.jobs), is_on_page)
     if situation.node_ids is not None:
         problems = worst_first([*problems, *room_of_clients(record.problems, situation.node_ids, situation.now)])
     ended = [each for each in record.ended if is_on_page(each.problem)]

@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.cluster.jobs.judge.region import RegionJobs
+from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.problems.finders.all_problems import worst_first
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, with_causes_from
 from nomad_exporter.problems.record.record import Record
-from nomad_exporter.problems.situation.fleet_state import FleetState
-from nomad_exporter.problems.situation.region_timelines import job_statuses
-from nomad_exporter.problems.situation.statuses import JobStatus
+from nomad_exporter.problems.situation.statuses import JobStatus, job_status
 from nomad_exporter.problems.traits import Area, Severity
 
 _ADVICE = "Find out why the fault keeps coming back. If it is back:"
@@ -33,25 +33,25 @@ _DEPENDENCIES: Mapping[Kind, str] = {
 }
 
 
-def shown_problems(record: Record, jobs: Sequence[RegionJobs], fleet_state: FleetState) -> Sequence[Problem]:
+def shown_problems(record: Record, jobs: Sequence[RegionJobs]) -> Sequence[Problem]:
     """Return the problems of a record, the worst first. Only ``jobs`` can prove that a job runs during a pause."""
     pausing = {key for key, history in record.histories.items() if history.recurs_since and history.newest.ended}
     if not pausing:
         return record.problems
-    statuses = {entry.region: job_statuses(fleet_state, entry) for entry in jobs}
+    reads = {entry.region: entry for entry in jobs}
 
     def as_shown(problem: Problem) -> Problem:
-        if problem.key not in pausing:
-            return problem
-        job_key = problem.about.job_key
-        is_running = job_key is not None and statuses.get(problem.region, {}).get(job_key) is JobStatus.RUNNING
-        return _as_pausing(problem, is_running=is_running)
+        return _as_pausing(problem, reads.get(problem.region)) if problem.key in pausing else problem
 
     problems = list(map(as_shown, record.problems))
     return worst_first(with_causes_from({problem.key: problem for problem in problems}, problems))
 
 
-def _as_pausing(problem: Problem, *, is_running: bool) -> Problem:
+def _as_pausing(problem: Problem, read: RegionJobs | None) -> Problem:
+    status = _status_when_read(problem.about.job_key, read)
+    is_running = status is JobStatus.RUNNING and read is not None and read.outdated is None
+    # Red needs a measurement. An outage of the servers does not break a job that has run until then.
+    is_mild = status is not None and status.tone in (Tone.OK, Tone.UNKNOWN)
     of_one, of_several = _OF_RUNNING_JOB if is_running else _titles(problem)
     remedy = problem.remedy
     return replace(
@@ -59,9 +59,16 @@ def _as_pausing(problem: Problem, *, is_running: bool) -> Problem:
         is_pausing=True,
         own_title=of_one,
         own_plural_title=of_several,
-        own_severity=Severity.WARNING if is_running else problem.own_severity,
+        own_severity=Severity.WARNING if is_mild else problem.own_severity,
         remedy=replace(remedy, advice=f"{_ADVICE} {remedy.advice}") if remedy else None,
     )
+
+
+def _status_when_read(key: JobKey | None, read: RegionJobs | None) -> JobStatus | None:
+    """Return the status of a job in the newest read, however old that is. None if that read has no such job."""
+    known = read.last_known if read else None
+    judged = known.by_key.get(key) if known and key else None
+    return job_status(judged, is_outdated=False) if judged else None
 
 
 def _titles(problem: Problem) -> tuple[str, str]:

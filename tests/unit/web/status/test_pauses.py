@@ -13,7 +13,7 @@ from nomad_exporter.problems.record.record import first_record, next_step
 from nomad_exporter.web.status.overview import build_overview
 from tests.support.html_pages import html_of, text_of
 from tests.support.node_lists import REGION, down, judged, node
-from tests.support.region_jobs import gap, given_up, read, service, site_with
+from tests.support.region_jobs import gap, given_up, read, service, site_with, unread
 from tests.support.situations import situation_of, with_dead
 
 PAYMENTS = "shop/payments"
@@ -78,6 +78,18 @@ def test_job_is_said_to_run_only_if_it_was_seen_running(region):
     overview = overview_after(with_jobs(given_up()), situation_of(jobs=[region]))
 
     assert (overview.tone, overview.headline.main) == (Tone.BAD, "Job shop/payments keeps failing")
+
+
+@pytest.mark.parametrize(
+    ("job", "tone"),
+    [(service(PAYMENTS), Tone.WARN), (unread(PAYMENTS), Tone.WARN), (service(PAYMENTS, running=1), Tone.BAD)],
+)
+def test_outage_of_the_servers_turns_no_repaired_job_red(job, tone):
+    outdated = replace(gap(GapReason.OUTDATED), outdated=read(job).known)
+
+    overview = overview_after(with_jobs(given_up()), situation_of(jobs=[outdated]))
+
+    assert (overview.tone, overview.headline.main) == (tone, "Job shop/payments keeps failing")
 
 
 @pytest.mark.parametrize(
