@@ -54,6 +54,18 @@ def test_effects_are_folded_under_their_cause_unless_they_are_grave():
     assert (dead_client.cause.tone, dead_client.tone) == ("warn", "bad")
 
 
+def test_effect_is_listed_only_under_the_faults_of_its_own_region():
+    dead, weak = sorted(problems_of(with_dead("s3")), key=lambda problem: not problem.name)
+    elsewhere = [replace(dead, region=REGION._replace(name=name)) for name in ("north", "west")]
+
+    incidents = arrange([weak, dead, *elsewhere], NOW, has_several_regions=True).incidents
+
+    assert [([row.name for row in each.cause.rows], len(each.effects)) for each in incidents] == [
+        (["s3 in default/global"], 1),
+        (["s3 in default/north", "s3 in default/west"], 0),
+    ]
+
+
 def test_problems_share_their_advice_and_keep_their_commands():
     problems = problems_of(nodes={REGION: judged(down("a"), down("b"))})
 
