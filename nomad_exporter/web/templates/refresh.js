@@ -1,8 +1,9 @@
-// Refresh the page in place, so that it keeps the focus, a half-typed search and its unfolded parts, and outlives a
-// restart of the exporter. Without this script, the header Refresh reloads the page.
-// The control page of the demo uses this script, too.
+// Refresh the page in place, and change only what differs. So it keeps the focus, a half-typed search, its unfolded
+// parts and the reader's place, and outlives a restart of the exporter. Without this script, the header Refresh reloads
+// the page. The control page of the demo uses this script, too.
 let interval = intervalOf(document);
 const timeout = 15000;
+const longestWait = 15000;
 
 // Each response says when to ask again.
 function intervalOf(page) {
@@ -20,58 +21,98 @@ async function fetchPage() {
   return page;
 }
 
-// Return what tells an element from its siblings, even if its text or its position changes.
-function keyOf(element) {
-  const subject = element.matches("tr, li, article") ? element.querySelector("a")?.getAttribute("href") : "";
-  const heading = element.querySelector(":scope > h2")?.firstChild?.textContent;
-  const attributes = ["id", "aria-label", "href", "action"].map((name) => element.getAttribute(name));
-  const name = [...attributes, subject, heading, element.classList[0]].find(Boolean);
-  return `${element.tagName} ${name}`;
-}
-
-function childrenLike(element, parent) {
-  const key = keyOf(element);
-  return [...parent.children].filter((child) => keyOf(child) === key);
-}
-
-// Return the element of the new page that stands for the focused one. If that element is gone, return what is left of
-// its surroundings, such as its row. Another link or button would do something that the reader does not expect.
-function findSuccessor(focused, newMain) {
-  const path = [];
-  for (let element = focused; !element.matches("main"); element = element.parentElement) {
-    path.unshift(element);
+// Return what tells a node from its siblings, even if its text or its position changes. A link or a button is known by
+// its target, so it never turns into one that does something else.
+function keyOf(node) {
+  if (node.nodeType !== Node.ELEMENT_NODE) {
+    return node.nodeName;
   }
-  let successor = newMain;
-  for (const element of path) {
-    const position = childrenLike(element, element.parentElement).indexOf(element);
-    const child = childrenLike(element, successor)[position];
-    if (!child) {
-      break;
-    }
-    successor = child;
-  }
-  return successor;
+  // A card stays the same card if its first row goes.
+  const selector = node.matches("article") ? "a[href^=runbooks]" : "a, time";
+  const first = node.matches("tr, li, article") ? node.querySelector(selector) : null;
+  const subject = first?.getAttribute("href") ?? first?.dateTime;
+  const heading = node.querySelector(":scope > h2")?.firstChild?.textContent;
+  const attributes = ["id", "aria-label", "href", "action"].map((name) => node.getAttribute(name));
+  const name = [...attributes, subject, heading, node.classList[0]].find(Boolean);
+  return `${node.nodeName} ${name}`;
 }
 
-function replaceMain(newMain) {
-  const main = document.querySelector("main");
-  const successor = main.contains(document.activeElement) ? findSuccessor(document.activeElement, newMain) : null;
-  main.replaceWith(newMain);
-  if (successor && !successor.matches("a, button, summary")) {
-    successor.tabIndex = -1;
-  }
-  successor?.focus({preventScroll: true});
-}
-
-// A refresh would clear the text that the reader has selected, such as a command. So skip one refresh, but never two in
-// a row, or the page would go out of date.
-let hasWaited = false;
-
-function show(page) {
-  hasWaited = !hasWaited && !getSelection().isCollapsed;
-  if (hasWaited) {
+// Make a node equal to its counterpart in the new page.
+function update(node, model) {
+  if (node.isEqualNode(model)) {
     return;
   }
+  if (node.nodeType !== Node.ELEMENT_NODE) {
+    node.data = model.data;
+    return;
+  }
+  for (const name of node.getAttributeNames()) {
+    // Without its tabindex, an element that has inherited the focus would lose it.
+    if (!model.hasAttribute(name) && name !== "tabindex") {
+      node.removeAttribute(name);
+    }
+  }
+  for (const {name, value} of model.attributes) {
+    node.setAttribute(name, value);
+  }
+  updateChildren(node, model);
+}
+
+function updateChildren(parent, model) {
+  const unused = new Map();
+  for (const child of parent.childNodes) {
+    const key = keyOf(child);
+    unused.set(key, unused.get(key) ?? []);
+    unused.get(key).push(child);
+  }
+  const pairs = [...model.childNodes].map((wanted) => [unused.get(keyOf(wanted))?.shift(), wanted]);
+  [...unused.values()].flat().forEach((child) => child.remove());
+  // A node that is moved loses its selection and a click. So text moves around the elements, and not the other way.
+  let next = parent.firstChild;
+  for (const [child, wanted] of pairs) {
+    while (child?.nodeType === Node.ELEMENT_NODE && next?.nodeType === Node.TEXT_NODE) {
+      next = next.nextSibling;
+    }
+    if (child === next) {
+      next = next.nextSibling;
+    } else {
+      parent.insertBefore(child ?? wanted.cloneNode(true), next);
+    }
+    if (child) {
+      update(child, wanted);
+    }
+  }
+}
+
+// Return a function that scrolls the page, so that what is on the screen now is in the same place again.
+function rememberPlace() {
+  const lines = [...document.querySelectorAll("main :is(h1, h2, h3, p, li, tr, dt)")];
+  const tops = lines.map((line) => [line, line.getBoundingClientRect()]).filter(([, box]) => box.bottom > 0);
+  const isAtTop = scrollY === 0;
+  return () => {
+    const kept = tops.filter(([line]) => line.isConnected).slice(0, 5);
+    const shifts = kept.map(([line, box]) => line.getBoundingClientRect().top - box.top).sort((a, b) => a - b);
+    // The median ignores a row that has moved within its table.
+    scrollBy(0, isAtTop ? 0 : (shifts[shifts.length >> 1] ?? 0));
+  };
+}
+
+// Return a function that restores the focus. If its element is gone, what is left of the surroundings gets the focus.
+function rememberFocus() {
+  const path = [];
+  for (let element = document.activeElement; element?.closest("main"); element = element.parentElement) {
+    path.push(element);
+  }
+  return () => {
+    const heir = path.find((element) => element.isConnected);
+    if (heir && heir !== path[0] && !heir.matches("a, button, summary")) {
+      heir.tabIndex = -1;
+    }
+    heir?.focus({preventScroll: true});
+  };
+}
+
+function show(page) {
   for (const old of document.querySelectorAll("details[data-chosen]")) {
     const details = page.getElementById(old.id);
     if (details) {
@@ -82,18 +123,49 @@ function show(page) {
   interval = intervalOf(page);
   document.title = page.title;
   document.querySelector("link[rel=icon]").href = page.querySelector("link[rel=icon]").href;
-  replaceMain(page.querySelector("main"));
+  const restorePlace = rememberPlace();
+  const restoreFocus = rememberFocus();
+  update(document.querySelector("main"), page.querySelector("main"));
+  restoreFocus();
+  restorePlace();
 }
 
 function showAsStale() {
   document.title = "? Not up to date";
   document.querySelector("link[rel=icon]").href = "data:,";
-  document.getElementById("stale").hidden = false;
+  const banner = document.getElementById("stale");
+  banner.hidden = false;
+  const focused = document.activeElement.getBoundingClientRect();
+  const covered = banner.getBoundingClientRect();
+  if (document.activeElement.matches("main a") && focused.bottom > covered.top && focused.top < covered.bottom) {
+    scrollBy(0, focused.top - covered.bottom);
+  }
+}
+
+let isPointerDown = false;
+
+// Wait while the reader clicks or has selected a text. The wait is limited, or the page would go out of date.
+async function waitForReader(deadline) {
+  while ((isPointerDown || !getSelection().isCollapsed) && performance.now() < deadline) {
+    await new Promise((resolve) => setTimeout(resolve, 100));
+  }
 }
 
 async function refresh() {
-  await fetchPage().then(show).catch(showAsStale);
+  const deadline = performance.now() + longestWait;
+  try {
+    await waitForReader(deadline);
+    const page = await fetchPage();
+    await waitForReader(deadline);
+    show(page);
+  } catch {
+    showAsStale();
+  }
   setTimeout(refresh, interval);
+}
+
+for (const type of ["pointerdown", "pointermove", "pointerup", "pointercancel"]) {
+  addEventListener(type, (event) => (isPointerDown = event.buttons > 0));
 }
 
 addEventListener("click", (event) => {
