@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 
+from nomad_exporter.cluster.jobs.report.selection import JobSelection
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import Problem, with_causes_from
+from nomad_exporter.problems.problem import Problem, ProblemKey, with_causes_from
+from nomad_exporter.problems.traits import Area
 
 IsSelected = Callable[[Problem], bool]
 
@@ -16,18 +18,35 @@ def only(problems: Sequence[Problem], is_selected: IsSelected) -> list[Problem]:
     return with_causes_from({problem.key: problem for problem in selected}, selected)
 
 
+def concerns_jobs(problem: Problem, jobs: JobSelection) -> bool:
+    """Return whether a problem is about the selected jobs, or about all jobs of a region."""
+    key = problem.about.job_key
+    if key is None:
+        return Area.JOBS in problem.areas
+    return jobs.job in ("", key.id) and jobs.namespace in ("", key.namespace)
+
+
+def with_causes(problems: Sequence[Problem], is_selected: IsSelected) -> list[Problem]:
+    """Return the selected ``problems`` together with their causes, in the same order."""
+    of_regions = _causes_of_regions(problems)
+    keys = {each.key for problem in filter(is_selected, problems) for each in _with_all_causes(problem, of_regions)}
+    return [problem for problem in problems if problem.key in keys]
+
+
 def with_causes_and_effects(problems: Sequence[Problem], is_selected: IsSelected) -> list[Problem]:
     """Return the selected ``problems`` together with their causes and their effects, in the same order."""
-    of_regions = {problem.key: causes_of_region(problem, problems) for problem in problems if not problem.name}
+    of_regions = _causes_of_regions(problems)
+    return with_causes(problems, lambda problem: any(map(is_selected, _with_all_causes(problem, of_regions))))
 
-    def with_all_causes(problem: Problem) -> Iterator[Problem]:
-        for each in problem.with_causes():
-            yield each
-            yield from of_regions.get(each.key, ())
 
-    related = [problem for problem in problems if any(map(is_selected, with_all_causes(problem)))]
-    keys = {each.key for problem in related for each in with_all_causes(problem)}
-    return [problem for problem in problems if problem.key in keys]
+def _causes_of_regions(problems: Sequence[Problem]) -> Mapping[ProblemKey, Sequence[Problem]]:
+    return {problem.key: causes_of_region(problem, problems) for problem in problems if not problem.name}
+
+
+def _with_all_causes(problem: Problem, of_regions: Mapping[ProblemKey, Sequence[Problem]]) -> Iterator[Problem]:
+    for each in problem.with_causes():
+        yield each
+        yield from of_regions.get(each.key, ())
 
 
 def causes_of_region(effect: Problem, problems: Sequence[Problem]) -> list[Problem]:

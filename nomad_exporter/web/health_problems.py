@@ -18,6 +18,7 @@ from nomad_exporter.output.reports.report import CheckState, Report, to_dict
 from nomad_exporter.problems.kinds import BLIND
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.report import LEAST_SEVERITIES, PROBLEMS_QUESTION, ProblemsReason, report_problems
+from nomad_exporter.problems.selection import concerns_jobs
 from nomad_exporter.problems.situation.region_jobs import of_clusters
 from nomad_exporter.problems.situation.silent_clients import node_id_of
 from nomad_exporter.problems.traits import Area, Severity
@@ -62,7 +63,7 @@ def problems(site: Site, request: Request, now: Instant) -> Response:
             return False
         if machines:
             return machines.has(problem)
-        return _concerns_jobs(problem, jobs) if jobs.job or jobs.namespace else True
+        return concerns_jobs(problem, jobs) if jobs.job or jobs.namespace else True
 
     record = site.record(now)
     report = report_problems(record, is_selected, least)
@@ -105,14 +106,6 @@ def _select_machines(site: Site, request: Request, now: Instant) -> _Machines | 
         node_ids={*map(node_id_of, snapshots), *(node.id for node in nodes)},
         has_clients=bool(nodes) or any(Role.CLIENT in snapshot.known_roles for snapshot in snapshots),
     )
-
-
-def _concerns_jobs(problem: Problem, jobs: JobSelection) -> bool:
-    """Return whether a problem is about the selected jobs, or about all jobs of a region."""
-    key = problem.about.job_key
-    if key is None:
-        return Area.JOBS in problem.areas
-    return jobs.job in ("", key.id) and jobs.namespace in ("", key.namespace)
 
 
 def _find_empty_selection(site: Site, clusters: Collection[str], jobs: JobSelection, now: Instant) -> Report | None:

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.http_server.http import HTTPError, Request, Respond, Response
@@ -89,14 +89,22 @@ def _find_route(request: Request, routes: Mapping[str, Route]) -> Route:
 
 
 def _route_of_unknown_path(request: Request, routes: Mapping[str, Route]) -> Route:
-    """Return a route that refuses a browser with a page. Raises HTTPError for other clients, and without pages."""
-    message = f"not found; paths: {', '.join(routes)}"
+    """Return a route that refuses a browser with a page.
+
+    Raises HTTPError for other clients, and without pages. That error is a redirect if only a final slash is too much.
+    """
+    meant = routes.get(request.path.removesuffix("/"))
+    if meant and meant.is_for_people and meant.path != "/":
+        query = urlencode(request.query_params, doseq=True, errors="replace")
+        location = f"..{meant.path}?{query}".removesuffix("?")  # It is relative, so it works behind any proxy.
+        raise HTTPError(302, f"see {meant.path}", {"Location": location})
     lane = next((route.lane for route in routes.values() if route.is_for_people), "")
     if not lane or not accepts_html(request):
-        raise HTTPError(404, message)
+        raise HTTPError(404, f"not found; paths: {', '.join(routes)}")
 
     def refuse(*_: object) -> Response:
-        raise HTTPError(404, message)
+        paths = {route.path: route.summary for route in routes.values() if "GET" in route.methods}
+        return render_error(HTTPError(404, "The exporter serves these paths:"), request, paths)
 
     return Route(path=request.path, handler=refuse, summary="", is_for_people=True, lane=lane)
 

@@ -36,6 +36,8 @@ class Route:
     """The text of the route's link at the foot of the status page. If empty, there is no such link."""
     takes_agent: bool = False
     """Whether the route takes ``?agent``. Its handler then gets an agent's label in place of its name in Nomad."""
+    takes_namespace: bool = False
+    """Whether the page of a namespace links to the route with ``?namespace``."""
     is_per_agent: bool = False
     """Whether the page of a machine links to the route with ``?agent``."""
     needs_selection: bool = False

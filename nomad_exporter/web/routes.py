@@ -30,8 +30,8 @@ PAGES = "pages"
 _BRIDGE_SUMMARY = "the health bridge: the agent's cached answer to /v1/agent/health"
 
 _PAGES = {
-    "/": "the status page: HTML for browsers, text for curl; with ?agent or ?job, the page of one of them",
-    "/jobs": "all jobs, for people",
+    "/": "the status page: HTML for browsers, text for curl; with ?agent, ?job or ?namespace, the page of one",
+    "/jobs": "all jobs, or those of ?namespace, for people",
     "/machines": "all servers and clients, for people",
     "/search": "the jobs and machines that match ?q, for people",
 }
@@ -89,12 +89,14 @@ _LINKED = (
         handler=jobs,
         summary="whether the jobs run as they should; ?job, ?namespace, ?cluster and ?region select",
         title="Verdict on jobs",
+        takes_namespace=True,
     ),
     _probe(
         path="/health/problems",
         handler=problems,
         summary="all problems, with 503 if one is confirmed; ?severity, ?agent and those of /health/jobs select",
         title="Problems",
+        takes_namespace=True,
         takes_agent=True,
         lane=VERDICTS,
         has_default_agent=False,

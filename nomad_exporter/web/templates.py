@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import hashlib
+import re
 from collections.abc import Mapping
 from functools import cache
 from importlib.resources import files
@@ -18,6 +19,9 @@ from nomad_exporter.web.selection import first_value
 if TYPE_CHECKING:
     from jinja2 import Environment
 
+_OPTION = re.compile(r"(?<![^\s(>])(--?[a-z][\w.=-]*)")
+"""An option of a command, such as ``-namespace=shop``."""
+
 
 def accepts_html(request: Request) -> bool:
     """Return whether the client asks for HTML, as a browser does and curl does not."""
@@ -30,13 +34,17 @@ def render_html(template: str, **values: Any) -> Response:
     return Response(200, page.encode(), HTML, _security_headers())
 
 
-def render_error(error: HTTPError, request: Request) -> Response:
-    """Return the page that refuses a request. It has the menu, and the words of a search for the reader to correct."""
+def render_error(error: HTTPError, request: Request, paths: Mapping[str, str] | None = None) -> Response:
+    """Return the page that refuses a request. It has the menu, and the words of a search for the reader to correct.
+
+    ``paths`` are offered as links, each with its summary.
+    """
     page = render_html(
         "error.html",
         root="../" * (request.path.count("/") - 1),
         heading="This page does not exist" if error.status_code == 404 else "This page cannot be shown",
         detail=error.detail,
+        paths=paths or {},
         words=first_value(request, "q"),
     )
     return Response(error.status_code, page.body, HTML, {**page.headers, **error.headers, "Vary": "Accept"})
@@ -64,7 +72,13 @@ def _environment() -> Environment:
     environment.globals.update(
         recovery_guide=OUTAGE_RECOVERY_GUIDE, style=_read("page.css"), script=_read("refresh.js"), root=""
     )
+    environment.filters.update(split_at_options=_OPTION.split, with_marked_options=_with_marked_options)
     return environment
+
+
+def _with_marked_options(html: str) -> str:
+    """Return our own HTML with the markup that the macro ``whole_options`` gives to a text."""
+    return _OPTION.sub(r'<span class="option">\1</span>', html)
 
 
 def _finalize(value: object) -> object:

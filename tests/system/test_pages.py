@@ -78,7 +78,7 @@ def test_page_is_accessible_fits_and_asks_for_nothing(
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("path", ["/jobs/", f"/?refresh={'9' * 200}"])
+@pytest.mark.parametrize("path", ["/job", f"/?refresh={'9' * 200}"])
 def test_error_page_is_accessible_and_fits(demo: Demo, chromium: Browser, path: str) -> None:
     with opened(chromium, f"{demo.exporter}{path}", NARROW) as page:
         assert page.accessibility_problems() == []
@@ -172,6 +172,7 @@ def test_reader_without_javascript_finds_a_job_and_the_clients(demo: Demo, chrom
         page.get_by_role("link", name="Clients").click()
         assert page.locator("tbody th").all_inner_texts() == ["c1", "c2"]
 
+        page.get_by_role("link", name="Status").click()
         page.get_by_role("searchbox").fill("PAY")
         page.get_by_role("button", name="Search").click()
         page.get_by_role("link", name="payments").click()
@@ -198,7 +199,7 @@ def test_refresh_keeps_what_the_reader_does_and_says_when_it_fails(demo: Demo, c
 
 
 def wait_for_refresh(page: Page) -> None:
-    """Return when the content of the page has been replaced."""
+    """Return when the content of the page has been refreshed."""
     page.locator("main").evaluate("main => main.classList.add('old')")
     expect(page.locator("main.old")).to_have_count(0, timeout=PATIENCE * 1000)
 

@@ -51,6 +51,11 @@ def about_job(region: RegionKey, job: JobKey) -> Entity:
     return Entity(_JOBS, str(job), fields, region=region)
 
 
+def namespace_of(entity: Entity) -> str:
+    """Return the namespace of an entity that is a job. Return an empty text for any other entity."""
+    return dict(entity.fields).get("nomad_namespace", "")
+
+
 def checks_event(region: RegionKey, failure: Failure | None) -> Event:
     """Return the event of a region in which results of service checks cannot be read, or can be read again."""
     checks = Entity(_CHECKS, "service checks", (), region=region)

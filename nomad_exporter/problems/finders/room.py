@@ -52,6 +52,11 @@ def room_of_job(problems: Iterable[Problem], region: RegionKey, job: JobKey, now
     return _narrowed((each for each in problems if each.region == region), lambda shortage: job in shortage.needs, now)
 
 
+def room_of_namespace(problems: Iterable[Problem], namespace: str, now: Instant) -> Iterator[Problem]:
+    """Yield the problems about room with only the shortages of the jobs in a namespace, if there are any."""
+    return _narrowed(problems, lambda shortage: any(job.namespace == namespace for job in shortage.needs), now)
+
+
 def room_of_clients(problems: Iterable[Problem], node_ids: Container[str], now: Instant) -> Iterator[Problem]:
     """Yield the problems about room with only the shortages after the loss of these clients, if there are any."""
     return _narrowed(problems, lambda shortage: shortage.node_id in node_ids, now)

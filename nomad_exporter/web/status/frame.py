@@ -7,10 +7,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.cluster.jobs.report.selection import select_jobs
 from nomad_exporter.http_server.http import HTTPError, Request, Response
 from nomad_exporter.problems.situation.region_jobs import all_regions
+from nomad_exporter.web.health_jobs import single_value
 from nomad_exporter.web.route import Route
-from nomad_exporter.web.selection import is_number_in
+from nomad_exporter.web.selection import first_value, is_number_in
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.links import Links
 from nomad_exporter.web.status.times import time_text
@@ -55,9 +57,19 @@ class PageFrame:
 
 
 def build_frame(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> PageFrame:
-    """Return the frame for a request. Raises HTTPError for an invalid ``?refresh``."""
-    links = Links(site, request, all_regions(site.store, site.discoveries))
+    """Return the frame for a request. Raises HTTPError for an invalid ``?refresh``, and for several namespaces."""
+    links = Links(site, request, all_regions(site.store, site.discoveries), _chosen_namespace(request))
     return PageFrame(routes, links, _refresh(request), now)
+
+
+def _chosen_namespace(request: Request) -> str:
+    parameters = request.query_params
+    if not any(parameters.get("namespace", ())):
+        return ""
+    # Every link to a job names its namespace. That alone must not narrow the pages to which the reader goes on.
+    if first_value(request, "job") and first_value(request, "keep") != "namespace":
+        return ""
+    return select_jobs(namespace=single_value(request, "namespace")).namespace
 
 
 def _refresh(request: Request) -> str:

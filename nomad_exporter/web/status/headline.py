@@ -19,6 +19,9 @@ MAX_NAMES = 3
 MAX_NAME_LENGTH = 60
 """The maximum length of the name of an agent, a node or a job in a title."""
 
+JUST_CHANGED = "Something has just changed"
+"""The headline if a row shows a fault that the record of problems does not have yet."""
+
 
 class Headline(NamedTuple):
     """The worst problem, and what a reader must know beside it. All parts but the first are clauses in lower case."""

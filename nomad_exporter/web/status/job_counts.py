@@ -18,10 +18,13 @@ _GAPS = {
 }
 
 
-def describe_jobs(entry: RegionJobs, numbers: Mapping[JobStatus, int]) -> str:
-    """Return the ``numbers`` of a region's jobs, and then the numbers of allocations by the result of their checks."""
-    jobs = _count_jobs(entry.known, numbers)
-    if isinstance(entry.known, JobsGap) or not entry.known.jobs.checks.by_job:
+def describe_jobs(entry: RegionJobs, numbers: Mapping[JobStatus, int], namespace: str = "") -> str:
+    """Return the ``numbers`` of a region's jobs, and then the numbers of allocations by the result of their checks.
+
+    If the numbers are those of one ``namespace``, leave out the checks, which are counted for the whole region.
+    """
+    jobs = _count_jobs(entry.known, numbers, namespace)
+    if namespace or isinstance(entry.known, JobsGap) or not entry.known.jobs.checks.by_job:
         return jobs
     return f"{jobs}. {_count_checks(entry.known.jobs.checks, entry.checks_age)}"
 
@@ -53,11 +56,13 @@ def _count_checks(checks: RegionChecks, age: float | None) -> str:
     return "; ".join(fragments)
 
 
-def _count_jobs(known: JudgedJobs | JobsGap, numbers: Mapping[JobStatus, int]) -> str:
+def _count_jobs(known: JudgedJobs | JobsGap, numbers: Mapping[JobStatus, int], namespace: str) -> str:
     """Return the numbers of jobs, as in ``3 jobs in the namespace shop: 1 down, 2 running``, or the gap."""
     if isinstance(known, JobsGap):
         return _GAPS.get(known.reason, known.reason.replace("_", " "))
-    if not known.by_key:
+    total = sum(numbers.values())
+    if not total:
         return "No jobs found. With ACLs, check what the jobs token may list"
     parts = list_numbers({status.text: numbers.get(status, 0) for status in JobStatus})
-    return f"{format_count(len(known.by_key), 'job')} in {name_namespaces(sorted(known.jobs.namespaces))}: {parts}"
+    namespaces = [namespace] if namespace else sorted(known.jobs.namespaces)
+    return f"{format_count(total, 'job')} in {name_namespaces(namespaces)}: {parts}"

@@ -56,16 +56,20 @@ class JobRow(NamedTuple):
     strip: Strip
 
 
-def find_jobs(regions: Sequence[RegionJobs], fleet_state: FleetState, limit: int | None = None) -> list[ShownJob]:
+def find_jobs(
+    regions: Sequence[RegionJobs], fleet_state: FleetState, limit: int | None = None, namespace: str = ""
+) -> list[ShownJob]:
     """Return the jobs of these regions: by the tone of their status, the worst first, then by region and name.
 
-    With a ``limit``, return only the first so many jobs.
+    With a ``limit``, return only the first so many jobs. With a ``namespace``, return only its jobs.
     """
-    return list(islice(_worst_first(regions, fleet_state), limit))
+    return list(islice(_worst_first(regions, fleet_state, namespace), limit))
 
 
-def _worst_first(regions: Sequence[RegionJobs], fleet_state: FleetState) -> Iterator[ShownJob]:
+def _worst_first(regions: Sequence[RegionJobs], fleet_state: FleetState, namespace: str) -> Iterator[ShownJob]:
     statuses = [job_statuses(fleet_state, entry) for entry in regions]
+    if namespace:
+        statuses = [{key: each[key] for key in each if key.namespace == namespace} for each in statuses]
     for tone in _TONES:
         for entry, by_key in zip(regions, statuses, strict=True):
             jobs = entry.last_known.by_key if entry.last_known else {}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice
 from typing import NamedTuple
@@ -19,8 +19,8 @@ from nomad_exporter.web.route import Route
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.machines import Machine
 
-MAX_CLUSTER_LINKS = 20
-"""The maximum number of clusters that a page offers as a filter."""
+MAX_CHOICES = 20
+"""The maximum number of clusters, and of namespaces, that a page offers as a filter."""
 
 
 class Link(NamedTuple):
@@ -31,6 +31,14 @@ class Link(NamedTuple):
     is_current: bool = False
 
 
+class SearchForm(NamedTuple):
+    """Where a search leads, what it says that it searches, and the values that it keeps."""
+
+    action: str
+    label: str
+    fields: Mapping[str, Sequence[str]]
+
+
 @dataclass(frozen=True, slots=True)
 class Links:
     """Makes the URLs on the page that answers ``request``. They are relative, so they work behind any proxy."""
@@ -39,6 +47,8 @@ class Links:
     request: Request
     regions: Sequence[RegionKey]
     """All monitored regions."""
+    namespace: str = ""
+    """The namespace to which the reader has narrowed the pages. Empty for all namespaces."""
 
     @property
     def has_several_regions(self) -> bool:
@@ -46,12 +56,15 @@ class Links:
         return len(self.regions) > 1
 
     def to(self, path: str, **parameters: str | None) -> str:
-        """Return the URL of a part of the status page, with the chosen refresh interval. Empty values are left out."""
-        return _url(path, _given(parameters) | self._kept("refresh"))
+        """Return the URL of a part of the status page, which keeps the chosen namespace and refresh interval.
+
+        Empty values are left out.
+        """
+        return _url(path, self._with_kept(parameters, "refresh"))
 
     def to_list(self, path: str, **parameters: str | None) -> str:
-        """Return the URL of a list of jobs or machines, which keeps the chosen clusters."""
-        return _url(path, _given(parameters) | self._kept("cluster", "refresh"))
+        """Return the URL of a list of jobs or machines, which also keeps the chosen clusters."""
+        return _url(path, self._with_kept(parameters, "cluster", "refresh"))
 
     def with_value(self, name: str, value: str) -> str:
         """Return the URL of the same page with another value of a parameter. An empty value removes it."""
@@ -78,7 +91,23 @@ class Links:
         names = dict.fromkeys(region.cluster for region in self.regions)
         if len(names) < 2:
             return []
-        return self.choices("cluster", {"": "all", **{name: name for name in islice(names, MAX_CLUSTER_LINKS)}})
+        return self.choices("cluster", {"": "all", **{name: name for name in islice(names, MAX_CHOICES)}})
+
+    def namespace_choices(self, names: Collection[str] = ()) -> list[Link]:
+        """Return the links that choose among some namespaces. There are none if there is nothing to choose or undo."""
+        if len(names) < 2 and not self.namespace:
+            return []
+        return self.choices("namespace", {"": "all", **{name: name for name in sorted(names)[:MAX_CHOICES]}})
+
+    def search_form(self) -> SearchForm:
+        """Return the search, which keeps all filters. So it stays in a list that is filtered by state or role."""
+        parameters = self.request.query_params
+        if self.request.path != "/" and parameters.keys() & {"state", "role"}:
+            fields = self._with_kept({}, "state", "role", "cluster", "refresh")
+            return SearchForm(_url(self.request.path, {}), "Search this list", fields)
+        # On the page of a job or a machine, ?cluster is a part of its name, and no filter.
+        names = ("refresh",) if parameters.keys() & {"job", "agent"} else ("cluster", "refresh")
+        return SearchForm("search", "Search jobs and machines", self._with_kept({}, *names))
 
     def to_machine(self, machine: Machine) -> str:
         """Return the URL of the page of a machine."""
@@ -88,7 +117,8 @@ class Links:
 
     def to_job(self, region: RegionKey, key: JobKey) -> str:
         """Return the URL of the page of a job."""
-        return self.to("/", job=key.id, namespace=key.namespace, **self._place(region))
+        keep = "namespace" if key.namespace == self.namespace else ""
+        return self.to("/", job=key.id, namespace=key.namespace, **self._place(region), keep=keep)
 
     def to_subject(self, problem: Problem) -> str:
         """Return the URL of the machine or the job that a problem is about. Return an empty text if there is none."""
@@ -108,7 +138,8 @@ class Links:
             if route.is_per_agent and machine and machine.agent:
                 links.append(Link(route.title, _url(route.path, self._selecting(machine))))
             elif is_agent_implied or not route.needs_selection:
-                links.append(Link(route.title, _url(route.path, {})))
+                namespace = self.namespace if route.takes_namespace else ""
+                links.append(Link(route.title, _url(route.path, _given({"namespace": namespace}))))
         return links
 
     def to_scrape_and_probe(self, routes: Sequence[Route], machine: Machine) -> list[Link]:
@@ -175,8 +206,11 @@ class Links:
             return {}
         return {"cluster": region.cluster, "region": "" if region.name == UNKNOWN_REGION else region.name}
 
-    def _kept(self, *names: str) -> dict[str, list[str]]:
-        return {name: self.request.query_params[name] for name in names if name in self.request.query_params}
+    def _with_kept(self, parameters: Mapping[str, str | None], *names: str) -> dict[str, list[str]]:
+        """Return the ``parameters`` with the chosen namespace, and with the request's values for these ``names``."""
+        namespace = parameters.get("namespace") or self.namespace
+        kept = {name: self.request.query_params[name] for name in names if name in self.request.query_params}
+        return _given({**parameters, "namespace": namespace}) | kept
 
 
 def _given(parameters: Mapping[str, str | None]) -> dict[str, list[str]]:

@@ -26,7 +26,7 @@ from nomad_exporter.web.status.jobs import JobRow, ShownJob, find_jobs, job_row
 from nomad_exporter.web.status.links import Link
 from nomad_exporter.web.status.machines import Machine, find_machines
 from nomad_exporter.web.status.matching import matching_jobs, matching_machines, split_words
-from nomad_exporter.web.status.plain_text import render_lists_text
+from nomad_exporter.web.status.plain_text import job_line, render_lists_text
 from nomad_exporter.web.status.rows import MachineRow, machine_row
 from nomad_exporter.web.status.tiles import Count
 from nomad_exporter.web.templates import accepts_html
@@ -55,12 +55,17 @@ class RowList(Generic[Row]):
 
 
 def job_list(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
-    """Return the jobs that ``?q``, ``?cluster`` and ``?state`` select. Raises HTTPError for an invalid parameter."""
+    """Return the jobs that ``?q``, ``?cluster``, ``?namespace`` and ``?state`` select. Raises HTTPError."""
     frame = build_frame(routes, site, request, now)
     regions = of_clusters(site.jobs(now), selected_clusters(site, request))
-    jobs = matching_jobs(find_jobs(regions, site.fleet_state()), _words(request))
+    jobs = matching_jobs(find_jobs(regions, site.fleet_state(), namespace=frame.links.namespace), _words(request))
     listed = list_jobs(site, regions, _with_status(jobs, JobStatus, request), _page(request), now)
-    filters = {"State": _status_choices(frame, jobs, JobStatus), "Cluster": frame.links.cluster_choices()}
+    namespaces = {name for entry in regions if entry.last_known for name in entry.last_known.tally_by_namespace}
+    filters = {
+        "State": _status_choices(frame, jobs, JobStatus),
+        "Namespace": frame.links.namespace_choices(namespaces),
+        "Cluster": frame.links.cluster_choices(),
+    }
     return respond_with_lists(frame, "Jobs", jobs=listed, filters=filters)
 
 
@@ -69,7 +74,7 @@ def machine_list(routes: Sequence[Route], site: Site, request: Request, now: Ins
     frame = build_frame(routes, site, request, now)
     roles = enum_parameter(Role, "role", request.query_params)
     situation = _situation(site, request, now)
-    machines = matching_machines(find_machines(situation), _words(request))
+    machines = matching_machines(find_machines(situation), _words(request), situation.leaders)
     machines = [machine for machine in machines if not roles or machine.roles & roles]
     listed = list_machines(situation, _with_status(machines, MachineStatus, request), _page(request))
     filters = {
@@ -85,10 +90,11 @@ def search(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
     frame = build_frame(routes, site, request, now)
     words = _words(request)
     situation = _situation(site, request, now)
-    all_jobs = find_jobs(situation.jobs, situation.fleet_state)
+    all_jobs = find_jobs(situation.jobs, situation.fleet_state, namespace=frame.links.namespace)
     jobs = list_jobs(site, situation.jobs, matching_jobs(all_jobs, words), 1, now)
-    machines = list_machines(situation, matching_machines(find_machines(situation), words), 1)
-    return respond_with_lists(frame, "Search", jobs=jobs, machines=machines)
+    machines = list_machines(situation, matching_machines(find_machines(situation), words, situation.leaders), 1)
+    filters = {"Namespace": frame.links.namespace_choices(), "Cluster": frame.links.cluster_choices()}
+    return respond_with_lists(frame, "Search", jobs=jobs, machines=machines, filters=filters)
 
 
 def list_jobs(
@@ -137,11 +143,13 @@ def respond_with_lists(
 def _text_sections(
     frame: PageFrame, jobs: RowList[JobRow] | None, machines: RowList[MachineRow] | None
 ) -> Iterator[tuple[str, list[str]]]:
-    def name(member: Machine | ShownJob) -> str:
-        return f"{member.name} in {member.region.place}" if frame.links.has_several_regions else member.name
+    has_several_regions = frame.links.has_several_regions
+
+    def name(machine: Machine) -> str:
+        return f"{machine.name} in {machine.region.place}" if has_several_regions else machine.name
 
     if jobs:
-        lines = [f"{row.job.status.text:<16} {name(row.job)}: {row.job.summary}" for row in jobs.rows]
+        lines = [job_line(row.job, has_several_regions=has_several_regions) for row in jobs.rows]
         yield f"Jobs: {jobs.total} (page {jobs.page} of {jobs.pages})", [*jobs.gaps, *lines]
     if machines:
         lines = [f"{row.machine.status.text:<16} {name(row.machine)}: {row.role}" for row in machines.rows]
@@ -155,10 +163,10 @@ def _slice(members: Sequence[Member], page: int) -> tuple[int, Sequence[Member]]
 
 
 def _status_choices(frame: PageFrame, members: Sequence[Member], statuses: type[Status]) -> list[Link]:
-    """Return a link for each status that occurs, and for the chosen status even if nothing has it."""
+    """Return a link for each status that occurs, and for a chosen status even if nothing has it."""
     numbers = Counter[Status](member.status for member in members)
-    chosen = first_value(frame.links.request, "state")
-    offered = [status for status in statuses if numbers[status] or status.label == chosen]
+    chosen = frame.links.request.query_params.get("state", ())
+    offered = [status for status in statuses if numbers[status] or status.label in chosen]
     texts = {status.label: str(Count(status, numbers[status])) for status in offered}
     return frame.links.choices("state", {"": f"all {len(members):,}", **texts})
 
@@ -173,13 +181,13 @@ def _words(request: Request) -> Sequence[str]:
 
 
 def _with_status(members: Sequence[Member], statuses: type[Status], request: Request) -> Sequence[Member]:
-    label = first_value(request, "state")
-    if not label:
-        return members
     by_label = {status.label: status for status in statuses}
-    if label not in by_label:
-        raise HTTPError(400, f"state must be {' or '.join(by_label)} (got {label!r})")
-    return [member for member in members if member.status is by_label[label]]
+    chosen = set()
+    for label in filter(None, request.query_params.get("state", ())):
+        if label not in by_label:
+            raise HTTPError(400, f"state must be {' or '.join(by_label)} (got {label!r})")
+        chosen.add(by_label[label])
+    return [member for member in members if member.status in chosen] if chosen else members
 
 
 def _page(request: Request) -> int:

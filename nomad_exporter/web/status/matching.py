@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import unicodedata
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from functools import partial
 from typing import TypeVar
 
 from nomad_exporter.agents.nomad_names import nomad_name
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.http_server.http import HTTPError
-from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.web.status.jobs import ShownJob
 from nomad_exporter.web.status.machines import Machine
@@ -38,14 +39,30 @@ def split_words(text: str) -> Sequence[str]:
 def matching_jobs(jobs: Sequence[ShownJob], words: Sequence[str]) -> Sequence[ShownJob]:
     """Return the jobs that match all ``words``.
 
-    A word matches a part of a job's ID or name. It must match the whole name of a cluster, a region or a node pool.
+    A word matches a part of a job's ID or name, or the beginning of a word about its state. It must match the whole
+    name of a cluster, a region or a node pool.
     """
-    return _matching(jobs, words, _names_of_job, _facts_of_job)
+    return _matching(jobs, words, _names_of_job, _facts_of_job, _describe_job)
 
 
-def matching_machines(machines: Sequence[Machine], words: Sequence[str]) -> Sequence[Machine]:
-    """Return the machines that match all ``words``. A word is a part of a name, or the whole of another fact."""
-    return _matching(machines, words, _names_of_machine, _facts_of_machine)
+def matching_machines(
+    machines: Sequence[Machine], words: Sequence[str], leaders: Container[AgentKey]
+) -> Sequence[Machine]:
+    """Return the machines that match all ``words``.
+
+    A word matches a part of a name, the beginning of a role or of a word of the state, or the whole of another fact.
+    """
+    return _matching(machines, words, _names_of_machine, _facts_of_machine, partial(_describe_machine, leaders))
+
+
+def _describe_job(listed: ShownJob) -> str:
+    # The finding is left out, because "running" would find a job with "0 of 2 running".
+    return f"{listed.status.text} {listed.judged.verdict.explanation}"
+
+
+def _describe_machine(leaders: Container[AgentKey], machine: Machine) -> str:
+    is_leader = machine.agent is not None and machine.agent.snapshot.agent.key in leaders
+    return " ".join([machine.status.text, *machine.roles, "leader" if is_leader else ""])
 
 
 def _names_of_job(listed: ShownJob) -> Iterator[str]:
@@ -95,6 +112,7 @@ def _matching(
     words: Sequence[str],
     names_of: Callable[[T], Iterable[str]],
     facts_of: Callable[[T], Iterable[str]],
+    describe: Callable[[T], str],
 ) -> Sequence[T]:
     """Return the matching items in their order, but those first whose name is the whole search."""
     if not words:
@@ -109,7 +127,8 @@ def _matching(
             continue
         # A fact must match as a whole. Otherwise "c1" would find every client in the datacenter "dc1".
         facts = _lines(facts_of(item))
-        if all(word in names or f"\n{word}\n" in facts for word in words):
+        description = fold(f" {describe(item)}")
+        if all(word in names or f"\n{word}\n" in facts or f" {word}" in description for word in words):
             others.append(item)
     return exact + others
 

@@ -21,7 +21,7 @@ from nomad_exporter.problems.situation.region_timelines import job_statuses
 from nomad_exporter.problems.situation.situation import Situation, with_roles
 from nomad_exporter.problems.situation.statuses import JobStatus
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
-from nomad_exporter.web.status.headline import Headline, headline
+from nomad_exporter.web.status.headline import JUST_CHANGED, Headline, headline
 from nomad_exporter.web.status.job_counts import describe_jobs
 from nomad_exporter.web.status.jobs import JobRow, ShownJob, find_jobs, job_row
 from nomad_exporter.web.status.machines import Machine, find_machines
@@ -32,8 +32,6 @@ from nomad_exporter.web.status.tiles import Tile, build_tiles
 
 MAX_ROWS = 15
 """How many jobs get a row, and how many clients. Every server has a row."""
-
-_JUST_CHANGED = "Something has just changed"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -65,7 +63,7 @@ class Overview:
     @property
     def has_just_changed(self) -> bool:
         """Whether a row shows a fault that the record of problems does not have yet."""
-        return self.headline.main == _JUST_CHANGED
+        return self.headline.main == JUST_CHANGED
 
     @property
     def only_agent_row(self) -> MachineRow | None:
@@ -122,7 +120,7 @@ def build_overview(
     if not faults.groups and _has_faulty_row(clusters, machines, first_jobs):
         # The rows are newer than the record, usually by up to a second.
         tone = worst_tone([tone, Tone.UNKNOWN]) or tone
-        if_fine = _JUST_CHANGED
+        if_fine = JUST_CHANGED
     return Overview(
         tone=tone,
         headline=headline(problems, if_fine, has_several_regions=has_several_regions),

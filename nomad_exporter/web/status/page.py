@@ -1,4 +1,4 @@
-"""The handler of ``/``: the first page, or the page of one job or one machine. Clients such as curl receive text."""
+"""The handler of ``/``: the first page, or that of a job, a machine or a namespace, as HTML or as text."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from nomad_exporter.problems.situation.region_jobs import of_clusters
 from nomad_exporter.problems.situation.situation import (
     Situation,
     in_clusters,
+    reduced_situation,
     situation_of_agents,
     whole_situation,
 )
@@ -21,6 +22,7 @@ from nomad_exporter.web.selection import enum_parameter, first_value, select_age
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.facts import MachineFacts, machine_facts
 from nomad_exporter.web.status.frame import PageFrame, build_frame
+from nomad_exporter.web.status.headline import JUST_CHANGED
 from nomad_exporter.web.status.job_page import build_job_page
 from nomad_exporter.web.status.jobs import ShownJob, find_jobs
 from nomad_exporter.web.status.lists import list_jobs, list_machines, respond_with_lists
@@ -28,8 +30,9 @@ from nomad_exporter.web.status.machine_page import build_machine_page, machines_
 from nomad_exporter.web.status.machines import find_machines
 from nomad_exporter.web.status.matching import MAX_SEARCH_LENGTH, fold, matching_jobs, matching_machines, split_words
 from nomad_exporter.web.status.names import Names
+from nomad_exporter.web.status.namespace_page import build_namespace_page
 from nomad_exporter.web.status.overview import MAX_ROWS, build_overview
-from nomad_exporter.web.status.plain_text import render_job_text, render_text
+from nomad_exporter.web.status.plain_text import render_job_text, render_namespace_text, render_text
 from nomad_exporter.web.status.ready_clients import situation_with_few_ready_clients
 from nomad_exporter.web.status.recent_changes import recent_changes
 from nomad_exporter.web.templates import accepts_html
@@ -50,6 +53,8 @@ def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
         page = _job_page(frame, site, clusters, selection)
     elif len(agents) == 1 and accepts_html(request):
         page = _machine_page(frame, site, clusters, agents[0], region)
+    elif frame.links.namespace and not agents:
+        page = _namespace_page(frame, site, clusters)
     else:
         page = _first_page(frame, site, clusters)
     return page.with_header("Vary", "Accept")
@@ -96,6 +101,16 @@ def _selected_situation(site: Site, request: Request, clusters: Collection[str],
     return in_clusters(situation, clusters)
 
 
+def _namespace_page(frame: PageFrame, site: Site, clusters: Collection[str]) -> Response:
+    request = frame.links.request
+    situation = in_clusters(reduced_situation(site, frame.now), clusters)
+    has_all_rows = "all" in request.query_params
+    page = build_namespace_page(site, situation, frame.links.namespace, clusters, has_all_rows=has_all_rows)
+    if accepts_html(request):
+        return frame.render("namespace.html", page=page, is_brief=page.headline.main == JUST_CHANGED)
+    return render_namespace_text(page, site.base_url, has_several_regions=frame.links.has_several_regions)
+
+
 def _machine_page(frame: PageFrame, site: Site, clusters: Collection[str], name: str, region: str) -> Response:
     """Return the page of the machine with this name, or else a list of the machines that the reader may mean."""
     situation = whole_situation(site, frame.now)
@@ -105,7 +120,7 @@ def _machine_page(frame: PageFrame, site: Site, clusters: Collection[str], name:
         has_all_rows = "all" in frame.links.request.query_params
         machine_page = build_machine_page(site, found[0], situation, has_all_rows=has_all_rows)
         return frame.render("machine.html", page=machine_page)
-    similar = list_machines(situation, found or matching_machines(machines, _words_of(name)), 1)
+    similar = list_machines(situation, found or matching_machines(machines, _words_of(name), situation.leaders), 1)
     page = respond_with_lists(frame, _ask_to_choose("machine", name, found), machines=similar)
     return page._replace(status_code=400 if found else 404)
 

@@ -17,6 +17,8 @@ from nomad_exporter.output.reports.report import worst_first
 from nomad_exporter.web.status.ended_problems import EndedList
 from nomad_exporter.web.status.facts import MachineFacts
 from nomad_exporter.web.status.job_page import JobPage
+from nomad_exporter.web.status.jobs import ShownJob
+from nomad_exporter.web.status.namespace_page import NamespacePage
 from nomad_exporter.web.status.overview import Overview
 from nomad_exporter.web.status.problem_groups import ProblemGroup, ProblemList
 from nomad_exporter.web.status.recent_changes import ChangeRow
@@ -50,7 +52,7 @@ def render_text(
     sections = [
         [_status_line(overview.tone, str(overview.headline))],
         _problems_section("Problems:", overview.problems, base_url),
-        [*_cluster_lines(overview), *_jobs_lines(overview)],
+        [*_cluster_lines(overview), *_jobs_lines(overview.job_numbers)],
         _section("Values:", _fact_lines(overview, facts.general)),
         *(_section(f"{title}:", _value_lines(values)) for title, values in facts.stats.items()),
         _section("Scrape and probe:", _value_lines(endpoints)),
@@ -79,6 +81,29 @@ def render_job_text(page: JobPage, base_url: str) -> Response:
         _section("Recent changes:", map(_change_line, page.changes)),
     ]
     return _join(sections)
+
+
+def render_namespace_text(page: NamespacePage, base_url: str, *, has_several_regions: bool) -> Response:
+    """Return the page of a namespace: its status, its problems, its first jobs, and then its past."""
+    jobs = [job_line(row.job, has_several_regions=has_several_regions) for row in page.job_rows]
+    if page.job_count > len(jobs):
+        jobs.append(f"{page.job_count - len(jobs)} more not listed")
+    sections = [
+        [_status_line(page.tone, str(page.headline))],
+        _problems_section("Problems:", page.problems, base_url),
+        _problems_section("Notices:", page.notices, base_url),
+        list(_jobs_lines(page.job_numbers)),
+        _section("Jobs:", jobs),
+        _ended_section(page.ended),
+        _section("Recent changes:", map(_change_line, page.changes)),
+    ]
+    return _join(sections)
+
+
+def job_line(job: ShownJob, *, has_several_regions: bool) -> str:
+    """Return the line of a job in a list."""
+    place = f" in {job.region.place}" if has_several_regions else ""
+    return f"{job.status.text:<16} {job.name}{place}: {job.summary}"
 
 
 def render_lists_text(sections: Iterable[tuple[str, Iterable[str]]]) -> Response:
@@ -112,8 +137,8 @@ def _cluster_lines(overview: Overview) -> Iterator[str]:
             yield f"    {UNSEEN_LINKS}"
 
 
-def _jobs_lines(overview: Overview) -> Iterator[str]:
-    for region, numbers in overview.job_numbers.items():
+def _jobs_lines(job_numbers: Mapping[RegionKey, str]) -> Iterator[str]:
+    for region, numbers in job_numbers.items():
         yield printable(f"Jobs of {region.place}: {numbers}")
 
 

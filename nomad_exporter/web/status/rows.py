@@ -73,6 +73,14 @@ class MachineRow:
         return self.machine.agent is not None and self.machine.agent.is_silent
 
     @property
+    def must_keep_running(self) -> bool:
+        """Whether the server runs and may not stop. A silent server runs only if the other servers say so."""
+        agent = self.machine.agent
+        if agent is None or self.quorum is None or self.quorum.ok:
+            return False
+        return not self.is_silent or any(verdict.finding for verdict in agent.verdicts.values())
+
+    @property
     def is_spare_server(self) -> bool:
         """Whether the cluster can spare this server. A dead server may be restarted, but must not look like a spare."""
         may_stop = self.quorum is not None and self.quorum.ok

@@ -118,7 +118,7 @@ def test_other_paths_are_404_for_any_method(path: str, method: str) -> None:
     assert handle(SITE, Request(method, path), NOW) == text(404, f"not found; paths: {known}")
 
 
-@pytest.mark.parametrize("target", ["/job", "/jobs/", "/jobs/shop/web", "//example.org/", "/runbooks?alert=x"])
+@pytest.mark.parametrize("target", ["/job", "/metrics/", "/jobs/shop/web", "//example.org/", "/runbooks?alert=x"])
 def test_browser_gets_a_404_whose_menu_works_below_any_prefix(target: str) -> None:
     response = handle(SITE, get(target, accept="text/html"), NOW)
 
@@ -126,9 +126,17 @@ def test_browser_gets_a_404_whose_menu_works_below_any_prefix(target: str) -> No
     # A browser resolves dots segment by segment, whereas urljoin drops the empty segments.
     address = f"http://e/nomad{target.replace('//', '/empty/')}"
     assert response.status_code == 404
+    paths = [route.path for route in ROUTES if route.path != "/-/reload" and "?" not in target]
     assert [urljoin(address, link).removeprefix("http://e/nomad") for link in links] == [
-        *("/", "/jobs", "/machines", "/search", "/runbooks", "/reasons")
+        *("/", "/jobs", "/machines", "/search", *paths, "/runbooks", "/reasons")
     ]
+
+
+@pytest.mark.parametrize(("target", "location"), [("/runbooks/", "../runbooks"), ("/jobs/?q=a%0Db", "../jobs?q=a%0Db")])
+def test_page_with_a_final_slash_leads_to_the_page(target: str, location: str) -> None:
+    response = handle(SITE, get(target), NOW)
+
+    assert (response.status_code, response.headers) == (302, {"Location": location})
 
 
 @pytest.mark.parametrize("target", ["/metrics?agent=x", "/health/ready?agent=x", "/health/problems?severity=x"])

@@ -7,7 +7,7 @@ import pytest
 from nomad_exporter.cluster.room.subject import Exemption, LossShortage, Room
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import MEMBERS
-from nomad_exporter.problems.finders.room import room_of_job
+from nomad_exporter.problems.finders.room import room_of_job, room_of_namespace
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Since
 from nomad_exporter.problems.record.confirmation import confirm
@@ -118,3 +118,8 @@ def test_narrowed_problem_has_only_the_wanted_shortages(job, expected):
 
     assert [(problem.kind, problem.message.split()[1]) for problem in narrowed] == expected
     assert not any("also" in problem.message for problem in narrowed)
+
+
+@pytest.mark.parametrize(("namespace", "number"), [("default", 1), ("shop", 0)])
+def test_namespace_has_the_problem_only_if_one_of_its_jobs_is_short(namespace, number):
+    assert len(list(room_of_namespace(found(), namespace, NOW))) == number

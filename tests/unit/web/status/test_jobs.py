@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from nomad_exporter.cluster.jobs.judge.one_job import judge_job
@@ -58,7 +60,7 @@ def test_job_that_is_down_has_finding_age_cause_and_remedy() -> None:
     ]
     row = f"shop/payments for 4m · 0 of 2 running; {GIVEN_UP}. {remedy.command}"
     assert f"✖ Job shop/payments is down does not page {row} What to do: {remedy.own_advice}" in html_text(region)
-    assert f"<code>{remedy.command}</code>" in page_of(region, accept="text/html")
+    assert f"<code>{remedy.command}</code>" in re.sub("</?span.*?>", "", page_of(region, accept="text/html"))
 
 
 def test_deployment_is_mentioned_without_alarm() -> None:

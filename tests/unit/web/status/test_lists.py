@@ -83,6 +83,41 @@ def test_search_finds_a_server_by_a_part_of_its_name_in_nomad_or_a_whole_fact(wo
     assert names_in(html_of(SERVER, f"/search?q={quote(words)}")) == expected
 
 
+@pytest.mark.parametrize(
+    ("site", "words", "table", "expected"),
+    [
+        (JOBS, "down", "Jobs", ["lab/pay-old"]),
+        (JOBS, "giv", "Jobs", ["lab/pay-old"]),
+        (JOBS, "running lab", "Jobs", ["lab/café"]),
+        (MACHINES, "lost", "Machines", ["c10"]),
+        (MACHINES, "ready client worker", "Machines", ["Worker-7", "worker-70"]),
+        (MACHINES, "server", "Machines", ["a1"]),
+        (SERVER, "leader", "Machines", ["a1"]),
+    ],
+)
+def test_search_finds_roles_and_states(site, words, table, expected):
+    assert names_in(html_of(site, f"/search?q={quote(words)}"), table) == expected
+
+
+@pytest.mark.parametrize(
+    ("target", "action", "fields"),
+    [
+        ("/machines?state=lost&role=client&page=2&q=c", "machines", [("state", "lost"), ("role", "client")]),
+        ("/machines?cluster=default&refresh=5", "search", [("cluster", "default"), ("refresh", "5")]),
+        ("/?agent=c1&cluster=default", "search", []),
+    ],
+)
+def test_search_keeps_the_filters(target, action, fields):
+    page = html_of(MACHINES, target)
+
+    assert f'<form role="search" action="{action}">' in page
+    assert re.findall('type="hidden" name="(.*?)" value="(.*?)"', page) == fields
+
+
+def test_list_has_each_of_several_states():
+    assert names_in(html_of(MACHINES, "/machines?state=lost&state=ready&q=c1")) == ["c1", "c10"]
+
+
 def test_search_finds_a_job_by_its_cluster_as_the_pages_write_it():
     assert names_in(html_of(JOBS, "/search?q=default/global+payments"), "Jobs") == ["shop/Payments"]
 
@@ -135,7 +170,7 @@ def test_filters_count_what_they_list():
     ("site", "target", "expected"),
     [
         (MACHINES, "/machines?state=lost&role=server", ["servers", "0 lost", "15 s"]),
-        (JOBS, "/jobs?state=stopped", ["0 stopped", "15 s"]),
+        (JOBS, "/jobs?state=stopped", ["0 stopped", "all", "15 s"]),
         (MACHINES, "/machines?role=server&role=client&state=lost&refresh=30", ["servers, clients", "1 lost", "30"]),
     ],
 )

@@ -316,7 +316,7 @@ def test_page_has_no_secrets() -> None:
     assert b"hidden-" not in status(Store((named,), render_agent)).body
 
 
-@pytest.mark.parametrize("path", ["/", "/?agent=a1", "/search?q=a", "/reasons", "/runbooks", "/jobs/"])
+@pytest.mark.parametrize("path", ["/", "/?agent=a1", "/search?q=a", "/reasons", "/runbooks", "/job"])
 def test_page_allows_its_own_style_and_script_only(path: str) -> None:
     response = status(fleet("a1"), path)
     policy = response.all_headers["Content-Security-Policy"]

@@ -9,6 +9,7 @@ import pytest
 from nomad_exporter.agents.judge.reasons import OUTAGE_RECOVERY_GUIDE
 from tests.support.clusters import pass_time
 from tests.support.discovery import Watcher
+from tests.support.fleets import Fleet, behind_firewall
 from tests.support.html_pages import rows_of, tiles_of
 from tests.support.sentences import JOBS_NOT_MONITORED, SAFE_TO_STOP, WORKS
 from tests.support.situations import overview_of, with_dead
@@ -96,6 +97,17 @@ def test_dead_server_is_not_offered_as_safe_to_stop() -> None:
     assert f"{SAFE_TO_STOP}: none" in text_of(watcher)
     assert "safe to stop" not in text_of(watcher, accept="text/html")
     assert "<dd>already not responding" in text_of(watcher, "/?agent=s3", accept="text/html")
+
+
+@pytest.mark.parametrize(
+    ("fleet", "expected"),
+    [
+        pytest.param(with_dead("s2", "s3"), {"s1"}, id="dead"),
+        pytest.param(behind_firewall(2, 3), {"s1", "s2", "s3"}, id="out of the exporter's reach"),
+    ],
+)
+def test_only_a_server_that_runs_is_labelled_do_not_stop(fleet: Fleet, expected: set[str]) -> None:
+    assert {row.machine.name for row in overview_of(fleet).machine_rows if row.must_keep_running} == expected
 
 
 @pytest.mark.ci
