@@ -51,6 +51,7 @@ def control_page(runner: IncidentRunner, exporter: str = "", fetch: Fetch | None
     incidents. ``POST /AGENT/FAULT`` injects a fault, such as ``/s1/kill``. ``POST /incidents/NAME`` runs an
     incident, ``POST /incidents/NAME/N`` only its step N. ``GET /jobs`` lists the jobs of the first region, and
     ``POST /jobs/FAULT`` breaks or repairs them. ``POST /repair`` ends the incident and every fault.
+    A fault of an agent or a job stops an unfinished incident.
     """
 
     async def respond(scope: Message, _: Receive, send: Send) -> None:
@@ -136,12 +137,14 @@ def _find_incident_action(runner: IncidentRunner, name: str, step: str) -> Actio
 
 async def _inject_fault(runner: IncidentRunner, name: str, action_name: str) -> str:
     await inject(runner.server, name, action_name)
+    await runner.interrupt(f"{action_name} {name}")
     world = runner.server.cluster.world
     return listing.agent_line(world, world.agents[name])
 
 
 async def _inject_job_fault(runner: IncidentRunner, name: str) -> str:
     inject_job_fault(runner.server.cluster, name)
+    await runner.interrupt(f"jobs/{name}")
     return f"{name}: {JOB_FAULTS[name].effect}\n"
 
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from nomad_sim.faults import FAULTS, client_problems, server_problems
 from nomad_sim.incidents.catalogue import INCIDENTS
-from nomad_sim.incidents.describe import describe_actions, describe_roles
+from nomad_sim.incidents.describe import describe_roles
 from nomad_sim.incidents.runner import IncidentRunner
 from nomad_sim.job_faults import JOB_FAULTS
 from nomad_sim.model.agents import Agent
@@ -113,15 +113,16 @@ def format_progress(runner: IncidentRunner) -> str:
     progress = runner.progress
     if progress is None:
         return "no incident has run yet\n"
-    return "\n".join(
-        (
-            f"{progress.title(runner.is_running)}:",
-            *describe_actions(progress.step, progress.role_map),
-            *(f"  {observation}" for observation in runner.observer.observations),
-            f"  roles: {describe_roles(progress.role_map)}",
-            "",
-        )
-    )
+    lines = [
+        f"{progress.title(runner.is_running)}:",
+        *progress.describe(),
+        *(f"  {observation}" for observation in runner.observer.observations),
+    ]
+    if progress.role_map:
+        lines.append(f"  roles: {describe_roles(progress.role_map)}")
+    if progress.stop_reason:
+        lines.append(progress.stop_notice)
+    return "".join(f"{line}\n" for line in lines)
 
 
 def role(agent: Agent) -> str:

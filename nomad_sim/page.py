@@ -13,7 +13,6 @@ from urllib.parse import parse_qsl, urlencode
 
 from nomad_sim.faults import FAULTS, available_faults
 from nomad_sim.headline import NO_EXPORTER, Headline
-from nomad_sim.incidents.describe import describe_actions
 from nomad_sim.incidents.observer import Observation
 from nomad_sim.incidents.runner import Progress
 from nomad_sim.incidents.scenario import Incident
@@ -160,7 +159,7 @@ def render_page(view: View) -> tuple[str, Mapping[str, str]]:
         job_faults=JOB_FAULTS,
         role=role,
         problems=problems,
-        actions=list(describe_actions(view.progress.step, view.progress.role_map)) if view.progress else (),
+        actions=view.progress.describe() if view.progress else (),
     )
     seconds = NOTICE_SECONDS if view.notice else REFRESH_SECONDS
     refresh = {"refresh": f"{seconds}; url=/{view.choices.query}"} if view.choices.has_refresh else {}

@@ -12,7 +12,7 @@ from nomad_sim import faults, layout
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.faults import ConflictError
 from nomad_sim.incidents.api_client import call_api
-from nomad_sim.incidents.describe import describe_step, fill_roles
+from nomad_sim.incidents.describe import describe_action, describe_actions, describe_step, fill_roles
 from nomad_sim.incidents.observer import Fetch, Observer
 from nomad_sim.incidents.requirements import cluster_shape, missing_requirements
 from nomad_sim.incidents.roles import RoleAgent, RoleMap, assign_roles, role_agent
@@ -32,15 +32,17 @@ MAX_WAIT_POLLS = 10
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """The progress of an incident: its roles, and the number of steps that have started."""
+    """The progress of an incident: its roles, and the number of steps whose actions have all run."""
 
     incident: Incident
     role_map: RoleMap
     steps_done: int = 0
+    stop_reason: str = ""
+    """Why no further step can run, as a clause. Empty unless the incident has stopped."""
 
     @property
     def step(self) -> Step:
-        """The step that started last."""
+        """The step that ran last."""
         return self.incident.steps[self.steps_done - 1]
 
     @property
@@ -49,11 +51,26 @@ class Progress:
 
     @property
     def position(self) -> str:
-        """``leader-killed, step 2 of 3``."""
+        """``leader-killed, step 2 of 3``, or only the name before the first step."""
+        if self.steps_done == 0:
+            return self.incident.name
         return f"{self.incident.name}, step {self.steps_done} of {len(self.incident.steps)}"
 
+    @property
+    def stop_notice(self) -> str:
+        """Why the incident has stopped, and what to do now. Empty unless the incident has stopped."""
+        if not self.stop_reason:
+            return ""
+        return f"{self.incident.name} stopped: {self.stop_reason}. Repair everything, and start the incident again."
+
+    def describe(self) -> list[str]:
+        """Return the description of the step that ran last, and a line for each of its actions."""
+        return list(describe_actions(self.step, self.role_map)) if self.steps_done else []
+
     def title(self, is_running: bool) -> str:
-        """Return the position, and that the incident is complete if no step ``is_running``."""
+        """Return the position, and that the incident has stopped, or is complete if no step ``is_running``."""
+        if self.stop_reason:
+            return f"{self.position}, stopped"
         return f"{self.position}, complete" if self.is_complete and not is_running else self.position
 
 
@@ -98,7 +115,10 @@ class IncidentRunner:
         return {setup.full_name: agents[setup.full_name] for setup in self.server.monitored}
 
     async def run_step(self, incident: Incident, number: int) -> None:
-        """Run one step. Raises ConflictError if it is not the next one or the cluster is not ready for it."""
+        """Run one step. Raises ConflictError if it is not the next one or the cluster is not ready for it.
+
+        If the cluster refuses an action of the step, stop the incident, and raise ConflictError.
+        """
         self._check_free()
         async with self._busy:
             progress = self._prepare(incident) if number == 1 else self._continue(incident, number)
@@ -112,10 +132,20 @@ class IncidentRunner:
 
     async def stop(self) -> None:
         """Stop the run in progress, if any."""
-        if self._task:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await self._cancel_run()
         await self.observer.stop()
+
+    async def interrupt(self, change: str) -> None:
+        """Stop an unfinished incident because of a ``change`` by hand, such as ``start s1.global``.
+
+        The text and the checks of a step hold only for a cluster that nothing but the earlier steps has changed.
+        """
+        async with self._busy:
+            progress = self.progress
+            if progress is None or progress.stop_reason or progress.is_complete:
+                return
+            self._record_stop(progress, f'"{change}" was done by hand, so the steps no longer describe the cluster')
+            await self._cancel_run()
 
     async def repair(self) -> None:
         """End the incident, if any, and every fault. Raises ConflictError if the port of an agent is in use."""
@@ -123,6 +153,17 @@ class IncidentRunner:
             await self.stop()
             self.progress = None
             await repair_everything(self.server)
+
+    async def _cancel_run(self) -> None:
+        if self._task:
+            self._task.cancel()
+            await asyncio.gather(self._task, return_exceptions=True)
+
+    def _record_stop(self, progress: Progress, reason: str) -> str:
+        """Record and print that the incident cannot go on; return the notice."""
+        self.progress = replace(progress, stop_reason=reason)
+        self._print_safely(self.progress.stop_notice)
+        return self.progress.stop_notice
 
     def _check_free(self) -> None:
         if self._task is not None and self.is_running:
@@ -163,6 +204,8 @@ class IncidentRunner:
 
     def _continue(self, incident: Incident, number: int) -> Progress:
         progress = self.progress
+        if progress and progress.incident is incident and progress.stop_reason:
+            raise ConflictError(progress.stop_notice)
         if progress is None or progress.incident is not incident or progress.steps_done != number - 1:
             raise ConflictError(f"{incident.name} cannot run step {number} now; run its steps in order")
         return progress
@@ -171,14 +214,17 @@ class IncidentRunner:
         await asyncio.sleep(after)
         try:
             progress = self._prepare(incident)
+        except ConflictError as error:
+            await self.observer.stop()
+            self._record_stop(Progress(incident, {}), f"step 1 was refused ({error})")
+            return
+        with suppress(ConflictError):  # The refusal is recorded in the progress.
             while not progress.is_complete:
                 progress = await self._run_actions(progress)
                 await asyncio.sleep(self._duration(progress))
                 # A quick cluster is ahead of the exporter's polls.
                 await self.observer.wait(self._max_wait)
             self._print_safely(f"{incident.name} is complete.")
-        except ConflictError as error:
-            self._print_safely(f"{incident.name} stopped: {error}.")
 
     def _duration(self, progress: Progress) -> float:
         """Return the seconds until the next step of a complete run."""
@@ -186,15 +232,24 @@ class IncidentRunner:
         return max(seconds, self._alert_seconds) if progress.incident.alerts else seconds
 
     async def _run_actions(self, previous: Progress) -> Progress:
-        """Run the actions of the next step and print the step; return the progress."""
+        """Run the actions of the next step and print the step; return the progress.
+
+        If an action is refused, stop the incident without counting the step, and raise ConflictError.
+        """
         await self.observer.stop()
         if previous.steps_done == 0:
             await self.observer.begin(previous.incident)
         began = time.monotonic()
-        # The progress is kept after each action, because a later one may be refused.
-        progress = self.progress = replace(previous, steps_done=previous.steps_done + 1)
+        progress = replace(previous, steps_done=previous.steps_done + 1)
         for action in progress.step.actions:
-            progress = self.progress = replace(progress, role_map=await self._run_action(action, progress.role_map))
+            try:
+                role_map = await self._run_action(action, progress.role_map)
+            except ConflictError as error:
+                refused = describe_action(action, progress.role_map)
+                reason = f'step {progress.steps_done} was refused at "{refused}" ({error})'
+                raise ConflictError(self._record_stop(previous, reason)) from None
+            progress = replace(progress, role_map=role_map)
+        self.progress = progress
         self._print_safely("\n".join((f"{progress.position}:", *describe_step(progress.step, progress.role_map))))
         self.observer.observe(progress.step, progress.role_map, began)
         return progress

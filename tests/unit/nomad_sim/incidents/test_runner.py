@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import html
 import socket
 
 import pytest
@@ -17,12 +18,20 @@ from tests.support.sim_harness import SimHarness, run_with_harness
 
 KILLED = INCIDENTS["leader-killed"]
 REPLACED = INCIDENTS["server-replaced"]
+FULL_RESTART = INCIDENTS["full-restart"]
 
 
 def state(harness: SimHarness, role: Role) -> State:
     progress = harness.runner.progress
     assert progress
     return harness.cluster.world.agents[progress.role_map[role].name].state
+
+
+async def play(harness: SimHarness, incident: Incident, *numbers: int) -> None:
+    """Run these steps, and let the time of each step pass."""
+    for number in numbers:
+        await harness.runner.run_step(incident, number)
+        await harness.later(incident.steps[number - 1].duration)
 
 
 def test_step_applies_faults_and_is_printed() -> None:
@@ -233,7 +242,96 @@ def test_refused_action_stops_run() -> None:
         harness.runner.start(invalid)
         await wait_until_complete(harness)
 
-        assert harness.output == ["wrong stopped: c1 is running."]
+        notice = (
+            'wrong stopped: step 1 was refused at "start c1" (c1 is running). '
+            "Repair everything, and start the incident again."
+        )
+        assert harness.output == [notice]
+        page = await harness.ask("GET", "/", accept="text/html")
+        assert "wrong, stopped</h2>" in page.text
+        assert notice in html.unescape(page.text)
+        assert "A running client starts." not in page.text
+
+    run_with_harness(scenario)
+
+
+def test_step_with_a_refused_action_is_not_done() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        await play(harness, FULL_RESTART, 1)
+        client = harness.setup("c1")
+        with socket.create_server((client.host, client.http)):
+            refused = await harness.ask("POST", "/incidents/full-restart/2")
+        progress = (await harness.ask("GET", "/incidents")).text
+
+        assert refused.status == 409
+        assert 'step 2 was refused at "start s' in refused.text
+        assert "full-restart, step 1 of 2, stopped:" in progress
+        assert FULL_RESTART.steps[1].description not in progress
+        assert progress.endswith(refused.text)
+
+    run_with_harness(scenario)
+
+
+def test_run_that_is_refused_after_its_delay_is_shown_as_stopped() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        harness.runner.start(KILLED)
+        harness.cluster.kill("c1")
+        await wait_until_complete(harness)
+
+        assert "leader-killed, stopped:" in (await harness.ask("GET", "/incidents")).text
+
+    run_with_harness(scenario)
+
+
+@pytest.mark.parametrize(
+    ("name", "path", "change"),
+    [
+        ("full-restart", "/c1/start", "start c1"),
+        ("leader-killed", "/c1/pause", "pause c1"),
+        ("service-down", "/jobs/repair", "jobs/repair"),
+    ],
+)
+def test_change_by_hand_stops_incident_until_the_repair(name: str, path: str, change: str) -> None:
+    async def scenario(harness: SimHarness) -> None:
+        await harness.later(30.0)
+        await play(harness, INCIDENTS[name], 1)
+        await harness.ask("POST", path)
+        refused = await harness.ask("POST", f"/incidents/{name}/2")
+        page = await harness.ask("GET", "/", accept="text/html")
+
+        assert refused.status == 409
+        assert refused.text.startswith(f'{name} stopped: "{change}" was done by hand, so the steps no longer describe')
+        assert ", stopped</h2>" in page.text
+        assert "Next step" not in page.text
+
+        await harness.runner.repair()
+        await harness.later(60.0)
+        await harness.runner.run_step(INCIDENTS[name], 1)
+
+    run_with_harness(scenario)
+
+
+def test_change_by_hand_stops_complete_run() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        harness.runner.start(KILLED)
+        while not harness.runner.progress:
+            await asyncio.sleep(0)
+        await harness.ask("POST", "/c1/kill")
+
+        assert not harness.runner.is_running
+        assert harness.output[-1].startswith("leader-killed stopped: ")
+
+    run_with_harness(scenario, pace=1.0)
+
+
+def test_refused_or_late_change_by_hand_stops_nothing() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        await play(harness, FULL_RESTART, 1)
+        assert (await harness.ask("POST", "/c1/resume")).status == 409
+        await play(harness, FULL_RESTART, 2)
+        assert (await harness.ask("POST", "/c1/kill")).status == 200
+
+        assert "full-restart, step 2 of 2, complete:" in (await harness.ask("GET", "/incidents")).text
 
     run_with_harness(scenario)
 
