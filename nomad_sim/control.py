@@ -198,6 +198,8 @@ def _render_html(
             incidents=[(each, missing_requirements(each.requirements, shape)) for each in INCIDENTS.values()],
             progress=runner.progress,
             is_running=runner.is_running,
+            outcome=runner.outcome,
+            seconds_to_wait=runner.seconds_to_wait,
             observations=runner.observer.observations,
             exporter=exporter,
             headline=headline,

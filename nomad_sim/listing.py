@@ -114,7 +114,7 @@ def format_progress(runner: IncidentRunner) -> str:
     if progress is None:
         return "no incident has run yet\n"
     lines = [
-        f"{progress.title(runner.is_running)}:",
+        f"{progress.title(runner.outcome)}:",
         *progress.describe(),
         *(f"  {observation}" for observation in runner.observer.observations),
     ]

@@ -77,6 +77,10 @@ class View:
     incidents: Sequence[tuple[Incident, str]] = ()
     progress: Progress | None = None
     is_running: bool = False
+    outcome: str = ""
+    """How the incident has ended; empty until then."""
+    seconds_to_wait: int = 0
+    """The longest time until the next step can run."""
     observations: Sequence[Observation] = ()
     """What the exporter is expected to show after the last step."""
     exporter: str = ""

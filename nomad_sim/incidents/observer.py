@@ -114,6 +114,15 @@ class Observer:
         self._last_fault = 0.0
         self._task: asyncio.Task[None] | None = None
 
+    @property
+    def has_exporter(self) -> bool:
+        return self._fetch is not None
+
+    @property
+    def has_seen_all(self) -> bool:
+        """Whether there is an exporter, and it has shown everything that the last step expects."""
+        return self.has_exporter and all(each.seconds is not None for each in self.observations)
+
     async def begin(self, incident: Incident) -> None:
         """Keep the present counters, from which those of the incident increase."""
         expectations = [expectation for step in incident.steps for expectation in step.expectations]

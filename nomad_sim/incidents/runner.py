@@ -1,8 +1,13 @@
-"""Runs incidents: single steps on request, or all steps with their durations."""
+"""Runs incidents: single steps on request, or all steps with their durations.
+
+A step builds on what the previous step has caused, such as the removal of a server. So a step can run only when the
+previous step is over: when the exporter has shown everything that the step expects, or has had the time to show it.
+"""
 
 from __future__ import annotations
 
 import asyncio
+import math
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
@@ -27,7 +32,11 @@ from nomad_sim.sockets import ListenError
 Print = Callable[[str], None]
 
 MAX_WAIT_POLLS = 10
-"""For how many polls a complete run waits for the exporter after a step."""
+"""For how many polls the runner waits for the exporter after the duration of a step."""
+
+COMPLETE = "complete"
+UNCONFIRMED = "ended without all checks ticked"
+STOPPED = "stopped"
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +55,7 @@ class Progress:
         return self.incident.steps[self.steps_done - 1]
 
     @property
-    def is_complete(self) -> bool:
+    def is_at_last_step(self) -> bool:
         return self.steps_done == len(self.incident.steps)
 
     @property
@@ -67,11 +76,9 @@ class Progress:
         """Return the description of the step that ran last, and a line for each of its actions."""
         return list(describe_actions(self.step, self.role_map)) if self.steps_done else []
 
-    def title(self, is_running: bool) -> str:
-        """Return the position, and that the incident has stopped, or is complete if no step ``is_running``."""
-        if self.stop_reason:
-            return f"{self.position}, stopped"
-        return f"{self.position}, complete" if self.is_complete and not is_running else self.position
+    def title(self, outcome: str) -> str:
+        """Return the position, and the ``outcome`` of the incident unless it is empty."""
+        return f"{self.position}, {outcome}" if outcome else self.position
 
 
 class IncidentRunner:
@@ -99,6 +106,7 @@ class IncidentRunner:
         self._pace = pace
         self._alert_seconds = alert_seconds
         self._max_wait = MAX_WAIT_POLLS * max(interval, FAST_INTERVAL)
+        self._step_deadline = 0.0
         self._print = print_text
         self._busy = asyncio.Lock()
         self._task: asyncio.Task[None] | None = None
@@ -109,6 +117,29 @@ class IncidentRunner:
         return self._task is not None and not self._task.done()
 
     @property
+    def seconds_to_wait(self) -> int:
+        """The seconds until the step that ran last is over at the latest; 0 if it is over."""
+        if self.observer.has_seen_all:
+            return 0
+        return max(0, math.ceil(self._step_deadline - self.server.cluster.world.now))
+
+    @property
+    def outcome(self) -> str:
+        """``COMPLETE``, ``UNCONFIRMED`` or ``STOPPED``. Empty until an incident has ended."""
+        if self.progress is None:
+            return ""
+        if self.progress.stop_reason:
+            return STOPPED
+        if self.is_running or self.seconds_to_wait or not self.progress.is_at_last_step:
+            return ""
+        return COMPLETE if self._is_confirmed else UNCONFIRMED
+
+    @property
+    def _is_confirmed(self) -> bool:
+        """Whether the exporter, if there is one, has shown everything that the last step expects."""
+        return self.observer.has_seen_all or not self.observer.has_exporter
+
+    @property
     def agents(self) -> Mapping[str, Agent]:
         """The agents by name, without removed ones."""
         agents = self.server.cluster.world.agents
@@ -117,6 +148,7 @@ class IncidentRunner:
     async def run_step(self, incident: Incident, number: int) -> None:
         """Run one step. Raises ConflictError if it is not the next one or the cluster is not ready for it.
 
+        The previous step must be over.
         If the cluster refuses an action of the step, stop the incident, and raise ConflictError.
         """
         self._check_free()
@@ -128,6 +160,8 @@ class IncidentRunner:
         """Start to run all steps after ``after`` seconds. Raises ConflictError if the cluster is not ready for them."""
         self._check_free()
         self._prepare(incident)
+        # Otherwise the previous incident would count as the one that is running.
+        self.progress = None
         self._task = asyncio.create_task(self._run(incident, after), name=incident.name)
 
     async def stop(self) -> None:
@@ -141,10 +175,10 @@ class IncidentRunner:
         The text and the checks of a step hold only for a cluster that nothing but the earlier steps has changed.
         """
         async with self._busy:
-            progress = self.progress
-            if progress is None or progress.stop_reason or progress.is_complete:
+            if self.progress is None or self.outcome:
                 return
-            self._record_stop(progress, f'"{change}" was done by hand, so the steps no longer describe the cluster')
+            reason = f'"{change}" was done by hand, so the steps no longer describe the cluster'
+            self._record_stop(self.progress, reason)
             await self._cancel_run()
 
     async def repair(self) -> None:
@@ -182,7 +216,19 @@ class IncidentRunner:
         role_map = assign_roles(self.agents)
         if Role.LEADER not in role_map or (incident.requirements.regions > 1 and Role.REMOTE_LEADER not in role_map):
             raise ConflictError("no leader; wait for an election")
+        non_voters = self._non_voters()
+        if non_voters:
+            raise ConflictError(f"not a voter yet: {', '.join(non_voters)}; wait for autopilot")
         return Progress(incident, role_map)
+
+    def _non_voters(self) -> list[str]:
+        """Return the servers that are no voters in the Raft configuration of their region's leader."""
+        servers = [agent for agent in self.agents.values() if agent.server]
+        voters: set[str] = set()
+        for agent in servers:
+            if agent.server and agent.server.is_leader:
+                voters.update(agent.server.raft.log.configuration.voters)
+        return [agent.name for agent in servers if agent.setup.raft_id not in voters]
 
     def _active_faults(self) -> Iterator[str]:
         """Yield a text for each kind of fault that was not repaired."""
@@ -208,6 +254,8 @@ class IncidentRunner:
             raise ConflictError(progress.stop_notice)
         if progress is None or progress.incident is not incident or progress.steps_done != number - 1:
             raise ConflictError(f"{incident.name} cannot run step {number} now; run its steps in order")
+        if self.seconds_to_wait:
+            raise ConflictError(f"step {number - 1} is not over yet; wait for up to {self.seconds_to_wait} s")
         return progress
 
     async def _run(self, incident: Incident, after: float) -> None:
@@ -219,12 +267,13 @@ class IncidentRunner:
             self._record_stop(Progress(incident, {}), f"step 1 was refused ({error})")
             return
         with suppress(ConflictError):  # The refusal is recorded in the progress.
-            while not progress.is_complete:
+            while not progress.is_at_last_step:
                 progress = await self._run_actions(progress)
                 await asyncio.sleep(self._duration(progress))
                 # A quick cluster is ahead of the exporter's polls.
                 await self.observer.wait(self._max_wait)
-            self._print_safely(f"{incident.name} is complete.")
+            ending = f"is {COMPLETE}" if self._is_confirmed else UNCONFIRMED
+            self._print_safely(f"{incident.name} {ending}.")
 
     def _duration(self, progress: Progress) -> float:
         """Return the seconds until the next step of a complete run."""
@@ -250,6 +299,9 @@ class IncidentRunner:
                 raise ConflictError(self._record_stop(previous, reason)) from None
             progress = replace(progress, role_map=role_map)
         self.progress = progress
+        self._step_deadline = self.server.cluster.world.now + progress.step.duration / self._pace
+        if self.observer.has_exporter:
+            self._step_deadline += self._max_wait
         self._print_safely("\n".join((f"{progress.position}:", *describe_step(progress.step, progress.role_map))))
         self.observer.observe(progress.step, progress.role_map, began)
         return progress

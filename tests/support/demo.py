@@ -17,7 +17,7 @@ import requests
 
 from nomad_sim.incidents.catalogue import INCIDENTS
 from tests.support.exporter import command, environment, send
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, eventually
 
 FREE_PORTS = ("--port", "0", "--control-port", "0", "--exporter-port", "0", "--prometheus-port", "0")
 
@@ -77,6 +77,14 @@ class Demo:
     def run_incident(self, path: str) -> requests.Response:
         """Run an incident, ``leader-killed``, or one of its steps, ``leader-killed/2``."""
         return self.do("incidents", path)
+
+    def run_step(self, incident: str, number: int) -> requests.Response:
+        """Run a step of an incident as soon as the control page no longer waits for the previous step."""
+        eventually(lambda: "<button disabled>Next step" not in self._control_page(), 3 * PATIENCE)
+        return self.run_incident(f"{incident}/{number}")
+
+    def _control_page(self) -> str:
+        return send("GET", self.control, headers={"Accept": "text/html"}).text
 
     def roles(self) -> dict[str, str]:
         """Return the agent of each role in the incident that began last."""

@@ -46,5 +46,5 @@ def test_alerts_fire_and_end(demo, name):
     eventually(lambda: prometheus.firing_names() >= set(incident.alerts), LONGEST, LONG_INTERVAL)
 
     for number in range(2, len(incident.steps) + 1):
-        assert demo.run_incident(f"{name}/{number}").ok
+        assert demo.run_step(name, number).ok
     eventually(lambda: prometheus.firing_names().isdisjoint(incident.alerts), LONGEST, LONG_INTERVAL)

@@ -56,7 +56,7 @@ def verdicts_that_are_no(demo: Demo) -> list[tuple[str, str]]:
 
 def run_step(demo: Demo, incident: Incident, number: int) -> Mapping[Role, Names]:
     """Apply the faults of a step, and return the agent in each role."""
-    response = demo.run_incident(f"{incident.name}/{number}")
+    response = demo.run_step(incident.name, number)
     assert response.status_code == 200, response.text
     # With a single region, the exporter's name of an agent has no region.
     return {Role(role): Names(member.removesuffix(".global"), member) for role, member in demo.roles().items()}
@@ -143,7 +143,7 @@ def test_control_page_ticks_every_check_of_incident(name: str) -> None:
 
 
 def is_progress(line: str) -> bool:
-    return not line.startswith(("token-revoked is complete", "token-revoked stopped"))
+    return not line.startswith(("token-revoked is complete", "token-revoked ended", "token-revoked stopped"))
 
 
 def test_incident_of_command_line_prints_its_steps() -> None:

@@ -23,7 +23,7 @@ HISTORIES = (
     "second-cluster/1",
     "server-replaced/1 server-replaced/2 server-replaced/3 server-replaced/4 s3/remove",
 )
-"""Faults and steps of incidents, half a minute apart."""
+"""Faults, which are half a minute apart, and steps of incidents, which last for their durations."""
 
 
 @pytest.mark.parametrize("history", HISTORIES)
@@ -35,9 +35,10 @@ def test_cluster_works_after_the_repair(history: str, tmp_path: Path) -> None:
             target, action = path.split("/")
             if target in INCIDENTS:
                 demo.run_step(INCIDENTS[target], int(action))
+                demo.pass_time(INCIDENTS[target].steps[int(action) - 1].duration)
             else:
                 demo.do(target, action)
-            demo.pass_time(30)
+                demo.pass_time(30)
 
         demo.repair()
         demo.pass_time(240)

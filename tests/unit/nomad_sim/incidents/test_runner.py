@@ -10,8 +10,9 @@ import pytest
 
 from nomad_sim.faults import ConflictError, inject, inject_job_fault
 from nomad_sim.incidents.catalogue import INCIDENTS
-from nomad_sim.incidents.runner import IncidentRunner
-from nomad_sim.incidents.scenario import Action, Incident, Role, Step
+from nomad_sim.incidents.expectations import PROMOTION, equals
+from nomad_sim.incidents.runner import COMPLETE, UNCONFIRMED, IncidentRunner
+from nomad_sim.incidents.scenario import Action, Expectation, Incident, Role, Step
 from nomad_sim.layout import new_server_setup
 from nomad_sim.model.agents import State
 from tests.support.sim_harness import SimHarness, run_with_harness
@@ -50,12 +51,11 @@ def test_roles_are_kept_after_an_election() -> None:
         await harness.runner.run_step(KILLED, 1)
         role_map = harness.runner.progress and harness.runner.progress.role_map
         await harness.later(60.0)
-        await harness.runner.run_step(KILLED, 2)
-        await harness.runner.run_step(KILLED, 3)
+        await play(harness, KILLED, 2, 3)
 
         assert harness.runner.progress
         assert harness.runner.progress.role_map == role_map
-        assert harness.runner.progress.is_complete
+        assert harness.runner.outcome == COMPLETE
         assert state(harness, Role.LEADER) is State.RUNNING
 
     run_with_harness(scenario)
@@ -118,7 +118,7 @@ def test_incident_requires_servers_that_follow(fault: str, problem: str) -> None
 
 def test_incident_requires_that_no_token_is_revoked() -> None:
     async def scenario(harness: SimHarness) -> None:
-        await harness.runner.run_step(INCIDENTS["token-revoked"], 1)
+        await play(harness, INCIDENTS["token-revoked"], 1)
         with pytest.raises(ConflictError, match=r"repair the cluster first \(a token is revoked\)"):
             await harness.runner.run_step(KILLED, 1)
         await harness.runner.run_step(INCIDENTS["token-revoked"], 2)
@@ -141,7 +141,7 @@ def test_incident_requires_that_no_token_is_revoked() -> None:
 def test_incident_requires_the_repair_of_nodes_and_jobs(name: str, fault: str) -> None:
     async def scenario(harness: SimHarness) -> None:
         await harness.later(30.0)
-        await harness.runner.run_step(INCIDENTS[name], 1)
+        await play(harness, INCIDENTS[name], 1)
         with pytest.raises(ConflictError, match=rf"repair the cluster first \({fault}\)"):
             harness.runner.start(KILLED)
         await harness.runner.run_step(INCIDENTS[name], 2)
@@ -200,9 +200,83 @@ def test_complete_run_prints_steps_and_end() -> None:
             "leader-killed, step 3 of 3",
             "leader-killed is complete.",
         ]
-        assert harness.runner.progress
-        assert harness.runner.progress.title(is_running=False) == "leader-killed, step 3 of 3, complete"
-        assert harness.runner.progress.title(is_running=True) == "leader-killed, step 3 of 3"
+        await harness.later(1.0)
+        assert "leader-killed, step 3 of 3, complete:" in (await harness.ask("GET", "/incidents")).text
+
+    run_with_harness(scenario)
+
+
+def test_step_waits_until_the_previous_step_is_over() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        await play(harness, KILLED, 1)
+        await harness.runner.run_step(KILLED, 2)
+        await harness.later(20.0)
+        refused = await harness.ask("POST", "/incidents/leader-killed/3")
+        page = await harness.ask("GET", "/", accept="text/html")
+
+        assert (refused.status, refused.text) == (409, "step 2 is not over yet; wait for up to 40 s\n")
+        assert state(harness, Role.LEADER) is State.DEAD
+        assert "<button disabled>Next step</button>" in page.text
+        assert "This step is not over yet. Wait for up to 40 s." in page.text
+
+        await harness.later(40.0)
+        await harness.runner.run_step(KILLED, 3)
+        assert not harness.runner.outcome
+        await harness.later(KILLED.steps[2].duration)
+        assert harness.runner.outcome == COMPLETE
+
+    run_with_harness(scenario, pace=1.0)
+
+
+CLIENT_UP = Step("The client is up.", (), (Expectation((Role.CLIENT,), samples=(equals("nomad_agent_up"),)),))
+WATCHED = Incident("watched", "A test.", (CLIENT_UP, CLIENT_UP))
+
+
+def runner_with_exporter(harness: SimHarness, up: int) -> IncidentRunner:
+    """Return a runner at Nomad's own pace, whose exporter always shows this value of ``nomad_agent_up``."""
+
+    async def fetch(_: str) -> str:
+        return f'nomad_agent_up{{agent="c1"}} {up}\n'
+
+    return IncidentRunner(harness.server, harness.api, 1.0, harness.output.append, fetch)
+
+
+def test_step_is_over_as_soon_as_all_checks_are_ticked() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        runner = runner_with_exporter(harness, up=1)
+        for number in (1, 2):
+            await runner.run_step(WATCHED, number)
+            while runner.seconds_to_wait:
+                await asyncio.sleep(0)
+
+        assert runner.outcome == COMPLETE
+
+    run_with_harness(scenario)
+
+
+def test_check_that_never_ticks_delays_the_next_step_and_prevents_completion() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        runner = runner_with_exporter(harness, up=0)
+        for number in (1, 2):
+            await runner.run_step(WATCHED, number)
+            await harness.later(CLIENT_UP.duration)
+            assert runner.seconds_to_wait
+            await harness.later(runner.seconds_to_wait)
+
+        assert runner.outcome == UNCONFIRMED
+
+    run_with_harness(scenario)
+
+
+def test_incident_waits_until_all_servers_are_voters() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        await play(harness, KILLED, 1, 2)
+        await harness.runner.repair()
+        await harness.later(1.0)
+        with pytest.raises(ConflictError, match=r"not a voter yet: s\d\.global; wait for autopilot"):
+            await harness.runner.run_step(KILLED, 1)
+        await harness.later(PROMOTION)
+        await harness.runner.run_step(KILLED, 1)
 
     run_with_harness(scenario)
 
@@ -338,8 +412,7 @@ def test_refused_or_late_change_by_hand_stops_nothing() -> None:
 
 def test_new_server_joins_by_api_call() -> None:
     async def scenario(harness: SimHarness) -> None:
-        for number in (1, 2, 3, 4):
-            await harness.runner.run_step(REPLACED, number)
+        await play(harness, REPLACED, 1, 2, 3, 4)
         progress = harness.runner.progress
         assert progress
         new_server, leader = progress.role_map[Role.NEW_SERVER].name, progress.role_map[Role.LEADER].name
@@ -369,8 +442,7 @@ def test_closed_output_does_not_stop_run() -> None:
 
 def test_new_server_is_refused_if_port_is_in_use() -> None:
     async def scenario(harness: SimHarness) -> None:
-        for number in (1, 2, 3):
-            await harness.runner.run_step(REPLACED, number)
+        await play(harness, REPLACED, 1, 2, 3)
         setup = new_server_setup(harness.server.setups, "global")
         with (
             socket.create_server((setup.host, setup.http)),
@@ -385,7 +457,7 @@ def test_new_server_is_refused_if_port_is_in_use() -> None:
 
 def test_cluster_faults_are_applied_once() -> None:
     async def scenario(harness: SimHarness) -> None:
-        await harness.runner.run_step(INCIDENTS["token-revoked"], 1)
+        await play(harness, INCIDENTS["token-revoked"], 1)
         assert harness.api.acl.revoked
         await harness.runner.run_step(INCIDENTS["token-revoked"], 2)
         assert not harness.api.acl.revoked
