@@ -41,7 +41,8 @@ TOKEN_REVOKED = Incident(
     "The exporter's token is revoked: the servers are live and stay ready, but the quorum is unknown.",
     (
         Step(
-            "The token is revoked. Health requires no token, and the client still has the token in its cache.",
+            "The token is revoked. Health requires no token, and the client keeps the token in its cache for up to "
+            "half a minute.",
             (Action("revoke-token"),),
             (
                 Expectation(SERVERS, live="ok", ready="ok", quorum="unknown", samples=_UNAUTHORIZED, within_polls=9),
@@ -93,10 +94,11 @@ CERTIFICATE_EXPIRED = Incident(
 
 GOSSIP_ENCRYPTION_OFF = Incident(
     "gossip-encryption-off",
-    "A follower is restarted without the gossip key: Raft still reaches it, gossip does not.",
+    "A follower is restarted without the gossip key: gossip no longer reaches it, so autopilot removes it.",
     (
         Step(
-            "The follower still follows the leader in Raft, but knows no other member to forward requests to.",
+            "The follower knows no other member to forward requests to. For about half a minute, it still follows the "
+            "leader in Raft.",
             (Action("disable-gossip-encryption", (Role.FOLLOWER,)),),
             (
                 Expectation(

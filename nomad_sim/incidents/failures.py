@@ -112,10 +112,11 @@ FOLLOWER_CUT_OFF = Incident(
 
 SERVER_FAILED_AND_BACK = Incident(
     "server-failed-and-back",
-    "A follower is killed and started again before autopilot removes it.",
+    "A follower is killed and started again. It keeps its vote only if it is back within about half a minute.",
     (
         Step(
-            "A follower is killed. Gossip still lists it as alive, but no other server can be stopped now.",
+            "A follower is killed, and no other server can be stopped now. Gossip lists the follower as alive for "
+            "about half a minute, and then autopilot removes it.",
             (kill(Role.FOLLOWER),),
             (
                 down(Role.FOLLOWER, quorum="ok"),
@@ -124,7 +125,8 @@ SERVER_FAILED_AND_BACK = Incident(
             ),
         ),
         Step(
-            "The follower is started again in time and is still a voter.",
+            "The follower is started again. If autopilot has removed it by now, it is a non-voter until autopilot "
+            "promotes it. Otherwise it has kept its vote.",
             (start(Role.FOLLOWER),),
             (healthy(SERVERS, PROMOTION, (voters(3),)), Expectation((Role.FOLLOWER,), samples=RESTART)),
         ),
@@ -157,7 +159,8 @@ LEADER_BLACKHOLED = Incident(
     "The leader is partitioned from all others: it steps down, and another server is elected.",
     (
         Step(
-            "The leader loses contact with the others and steps down; the others elect a new leader.",
+            "The leader loses contact with the others and steps down; the others elect a new leader. If the partition "
+            "lasts for more than half a minute, autopilot removes the old leader.",
             (Action("partition", (Role.LEADER,)),),
             (
                 isolated(Role.LEADER),
@@ -168,7 +171,8 @@ LEADER_BLACKHOLED = Incident(
             ),
         ),
         Step(
-            "The partition ends before gossip detects a failure; the old leader follows the new one.",
+            "The partition ends, and the old leader follows the new one. If autopilot has removed the old leader by "
+            "now, it is a non-voter until autopilot promotes it.",
             (Action("heal", (Role.LEADER,)),),
             (
                 healthy(SERVERS, PROMOTION, (voters(3),)),

@@ -37,7 +37,7 @@ CLIENT_DISCONNECTED = Incident(
     "A client is partitioned, and Nomad waits for it because a job has a disconnect block.",
     (
         Step(
-            "The client is partitioned. The servers list it as disconnected, and not as down.",
+            "The client is partitioned. The servers list it as disconnected for an hour, and only then as down.",
             (Action("disconnect", _CLIENT),),
             (servers_unreachable(Role.CLIENT, after=OVERDUE), _condition("disconnected", EXPIRY), healthy(SERVERS)),
         ),

@@ -121,7 +121,10 @@ class JobExpectation:
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """A step of an incident: a description in one sentence or two, actions, and expectations."""
+    """A step of an incident: a description in a few sentences, actions, and expectations.
+
+    The user may wait for any time before and after a step. So the description names each deadline on which it depends.
+    """
 
     description: str
     actions: tuple[Action | ApiCall, ...] = ()

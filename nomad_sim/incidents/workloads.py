@@ -177,7 +177,7 @@ SCHEDULER_PAUSED = Incident(
             (JobExpectation(API.key, "running"),),
         ),
         Step(
-            "The broker is resumed, and the new version is deployed.",
+            "The broker is resumed, and Nomad begins to deploy the new version.",
             (Action("resume-scheduler"),),
             _HEALTHY,
             (JobExpectation(API.key, "running", 2 * DEPLOYMENT),),
