@@ -30,7 +30,7 @@ GAP = 0.5
 SWITCHED_OFF = 0.75
 """The value that a tile shows as "Not monitored"."""
 
-TIMES = {"__range": "1h", "__interval": "1m", "__rate_interval": "2m", "__from": "0"}
+TIMES = {"__range": "1h", "__interval": "1m", "__interval_ms": "60000", "__rate_interval": "2m", "__from": "0"}
 """Grafana's own variables, for series that have a sample in each minute from the Unix time 0 on."""
 
 Json = dict[str, Any]
@@ -269,7 +269,8 @@ def expand_to_all(expr: str, times: Variables) -> str:
 
 def select_all(board: Json, prometheus: Prometheus, **fixed: str) -> Variables:
     """Return the variables as Grafana does if all values are selected; ``fixed`` are values chosen by hand."""
-    selected = {"__rate_interval": "5s", "__range": "5m", "__interval": "1s", "__from": "0", **fixed}
+    times = {"__rate_interval": "5s", "__range": "5m", "__interval": "1s", "__interval_ms": "1000", "__from": "0"}
+    selected = times | fixed
     for variable in board["templating"]["list"]:
         if variable["query"].startswith("label_values(") and variable["name"] not in fixed:
             [(series, label)] = re.findall(r"^label_values\((.+), (\w+)\)$", variable["query"])
@@ -286,10 +287,11 @@ def assert_results(
     minute: int = 0,
     times: Variables = TIMES,
     last_minute: int = 0,
+    interval: str = "1m",
 ) -> None:
     """Assert that each expression in ``results`` has these values, by their labels, at ``minute``.
 
-    ``series`` have a value for each minute, in promtool's notation. Every variable selects everything.
+    ``series`` have a value for each ``interval``, in promtool's notation. Every variable selects everything.
     A query that looks ahead sees their samples up to ``last_minute``.
     """
     cases = [
@@ -304,6 +306,7 @@ def assert_results(
     cases.append({"expr": "nothing", "eval_time": f"{last_minute}m"})
     inputs = [{"series": name, "values": str(values)} for name, values in series.items()]
     file = folder / "test.yml"
-    file.write_text(json.dumps({"tests": [{"interval": "1m", "input_series": inputs, "promql_expr_test": cases}]}))
+    test = {"interval": interval, "input_series": inputs, "promql_expr_test": cases}
+    file.write_text(json.dumps({"tests": [test]}))
     ended = subprocess.run([require_tool("promtool"), "test", "rules", file], capture_output=True, text=True)
     assert ended.returncode == 0, ended.stdout + ended.stderr

@@ -324,6 +324,7 @@ class Panel(Strict, kw_only=True):
     transparent: bool
     repeat_direction: Literal["h"]
     max_data_points: int = 0
+    interval: str = ""
 
 
 class Legend(Strict):

@@ -10,6 +10,7 @@ from tests.support.demo import running_demo
 from tests.support.prometheus import Prometheus
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually, eventually_equal
+from tools.dashboards.shared.jobs import UNKNOWN_JOBS
 
 pytestmark = [pytest.mark.full, pytest.mark.alone, pytest.mark.timeout(300)]
 
@@ -64,6 +65,10 @@ def test_query_returns_series_that_its_panel_can_show(prometheus, title):
     query, found = QUERIES[title], series()
     if "/ Problems of jobs /" in title:
         assert all({"subject", "dashboard", "summary"} <= labels.keys() for labels in found)
+    elif "/ Minutes down, by job and cause /" in title:
+        # The minutes before the start of the demo are in a row about the whole region.
+        of_region = query.columns - {"nomad_namespace", "nomad_job"}
+        assert all(set(labels) == (of_region if labels["cause"] == UNKNOWN_JOBS else query.columns) for labels in found)
     elif query.columns:
         assert all(query.columns - OPTIONAL <= labels.keys() <= query.columns for labels in found)
     else:
@@ -95,6 +100,13 @@ def test_only_jobs_with_a_problem_need_attention(prometheus):
     queued = expr(prometheus, "Nomad / Jobs / Jobs with queued, failed or restarting allocations / Queued")
 
     eventually_equal(lambda: prometheus.query(queued, "nomad_job"), [("too-big", 1)])
+
+
+def test_job_that_does_not_fit_has_downtime_with_its_cause(prometheus):
+    minutes = expr(prometheus, "Nomad / Jobs / Minutes down, by job and cause / Minutes", nomad_job="too-big|web")
+    causes = f'group by (nomad_job, cause) ({minutes}) and on (cause) nomad_job_cause{{cause!="unknown"}}'
+
+    eventually_equal(lambda: prometheus.query(causes, "nomad_job", "cause"), [("too-big", "no_cpu", 1)])
 
 
 def test_only_the_restarting_allocation_stays_pending_after_the_deployment_has_failed(prometheus):

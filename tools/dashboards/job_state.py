@@ -9,6 +9,7 @@ from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
 from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
 from nomad_exporter.problems.kinds import Kind
 from tools.dashboards.board import Row
+from tools.dashboards.job_downtime import DOWNTIME
 from tools.dashboards.job_usage import USAGE_GRAPHS
 from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD, Steps
 from tools.dashboards.panels.graphs import graph
@@ -299,7 +300,7 @@ GRAPHS = [
 ]
 
 STATE_ROWS = [
-    Row("", [*TILES, *GRAPHS, problems.job_problems_table(), *USAGE_GRAPHS, job_problems_timeline()]),
+    Row("", [*TILES, *GRAPHS, problems.job_problems_table(), *USAGE_GRAPHS, job_problems_timeline(), DOWNTIME]),
     Row("Deployments and periodic jobs", [DEPLOYMENTS, PERIODIC]),
     Row("All jobs", [ALL_JOBS], is_closed=True),
 ]

@@ -234,6 +234,16 @@ def test_graph_of_a_day_has_a_point_in_each_peak_of_three_minutes(title):
     assert longest_day / panel["maxDataPoints"] < 210
 
 
+def test_downtime_has_the_steps_that_its_description_names():
+    [panel] = [panel for panel in PANELS if panel["title"] == "Minutes down, by job and cause"]
+    step_of_a_day = 24 * 3600 / panel["maxDataPoints"]
+
+    assert panel["interval"] == "1m"
+    # Grafana rounds a step below 90 seconds to a minute, and one between 210 and 450 seconds to five minutes.
+    assert 7 * step_of_a_day < 90
+    assert 210 < 30 * step_of_a_day < 450
+
+
 @pytest.mark.parametrize(
     ("title", "line", "color"),
     [
