@@ -84,6 +84,11 @@ EVIDENCE = (
     Evidence(
         patience.REPAIR, [Kind.DEPLOYMENT_FAILING], "A job was down and runs again, but its deployment has failed."
     ),
+    Evidence(
+        patience.REPAIR,
+        [Kind.DEPLOYMENT_FAILING],
+        "A job runs, and its deployment has missed its deadline without an unhealthy allocation.",
+    ),
     Evidence(_not_starting(Cause.VOLUME_WAITING), (*_WAITS, Kind.JOB_DEGRADED), "The mount of a CSI volume hangs."),
     Evidence(_not_starting(Cause.PRESTART_WAITING), _WAITS, "A prestart task does not end."),
     Evidence(LAUNCH_GRACE + patience.REPAIR, [Kind.PERIODIC_JOB_OVERDUE], "A run blocks the next launch."),

@@ -132,7 +132,21 @@ def _patience(judged: JudgedJob, *, is_autoscaled: bool) -> float:
         return WHILE_NOT_STARTING.get(verdict.cause, REPAIR)
     if verdict.state is JobState.UNPLACEABLE:
         return _while_unplaceable(judged, is_autoscaled=is_autoscaled)
+    if _may_catch_up(judged):
+        return REPAIR
     return _BY_STATE.get(verdict.state, math.inf)
+
+
+def _may_catch_up(judged: JudgedJob) -> bool:
+    """Return whether a job runs, and its deployment has only missed its deadline, as in an outage of the servers.
+
+    The clients then need up to a minute to report that the new allocations are healthy.
+    """
+    verdict = judged.verdict
+    deployment = judged.job.deployment
+    if verdict.state is not JobState.DEPLOYMENT_FAILED or deployment is None or not deployment.is_only_late:
+        return False
+    return verdict.condition is Condition.FAULTY and verdict.cause is Cause.UNKNOWN
 
 
 def _while_unplaceable(judged: JudgedJob, *, is_autoscaled: bool) -> float:

@@ -22,7 +22,14 @@ from nomad_exporter.cluster.jobs.judge.deployments import (
 from nomad_exporter.cluster.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.cluster.jobs.judge.remedy import JobRemedy
 from nomad_exporter.cluster.jobs.judge.shortage import Shortage, has_counts, measure_shortage, wanted_groups
-from nomad_exporter.cluster.jobs.judge.states import JOB_STATES, RUNS_NOWHERE, SYSTEM_JOB_SEQUEL, Condition, JobState
+from nomad_exporter.cluster.jobs.judge.states import (
+    JOB_STATES,
+    RUNS_NOWHERE,
+    SYSTEM_JOB_SEQUEL,
+    Condition,
+    JobState,
+    Retry,
+)
 from nomad_exporter.cluster.jobs.judge.texts import describe_disconnected, describe_queued, join_fragments, name_groups
 from nomad_exporter.cluster.jobs.judge.troubles import (
     OUTSIDE_WAITS,
@@ -39,7 +46,7 @@ from nomad_exporter.cluster.jobs.judge.troubles import (
     why_queued,
 )
 from nomad_exporter.cluster.jobs.judge.verdict import JobVerdict
-from nomad_exporter.cluster.jobs.read.model import DeploymentStatus, Job, JobKind
+from nomad_exporter.cluster.jobs.read.model import Deployment, DeploymentStatus, Job, JobKind
 from nomad_exporter.cluster.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
 
 _HARMLESS_DEPLOYMENTS: Mapping[DeploymentStatus, JobState] = {
@@ -71,6 +78,16 @@ _STUCK_UPDATE_ADVICE = (
     "No deployment watches this update. If the new version is broken, revert the job. Then have the job evaluated "
     "(nomad job eval JOB), and repeat that until no client has an older version."
 )
+
+_ONLY_LATE = (
+    "The deadline has passed, but no new allocation was found unhealthy. That happens if the servers are down, or if "
+    "no client has room."
+)
+
+_ONLY_LATE_ADVICE: Mapping[JobState, str] = {
+    JobState.DEPLOYMENT_FAILED: f"{_ONLY_LATE} If this problem lasts after that is repaired, {Retry.REDEPLOY}",
+    JobState.ROLLED_BACK: f"{_ONLY_LATE} After that is repaired, submit the same version again.",
+}
 
 _PROMOTION_ADVICE = "The canaries run, and can take the place of the missing allocations. Check and promote them."
 
@@ -165,10 +182,18 @@ def _broken_deployment(inputs: _RuleInputs) -> Diagnosis | None:
     if deployment is None or (deployment.has_caught_up and inputs.shortage.is_being_replaced):
         return None
     if deployment.status is DeploymentStatus.FAILED:
-        return _with_cause(inputs, JobState.DEPLOYMENT_FAILED, _mention_missing_nodes(inputs.job))
+        failed = _with_cause(inputs, JobState.DEPLOYMENT_FAILED, _mention_missing_nodes(inputs.job))
+        return _without_blame(deployment, failed)
     if is_stuck(deployment, inputs.now):
         return _with_cause(inputs, JobState.DEPLOYMENT_STUCK, _mention_missing_nodes(inputs.job))
     return None
+
+
+def _without_blame(deployment: Deployment | None, diagnosis: Diagnosis) -> Diagnosis:
+    """Return the diagnosis, with other advice if nothing shows a fault in the version whose deployment has failed."""
+    if deployment is None or not deployment.is_only_late or diagnosis.trouble:
+        return diagnosis
+    return diagnosis._replace(advice=_ONLY_LATE_ADVICE.get(diagnosis.state, diagnosis.advice))
 
 
 def _not_starting(inputs: _RuleInputs) -> Diagnosis | None:
@@ -276,7 +301,7 @@ def _running(job: Job) -> Diagnosis:
     not_monitored = "" if job.has_details else _NOT_MONITORED[job.kind]
     trouble = job.deployment.trouble if job.deployment else None
     explanation = join_fragments(_mention_failed_version(job), _mention_disconnected(job), not_monitored)
-    return Diagnosis(state, explanation, trouble)
+    return _without_blame(job.deployment, Diagnosis(state, explanation, trouble))
 
 
 def _with_cause(inputs: _RuleInputs, state: JobState, symptom: str) -> Diagnosis:

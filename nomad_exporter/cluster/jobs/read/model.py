@@ -19,6 +19,9 @@ from nomad_exporter.cluster.jobs.read.client_symptoms import ClientSymptom, Star
 from nomad_exporter.cluster.jobs.read.troubles import TaskError, Trouble
 from nomad_exporter.nomad.failures import Failure
 
+Meta = tuple[tuple[str, str], ...]
+"""Keys of a job's ``meta``, each with its value."""
+
 
 class Capability(StrEnum):
     """The ACL capabilities with which jobs are read."""
@@ -137,6 +140,8 @@ class Deployment(Struct, frozen=True, kw_only=True, gc=False):
     """The longest ``progress_deadline`` of its groups, in seconds. 0 if the job has switched the deadline off."""
     trouble: Trouble | None = None
     """Why a version that was rolled back has failed, if its allocations show that."""
+    is_only_late: bool = False
+    """Whether the deployment has failed at its progress deadline, although Nomad has found no allocation unhealthy."""
     is_rolled_out: bool = False
     """Whether the deployment has failed, but all allocations now have its version, and Nomad has judged them."""
     has_caught_up: bool = False
@@ -252,7 +257,7 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     has_failures: bool = False
     """Whether an allocation of the job has ever failed or was lost."""
     node_pool: str = ""
-    meta: tuple[tuple[str, str], ...] = ()
+    meta: Meta = ()
     """The chosen keys of the job's ``meta`` that have a value, with these values."""
     groups: tuple[Group, ...] = ()
     is_read: bool = True

@@ -7,6 +7,7 @@ import pytest
 
 from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.cluster.jobs.judge.one_job import judge_job
+from nomad_exporter.cluster.jobs.judge.patience import REPAIR, is_confirmed
 from nomad_exporter.cluster.jobs.read.check_results import GroupChecks, JobChecks, Provider, RegionChecks
 from tests.support.job_server import START, JobServer, allocation
 from tests.support.task_events import crash, event, running_since, task
@@ -255,3 +256,22 @@ def test_job_of_the_type_batch_can_be_scaled_to_zero(server, kind, count):
     server.put("web", Type="batch", wanted=count, summary={}, JobModifyIndex=99, **kind)
 
     assert (verdict_of(server).state == "scaled_to_zero") == (count == 0)
+
+
+@pytest.mark.parametrize(
+    ("description", "unhealthy", "is_blamed"),
+    [
+        pytest.param("Failed due to progress deadline", 0, False, id="outage of the servers"),
+        pytest.param("Failed due to progress deadline", 1, True, id="unhealthy allocation"),
+        pytest.param("Deployment marked as failed", 0, True, id="failed by hand"),
+    ],
+)
+def test_version_is_not_blamed_for_a_missed_deadline_alone(server, description, unhealthy, is_blamed):
+    server.put("web")
+    server.deploy("web", "failed", group={"UnhealthyAllocs": unhealthy}, StatusDescription=description)
+    [judged] = judge_jobs((), server.read(), None, server.now.wall).not_ok
+
+    assert judged.verdict.state == "deployment_failed"
+    assert ("fixed version" in judged.verdict.next_step.advice) is is_blamed
+    assert is_confirmed(judged, server.now.wall + 60) is is_blamed
+    assert is_confirmed(judged, server.now.wall + REPAIR)

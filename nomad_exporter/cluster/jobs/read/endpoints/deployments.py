@@ -42,6 +42,7 @@ _STATUSES = {
     "failed": DeploymentStatus.FAILED,
 }
 
+_TOO_LATE = "Failed due to progress deadline"
 _ROLLING_BACK = " - rolling back to job version"
 
 
@@ -124,6 +125,7 @@ class _GroupState(Struct, gc=False, rename="pascal"):
     desired_total: Count = 0
     desired_canaries: Count = 0
     healthy_allocs: Count = 0
+    unhealthy_allocs: Count = 0
     promoted: bool = False
     auto_promote: bool = False
     progress_deadline: Nanoseconds = 0
@@ -196,6 +198,7 @@ def _expiry(failure: ListedDeployment) -> float:
 
 def _listed(entry: _DeploymentEntry, before: ListedDeployment | None, now: float) -> ListedDeployment:
     groups = (entry.task_groups or {}).values()
+    has_unhealthy = any(group.unhealthy_allocs > 0 for group in groups)
     deployment = Deployment(
         id=entry.id,
         status=_status(entry, groups),
@@ -204,6 +207,7 @@ def _listed(entry: _DeploymentEntry, before: ListedDeployment | None, now: float
         healthy=sum(max(0, group.healthy_allocs) for group in groups),
         last_change=_last_change(entry, before, now),
         progress_deadline=to_seconds(max((group.progress_deadline for group in groups), default=0)),
+        is_only_late=entry.status_description.startswith(_TOO_LATE) and not has_unhealthy,
     )
     return ListedDeployment(
         deployment=deployment,
