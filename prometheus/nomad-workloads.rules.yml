@@ -103,7 +103,15 @@ groups:
           ) >= 4
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info
         for: 2m
-        labels: {severity: warning, alert_source: nomad-exporter}
+        labels: &labels_of_job
+          severity: warning
+          alert_source: nomad-exporter
+          # The job's newest value, or no label. A join in the expression would drop the alerts of other jobs.
+          # init and the Helm chart repeat this label for each further key of --poll.jobs-meta.
+          meta_team: >-
+            {{ with printf `topk(1, max_over_time(timestamp(nomad_job_meta{nomad_cluster=%q, nomad_region=%q,
+            nomad_namespace=%q, nomad_job=%q, meta_team!=""})[70m:15s]))` $labels.nomad_cluster $labels.nomad_region
+            $labels.nomad_namespace $labels.nomad_job | query }}{{ . | first | label "meta_team" }}{{ end }}
         annotations:
           summary: >-
             Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
@@ -133,7 +141,7 @@ groups:
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info
         for: 0s
-        labels: {severity: warning, alert_source: nomad-exporter}
+        labels: *labels_of_job
         annotations:
           summary: >-
             Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
@@ -156,7 +164,7 @@ groups:
           and on (nomad_cluster, nomad_region) last_over_time(nomad_nomad_blocked_evals_total_blocked[3m]) > 0
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info
         for: 2m
-        labels: {severity: warning, alert_source: nomad-exporter}
+        labels: *labels_of_job
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
@@ -184,7 +192,7 @@ groups:
           # The leader's count can stay wrong after an outage, so a client must confirm it.
           and on (nomad_cluster, nomad_region) last_over_time(nomad_client_allocations_pending[3m]) > 0
         for: 2m
-        labels: {severity: warning, alert_source: nomad-exporter}
+        labels: *labels_of_job
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
@@ -214,7 +222,7 @@ groups:
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info
         for: 10m
-        labels: {severity: warning, alert_source: nomad-exporter}
+        labels: *labels_of_job
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in

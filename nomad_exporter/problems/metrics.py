@@ -6,7 +6,6 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 
 from nomad_exporter.base.text import truncate
-from nomad_exporter.nomad.job_meta import meta_label
 from nomad_exporter.output.metrics.family import Family, Samples
 from nomad_exporter.output.metrics.formats import Section, format_series, render_family, render_summary
 from nomad_exporter.problems.alerts.alert import Labels
@@ -73,8 +72,7 @@ def problem_lines(exported: Sequence[ExportedProblem]) -> bytes:
 
 
 def _lines(exported_problem: ExportedProblem) -> Iterator[tuple[Labels, float]]:
-    judged = exported_problem.problem.about.job
-    meta = [(meta_label(key), value) for key, value in judged.job.meta] if judged else []
+    meta = exported_problem.problem.about.meta_labels.items()
     for values, start in PROBLEMS.samples(exported_problem):
         yield (*zip(_LABELS, values, strict=True), *meta), start
 

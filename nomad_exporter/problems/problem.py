@@ -12,11 +12,12 @@ from nomad_exporter.base.text import format_list, truncate
 from nomad_exporter.cluster.jobs.judge.region import RegionJobs
 from nomad_exporter.cluster.jobs.judge.states import JobState
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
-from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.cluster.jobs.read.model import JobKey, Meta
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.cluster.room.subject import Room
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.nomad.job_meta import meta_label
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.timeline import Timeline
@@ -79,11 +80,19 @@ class About(NamedTuple):
     job: JudgedJob | None = None
     """None if the problem is about no job, or about a job that is missing."""
 
+    last_meta: Meta = ()
+    """The ``meta`` that a missing job had when the exporter last saw it."""
+
     is_muted: bool = False
     """Whether ``--verdict.muted-jobs`` selects the job."""
 
     room: Room | None = None
     """The shortages of a region that has no room for the loss of a client."""
+
+    @property
+    def meta_labels(self) -> Mapping[str, str]:
+        """The labels ``meta_KEY`` of a job."""
+        return {meta_label(key): value for key, value in (self.job.job.meta if self.job else self.last_meta)}
 
     def tell_last_jobs(self) -> str:
         """Return the sentence that names the ``last_jobs``, or an empty text if there are none."""

@@ -667,6 +667,17 @@ def test_alerts_are_changed_by_name_and_severity() -> None:
     assert all(changed[key] == rule for key, rule in project.items() if key[0] in others)
 
 
+def test_alerts_from_telemetry_get_the_keys_of_meta_in_the_configuration() -> None:
+    config = {**FLEET["config"], "poll": {"jobs_meta": ["cost-center"]}}
+
+    found = render({**FLEET, "config": config, "prometheusRule": {"enabled": True}})["PrometheusRule"]
+
+    assert (
+        'label "meta_cost_center"'
+        in alerts(found["spec"])["NomadTaskOutOfMemory", "warning"]["labels"]["meta_cost_center"]
+    )
+
+
 def test_example_of_the_readme_gives_every_alert_a_namespace() -> None:
     changed = alerts(rules(**NAMESPACE_OF_README["prometheusRule"]))
 
@@ -770,6 +781,7 @@ SETTINGS_OF_BOTH: dict[str, dict[str, Any]] = {
         pytest.param({}, ["--web.external-url=https://u:p@ss@[fd00::1]:8443/nomad/"], id="external URL"),
         pytest.param({"runbooks": WIKI}, [f"--web.external-url={EXTERNAL}", "--web.route-prefix=/"], id="both URLs"),
         pytest.param({}, ["--web.external-url=https://a'{{$/nomad"], id="only a path"),
+        pytest.param({}, ["--poll.jobs-meta=cost-center", "--poll.jobs-meta", "team"], id="keys of meta"),
     ],
 )
 def test_init_writes_the_same_rules_and_dashboards(settings: dict[str, Any], flags: list[str], tmp_path: Path) -> None:

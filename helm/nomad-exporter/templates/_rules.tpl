@@ -20,6 +20,8 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
   {{- fail "prometheusRule.ephemeralNodes must be removed, because the exporter now decides which nodes are ephemeral. Move the names to config.verdict.ephemeral_pools and config.verdict.ephemeral_classes" }}
 {{- end }}
 {{- $ofAll := dict "runbooks" $values.runbooks "labels" $values.alertLabels -}}
+{{- $metaKeys := include "nomad-exporter.flagValues" (list . "poll.jobs-meta") | fromJsonArray -}}
+{{- $metaKeys = $metaKeys | default ((.Values.config).poll).jobs_meta | default list -}}
 {{- include "nomad-exporter.checkAlerts" (list $rules $changes) -}}
 {{- range $group := $rules.groups }}
   {{- $kept := list }}
@@ -35,6 +37,13 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
         {{- $_ := set $rule.annotations "runbook_url" (replace $pod $base $rule.annotations.runbook_url) }}
       {{- end }}
       {{- $exporter := replace $path "" $rule.annotations.runbook_url }}
+      {{- /* An alert that looks up the team of a job also looks up the other keys of its meta. */}}
+      {{- with $lookup := $rule.labels.meta_team }}
+        {{- range $key := kindIs "slice" $metaKeys | ternary $metaKeys (list $metaKeys) }}
+          {{- $label := print "meta_" (regexReplaceAll `[^a-zA-Z0-9_]` (toString $key) "_") }}
+          {{- $_ := set $rule.labels $label (replace "meta_team" $label $lookup) }}
+        {{- end }}
+      {{- end }}
       {{- /* From the general to the special: the last change counts. */}}
       {{- $ofAlert := get $changes $rule.alert | default dict }}
       {{- $ofSeverity := get $ofAlert $rule.labels.severity | default dict }}

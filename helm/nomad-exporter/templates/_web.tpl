@@ -64,14 +64,19 @@ externalUrl: the URL of links for people, or nothing. Like the prefix, it has no
 {{- include "nomad-exporter.webValues" . | fromJsonArray | last | default "" }}
 {{- end }}
 
+{{/* The values of a setting, as JSON; call with a list of the root and the name of the flag without "--web.". */}}
+{{- define "nomad-exporter.webValues" -}}
+{{- include "nomad-exporter.flagValues" (list (index . 0) (print "web." (index . 1))) }}
+{{- end }}
+
 {{/*
-The values of a setting, as JSON; call with a list of the root and the name of the flag without "--web.".
+The values of a setting in extraArgs or extraEnv, as JSON; call with a list of the root and the flag without "--".
 As in the exporter, flags take precedence over the variable.
 */}}
-{{- define "nomad-exporter.webValues" -}}
+{{- define "nomad-exporter.flagValues" -}}
 {{- $root := index . 0 }}
-{{- $flag := print "--web." (index . 1) }}
-{{- $variable := print "NOMAD_EXPORTER_WEB_" (regexReplaceAll `[.-]` (index . 1) "_" | upper) }}
+{{- $flag := print "--" (index . 1) }}
+{{- $variable := print "NOMAD_EXPORTER_" (regexReplaceAll `[.-]` (index . 1) "_" | upper) }}
 {{- $ofVariable := list }}
 {{- range $entry := $root.Values.extraEnv }}
   {{- if eq (toString $entry.name) $variable }}

@@ -72,7 +72,7 @@ def make_plan(request: InitRequest) -> Plan:
         changes = files.read_rule_changes(alerts_file)
 
     name_problem = _check_saved_name(directory, choice)
-    texts = files.build_release_files(directory, exporter.endpoint, changes)
+    texts = files.build_release_files(directory, exporter.endpoint, changes, exporter.config.jobs.meta_keys)
     clusters: Sequence[Cluster] = ()
     job: ExporterJob | NoJob = NoJob("Nomad was not asked")
     if choice.asks_nomad:

@@ -11,7 +11,6 @@ from typing import NamedTuple
 from nomad_exporter.agents.gossip import guess_member
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import FailureReason
-from nomad_exporter.nomad.job_meta import meta_label
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources import MEMBERS
 from nomad_exporter.problems.alerts.context import Context
@@ -203,12 +202,11 @@ def job(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     if key is None:
         return
     pending = context.all_clears.get(problem.key)
-    meta = problem.about.job.job.meta if problem.about.job else ()
     labels = {
         "severity": Severity.CRITICAL if problem.is_urgent else Severity.WARNING,
         "nomad_fault": pending.fault if pending else fault_of(problem),
         "nomad_namespace": key.namespace,
         "nomad_job": key.id,
-        **{meta_label(name): value for name, value in meta},
+        **problem.about.meta_labels,
     }
     yield AlertSubject(problem.name, labels)

@@ -42,7 +42,8 @@ def problems_of_critical_jobs(situation: Situation) -> Iterator[Problem]:
         about = About(job_key=key, is_muted=is_selected(key, first_jobs.muted))
         found = [(entry, jobs.by_key[key]) for entry, jobs in read if key in jobs.by_key]
         if not found and is_all_read:
-            missing = _problem(first_entry.region, about, key, _MISSING, since=None)
+            last_meta = next((jobs.last_meta[key] for _, jobs in read if key in jobs.last_meta), ())
+            missing = _problem(first_entry.region, about._replace(last_meta=last_meta), key, _MISSING, since=None)
             yield from as_read(missing, [entry for entry, _ in read], situation.now)
         for entry, judged in found:
             if judged.is_stopped_by_mistake:

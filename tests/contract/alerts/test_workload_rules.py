@@ -6,6 +6,7 @@ from itertools import accumulate
 
 import pytest
 
+from nomad_exporter.cli.init.rules import add_meta_labels
 from tests.support.rule_tests import (
     START,
     RuleTest,
@@ -526,6 +527,48 @@ def test_alerts_about_a_task_have_the_id_of_the_only_job_with_that_name(name, tm
 
     assert [labels["nomad_job"] for labels, _ in alerts] == [job, job]
     assert all(f"-- '{job}'`" in texts["description"] for _, texts in alerts)
+
+
+def with_team(team, exporter="e1", job="web"):
+    """Return the exporter's series with the meta of a job."""
+    labels = f'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="{job}"'
+    return {f'nomad_job_meta{{{labels},instance="{exporter}",meta_team="{team}",meta_cost_center="7"}}': [(1, LONG)]}
+
+
+TEAMS = {
+    "pair of exporters": (with_team("shop") | with_team("shop", "e2"), "shop"),
+    "exporter is away": (ended(with_team("shop"), START), "shop"),
+    "exporter has moved": (ended(with_team("shop"), START) | begun(with_team("shop", "e2"), 14), "shop"),
+    "partner lacks the key": (with_team("") | with_team("shop", "e2") | with_team("", "e3"), "shop"),
+    "job has changed hands": (ended(with_team("lab"), 2) | begun(with_team("shop"), 2), "shop"),
+    "job has changed hands the other way": (ended(with_team("shop"), 2) | begun(with_team("lab"), 2), "lab"),
+    "only another job has meta": (with_team("shop", job="api"), None),
+    "exporter reads no jobs": ({}, None),
+}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", TEAMS)
+def test_alert_has_the_newest_team_of_its_job_and_needs_none(name, tmp_path):
+    series, team = TEAMS[name]
+
+    alerts = firing_alerts(CALM | TASK_FAULTS | series, ["NomadTaskRestarting"], 13, tmp_path, WORKLOAD_RULES)
+
+    assert [labels.get("meta_team") for labels, _ in alerts] == [team]
+
+
+def test_every_alert_about_a_job_gets_each_key_of_meta(tmp_path):
+    rules = tmp_path / WORKLOAD_RULES.name
+    rules.write_text(add_meta_labels(WORKLOAD_RULES.read_text(), ["cost-center", "team"]))
+    faults = on_a_client(TOO_BIG | CRASHED) | submitted("slow", starting=steps(1)) | TASK_FAULTS
+    jobs = set(re.findall(r'exported_job="([^"]*)"', "".join(faults)))
+    series = merged([faults, *(with_team("shop", job=job) for job in jobs)])
+    names = {alert["alert"] for alert in load_alerts([WORKLOAD_RULES]) if "nomad_job)" in alert["expr"]}
+
+    alerts = firing_alerts(series, names, 21, tmp_path, rules)
+
+    found = {(labels["alertname"], labels.get("meta_team"), labels.get("meta_cost_center")) for labels, _ in alerts}
+    assert found == {(name, "shop", "7") for name in names}
 
 
 def unlabelled(series):

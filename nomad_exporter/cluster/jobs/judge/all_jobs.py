@@ -36,7 +36,7 @@ def judge_jobs(
         jobs = replace(jobs, memory=None)
     if previous is None or (previous.jobs.obstacle and not jobs.obstacle):
         by_key = {key: _judge_new(patterns, jobs, key, now, is_first_read=True) for key in jobs.by_key}
-        return _summarize(patterns, jobs, by_key, now)
+        return _summarize(patterns, jobs, by_key, previous, now)
 
     # A reload can change the patterns. After a step of the clock back, a deadline that had passed may lie ahead again.
     can_reuse = patterns == (previous.critical, previous.muted) and now >= previous.judged_at
@@ -58,13 +58,13 @@ def judge_jobs(
         else:
             new = _judge_new(patterns, jobs, key, now, is_first_read=False)
             by_key[key] = _judge_next(old, new, jobs.checks.monitored, now)
-    return _summarize(patterns, jobs, by_key, now)
+    return _summarize(patterns, jobs, by_key, previous, now)
 
 
 def shift_jobs(known: JudgedJobs, seconds: float) -> JudgedJobs:
     """Return the verdicts with their remembered times on a clock that has been set forward by so many ``seconds``."""
     by_key = {key: _shift(judged, seconds) for key, judged in known.by_key.items()}
-    return _summarize(_Patterns(known.critical, known.muted), known.jobs, by_key, known.judged_at)
+    return _summarize(_Patterns(known.critical, known.muted), known.jobs, by_key, known, known.judged_at)
 
 
 def _shift(judged: JudgedJob, seconds: float) -> JudgedJob:
@@ -157,7 +157,10 @@ def _follow_hidden(old: JudgedJob, new: JudgedJob, now: float) -> JudgedJob:
     return replace(followed, last_seen=last_seen, last_seen_at=old.last_seen_at if old.last_seen else now)
 
 
-def _summarize(patterns: _Patterns, jobs: Jobs, by_key: Mapping[JobKey, JudgedJob], now: float) -> JudgedJobs:
+def _summarize(
+    patterns: _Patterns, jobs: Jobs, by_key: Mapping[JobKey, JudgedJob], previous: JudgedJobs | None, now: float
+) -> JudgedJobs:
+    present_meta = {key: jobs.by_key[key].meta for key in named_jobs(patterns.critical) if key in jobs.by_key}
     return JudgedJobs(
         jobs=jobs,
         by_key=by_key,
@@ -165,6 +168,7 @@ def _summarize(patterns: _Patterns, jobs: Jobs, by_key: Mapping[JobKey, JudgedJo
         tally_by_namespace=tally_namespaces(by_key.values()),
         critical=patterns.critical,
         muted=patterns.muted,
+        last_meta={**previous.last_meta, **present_meta} if previous else present_meta,
         judged_at=now,
         valid_until=min((judged.verdict.valid_until for judged in by_key.values()), default=math.inf),
     )

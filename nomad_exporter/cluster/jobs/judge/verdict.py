@@ -5,14 +5,14 @@ from __future__ import annotations
 import math
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from nomad_exporter.base.text import printable
 from nomad_exporter.cluster.jobs.judge.remedy import JobRemedy
 from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
 from nomad_exporter.cluster.jobs.judge.texts import join_fragments
 from nomad_exporter.cluster.jobs.read.check_results import NO_CHECKS, JobChecks
-from nomad_exporter.cluster.jobs.read.model import Job, JobKey, JobKind, Jobs
+from nomad_exporter.cluster.jobs.read.model import Job, JobKey, JobKind, Jobs, Meta
 from nomad_exporter.cluster.jobs.read.troubles import Cause, Trouble
 from nomad_exporter.output.reports.remedy import Remedy
 
@@ -171,6 +171,8 @@ class JudgedJobs:
     """The patterns that have selected the critical jobs."""
     muted: tuple[str, ...] = ()
     """The patterns that have selected the muted jobs."""
+    last_meta: Mapping[JobKey, Meta] = field(default_factory=dict)
+    """The newest ``meta`` of each job that ``critical`` names. After a purge, its team must still be known."""
     judged_at: float = -math.inf
     """The Unix timestamp at which the verdicts were last examined one by one."""
     valid_until: float = math.inf

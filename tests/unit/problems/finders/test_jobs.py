@@ -142,3 +142,13 @@ def test_unchanged_job_keeps_its_confirmed_problem_until_its_read_is_out_of_date
     assert find_problems(situation, earlier=[confirmed])[0] is confirmed
     assert last_seen == find_problems(out_of_date)
     assert find_problems(situation, earlier=last_seen) == [confirmed]
+
+
+def test_purged_critical_job_keeps_its_meta():
+    region = read(service(meta=(("team", "shop"),)), service("shop/other"), critical=("shop/web",))
+    for job in (service("shop/other"), service("shop/third")):
+        region = read(job, after=region, critical=("shop/web",))
+
+    [missing] = problems_of(jobs=[read(region=RegionKey("default", "east"), critical=("shop/web",)), region])
+
+    assert (missing.kind, missing.about.meta_labels) == (Kind.CRITICAL_JOB_STOPPED, {"meta_team": "shop"})
