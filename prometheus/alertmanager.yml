@@ -54,7 +54,7 @@ route:
               receiver: pager
               repeat_interval: 1h
               continue: true # so that the job's team is notified, too
-            # To notify a team of its Nomad jobs, start the exporter with --poll.jobs-meta team, and add here:
+            # To notify a team of its Nomad jobs, match nomad_namespace="shop" here, or with --poll.jobs-meta team:
             # - matchers: [meta_team="shop"]
             #   receiver: shop
 
