@@ -112,7 +112,7 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
         ongoing_problems[key] = ongoing
         del closed[key]
 
-    ended = []
+    ended: list[EndedProblem] = []
     for key, ongoing in closed.items():
         ended += end(ongoing, now, has_successor=key in ongoing_problems)
     old = {key for key, ongoing in ongoing_problems.items() if ongoing.is_old}
