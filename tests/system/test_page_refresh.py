@@ -115,11 +115,11 @@ def test_banner_about_a_failed_refresh_covers_no_focused_link(chromium):
 
 
 @pytest.mark.parametrize("font_size", [16, 24, 32])
-def test_large_text_breaks_no_option_and_no_word_of_a_tile(chromium, font_size):
+def test_large_text_breaks_no_option_and_no_word_of_the_menu_or_a_tile(chromium, font_size):
     with phone_that_next_gets(chromium, None) as page:
         page.add_style_tag(content=f"html, body {{ font-size: {font_size}px; }}")
 
-        broken = page.locator(".tile, .problem code").evaluate_all(
+        broken = page.locator("header nav, .tile, .problem code").evaluate_all(
             r"""all => all.flatMap(element => {
                 const words = [];
                 const texts = document.createTreeWalker(element, NodeFilter.SHOW_TEXT);
