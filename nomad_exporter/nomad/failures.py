@@ -215,8 +215,8 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
     FailureReason.REFUSED: FailureRow(
         "Nothing listens at the agent's address, or its Unix socket does not exist. An agent that is starting opens "
         "its HTTP port only after its first setup.",
-        "Start the agent if it is down (systemctl status nomad). If it runs, correct the address, which needs the port "
-        "of the agent's HTTP API (4646 by default).",
+        "Check the agent's process (systemctl status nomad). Start the agent if it is down. If it runs, correct the "
+        "address, which needs the port of the agent's HTTP API (4646 by default).",
     ),
     FailureReason.UNREACHABLE: FailureRow(
         "The address of the agent cannot be reached (no route, or not a usable address).",

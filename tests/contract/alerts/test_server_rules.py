@@ -398,7 +398,7 @@ def test_texts_are_complete_and_name_what_is_wrong(name):
 
 
 SYMPTOMS = {
-    OUTAGE: ("NomadNoLeader", "has no leader", "Start Nomad on s2.global, s3.global "),
+    OUTAGE: ("NomadNoLeader", "has no leader", "Start Nomad on s2, s3 "),
     "isolated server": ("NomadServersNotConverging", "knows 2 alive servers", "4648"),
     "overloaded server": ("NomadGossipUnhealthy", "misses gossip probes", "score is 3, and 0"),
     "server that starts its own cluster": ("NomadConflictingViews", "report different leaders", "Stop no server"),

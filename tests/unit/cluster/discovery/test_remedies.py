@@ -17,6 +17,7 @@ from nomad_sim.versions import VERSIONS
 from tests.support.clusters import calm_cluster, elected_cluster, server_setups
 from tests.support.discovery import Watcher, seed
 from tests.support.fleets import AT, THRESHOLDS, after_poll, client
+from tests.support.html_pages import text_of
 from tests.support.pages import get, handle, site_of
 
 CLIENT_HOST = "127.0.1.101"
@@ -129,8 +130,8 @@ def test_region_without_a_seed_is_named(hosts, is_named):
 def test_remedy_for_refused_servers_is_that_of_the_refusal(path):
     page = Watcher(seed(allow=["127.0.1.1/32"])).run(3).get(path, accept="text/html").body.decode()
 
-    assert MONITOR_WHOLE_CLUSTER not in page
-    assert "add its IP address to --nomad.discover-allow" in page
+    assert MONITOR_WHOLE_CLUSTER not in text_of(page)
+    assert "add its IP address to --nomad.discover-allow" in text_of(page)
 
 
 @pytest.mark.parametrize("path", ["/health/quorum?agent=s1", "/health/quorum", "/health/problems", "/"])

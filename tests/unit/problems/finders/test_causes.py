@@ -62,7 +62,7 @@ def test_exporter_that_starts_in_an_outage_names_the_listed_servers_to_start(gos
 
     assert (outage.kind, outage.cause.name) == (kind, "s1")
     assert "Start Nomad on s1, s3 if it is down" in outage.remedy.advice
-    assert outage.cause.remedy.advice.startswith("Start the agent")
+    assert "Start the agent if it is down" in outage.cause.remedy.advice
 
 
 def test_faults_at_the_same_time_are_not_cause_and_effect():
