@@ -103,6 +103,7 @@ def _informativeness(problem: Problem) -> tuple[int, ...]:
     is_known = problem.severity is not Severity.UNKNOWN
     is_fault = not problem.is_excused
     has_cause = problem.cause is not None
+    has_fault_as_cause = problem.cause is not None and not problem.cause.is_excused
     return (
         bool(problem.is_confirmed),
         is_known,
@@ -110,6 +111,7 @@ def _informativeness(problem: Problem) -> tuple[int, ...]:
         problem.returns,
         is_fault,
         has_cause,
+        has_fault_as_cause,
         has_cause_in_job,
     )
 

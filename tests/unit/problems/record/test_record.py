@@ -130,6 +130,15 @@ def test_ended_problem_keeps_its_cause_although_the_cause_ends_first():
     assert recording.record.ended[-1].problem.cause.kind is Kind.NODE_LOST
 
 
+def test_ended_problem_has_the_dead_server_as_its_cause_and_not_the_election_before():
+    electing = problem(Kind.AGENT_NOT_READY, "s3", is_excused=True)
+    recording = Recording().run(STEP, replace(WEAK, cause=electing), electing, SILENT)
+
+    recording.run(30, replace(WEAK, cause=SILENT), SILENT).run(STEP)
+
+    assert [each.problem.cause.name for each in recording.record.ended if each.problem.cause] == ["s1"]
+
+
 def test_ended_problems_are_kept_for_a_day():
     recording = Recording().run(30, SILENT).run(STEP).run(int(KEEP_SECONDS), step=3600)
     assert len(recording.ended) == 1
