@@ -29,10 +29,16 @@ def guess_member(agent: Agent, members: Iterable[Member]) -> Member | None:
     This is for an agent that has never told its ID. Names and hosts get reused, so the guess must not vouch for it.
     """
     candidates = {member.name: member for member in members if agent.region in ("", member.region)}.values()
-    named = [each for each in candidates if each.name in (agent.name, name_in_region(agent.name, each.region))]
+    named = [each for each in candidates if has_name_of(agent, each)]
     on_host = [each for each in candidates if each.address.rpartition(":")[0].strip("[]") == agent.address.host]
-    matches = named or on_host
+    # Servers of several regions can share a name.
+    matches = [each for each in named if each in on_host] or named or on_host
     return matches[0] if len(matches) == 1 else None
+
+
+def has_name_of(agent: Agent, member: Member) -> bool:
+    """Return whether an agent has the name of a member, with or without the member's region."""
+    return member.name in (agent.name, name_in_region(agent.name, member.region))
 
 
 def find_duplicates(members: Sequence[Member]) -> set[Member]:

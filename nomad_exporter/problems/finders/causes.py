@@ -92,10 +92,19 @@ def _broken_server(problem: Problem, index: _ProblemIndex) -> Problem | None:
         fault = index.find([Kind.AGENT_SILENT, Kind.AGENT_NOT_READY], problem.region, name)
         # A listed server that has never answered has not told its region.
         fault = fault or index.find([Kind.AGENT_SILENT], unknown_region, name)
-        # During an outage, a server without a leader is an effect. At any other time, that server is cut off.
-        if fault and not (problem.kind in OUTAGES and fault.reason in _REASONS_WITHOUT_LEADER):
+        if fault and (problem.kind not in OUTAGES or _explains_outage(fault, problem)):
             return fault
     return None
+
+
+def _explains_outage(fault: Problem, outage: Problem) -> bool:
+    """Return whether the fault of a server that the cluster misses can be the cause of an outage."""
+    if fault.reason in _REASONS_WITHOUT_LEADER:
+        return False  # That is an effect. At any other time, such a server is cut off.
+    if fault.about.member and outage.kind is not Kind.NO_LEADER:
+        return True
+    # The exporter may only have a wrong address. An old problem would also confirm the outage without any wait.
+    return not (fault.since and outage.since and fault.since.time < outage.since.time - NOTICE_SECONDS)
 
 
 def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
@@ -118,7 +127,7 @@ def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
     if kind is Kind.CLUSTER_UNKNOWN:
         return doubtful
     non_voters = [name for name in cluster.agents if name not in quorum.names.values()]
-    return lost_voters or doubtful or non_voters
+    return lost_voters or list(quorum.absent) or doubtful or non_voters
 
 
 def _unnamed_servers(problem: Problem, index: _ProblemIndex) -> Problem | None:

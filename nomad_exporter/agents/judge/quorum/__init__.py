@@ -25,7 +25,7 @@ A monitored agent that has not answered as a server has no view. Two words descr
 
 - *unseen*: discovery knows which server the agent is, so only that voter lacks evidence.
 - *unidentified*: the agent is listed in the configuration and may be a server. It may be any voter without a view.
-  If it is silent and has the name or the host of one member of gossip, it is also unseen, so that messages name it.
+  If it is silent and matches one member of gossip, it is also unseen, so that messages can name it.
 
 Missing and doubtful answers count as follows:
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from nomad_exporter.agents.contacts import repeated_contacts
-from nomad_exporter.agents.gossip import guess_member, without_old_names
+from nomad_exporter.agents.gossip import guess_member, has_name_of, without_old_names
 from nomad_exporter.agents.judge.server_health import (
     is_healthy,
     is_lost,
@@ -21,6 +21,7 @@ from nomad_exporter.agents.outdated import find_outdated
 from nomad_exporter.agents.replication import Replication
 from nomad_exporter.agents.snapshot import Snapshot, SourceState
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import (
     AgentSelf,
@@ -231,10 +232,16 @@ def guess_unseen_servers(silent: Iterable[Snapshot], views: Sequence[View]) -> l
     with_view = {view.agent_self.name for view in views}
     members = [member for view in views for member in view.members if member.name not in with_view]
     not_given_up = {member.name for member in members if not member.is_given_up}
-    guesses = {snapshot.agent.name: guess_member(snapshot.agent, members) for snapshot in silent}
+    guesses = {snapshot.agent.name: _guess_server(snapshot.agent, members) for snapshot in silent}
     claims = Counter(member.name for member in guesses.values() if member)
     return [
         UnseenServer(name, member_keys(member), is_unresponsive=True, is_lost=member.name not in not_given_up)
         for name, member in guesses.items()
         if member and claims[member.name] == 1
     ]
+
+
+def _guess_server(agent: Agent, members: Sequence[Member]) -> Member | None:
+    member = guess_member(agent, members)
+    # An agent without a role may be a client on the host of a server.
+    return member if member and (Role.SERVER in agent.roles or has_name_of(agent, member)) else None

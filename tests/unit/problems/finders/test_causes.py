@@ -18,8 +18,8 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.finders.causes import connect_causes
-from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.kinds import OUTAGES, Kind
+from nomad_exporter.problems.problem import Problem, Since
 from nomad_exporter.problems.record.confirmation import confirm
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.problems.situation.situation import Situation
@@ -51,14 +51,30 @@ def test_dead_servers_cause_the_outage_and_the_outage_causes_the_rest():
     ]
 
 
-@pytest.mark.parametrize(("gossip", "kind"), [({}, Kind.NO_LEADER), ({"failed": [1, 3]}, Kind.QUORUM_LOST)])
-def test_exporter_that_starts_in_an_outage_names_the_listed_servers_to_start(gossip, kind):
+def with_servers_never_heard(gossip):
+    """Return a cluster in which s2 has no leader, and the listed s1 and s3 have never answered."""
     never_heard = [dead(after_poll(Snapshot(agent(name)), SELF, REFUSED)) for name in ("s1", "s3")]
     snapshots = [leaderless(with_regions_in_gossip(cluster(3, monitor=[2], **gossip)["s2"])), *never_heard]
     agents = judge_agents(snapshots, snapshots, AT, THRESHOLDS)
-    situation = Situation(now=AT, agents=agents, clusters=cluster_states(agents, {"default"}, AT, THRESHOLDS))
+    return Situation(now=AT, agents=agents, clusters=cluster_states(agents, {"default"}, AT, THRESHOLDS))
 
-    outage, *_ = find_problems(situation)
+
+@pytest.mark.parametrize("gossip", [{}, {"failed": [1, 3]}])
+def test_servers_with_a_wrong_address_do_not_confirm_a_later_outage(gossip):
+    situation = with_servers_never_heard(gossip)
+    problems = [
+        replace(each, cause=None, since=Since(AT.wall - (600 if each.kind is Kind.AGENT_SILENT else 5)))
+        for each in find_problems(situation)
+    ]
+
+    outage, *_ = confirm(connect_causes(problems, situation), AT.wall)
+
+    assert (outage.kind in OUTAGES, outage.cause, outage.is_confirmed) == (True, None, False)
+
+
+@pytest.mark.parametrize(("gossip", "kind"), [({}, Kind.NO_LEADER), ({"failed": [1, 3]}, Kind.QUORUM_LOST)])
+def test_exporter_that_starts_in_an_outage_names_the_listed_servers_to_start(gossip, kind):
+    outage, *_ = find_problems(with_servers_never_heard(gossip))
 
     assert (outage.kind, outage.cause.name) == (kind, "s1")
     assert "Start Nomad on s1, s3 if it is down" in outage.remedy.advice

@@ -6,7 +6,9 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from msgspec import structs
 
+from nomad_exporter.agents.gossip import guess_member
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.agent import Registration
@@ -14,7 +16,18 @@ from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from tests.support.answers import REFUSED, agent
-from tests.support.fleets import GOSSIP, after_poll, client, cluster, dead, quorum, rpc, safe, with_regions_in_gossip
+from tests.support.fleets import (
+    GOSSIP,
+    after_poll,
+    client,
+    cluster,
+    dead,
+    member,
+    quorum,
+    rpc,
+    safe,
+    with_regions_in_gossip,
+)
 
 EXPIRED = Failure(FailureReason.CERTIFICATE_EXPIRED, "certificate has expired")
 
@@ -59,11 +72,17 @@ def test_only_a_listed_agent_of_unconfirmed_role_may_be_any_unmonitored_voter(
     assert quorum(fleet, "s2", GOSSIP).reason is reason
 
 
+ON_HOST = never_reached("third", Role.SERVER, address=ON_HOST_OF_S3)
+
+
 @pytest.mark.parametrize(
     ("silent", "name"),
     [
         pytest.param([never_reached("s3", Role.SERVER)], "s3", id="name"),
-        pytest.param([never_reached("third", Role.SERVER, address=ON_HOST_OF_S3)], "third", id="host"),
+        pytest.param([ON_HOST], "third", id="host"),
+        pytest.param(
+            [structs.replace(ON_HOST, agent=replace(ON_HOST.agent, roles=frozenset()))], "s3.global", id="no role"
+        ),
         pytest.param([never_reached("s3", Role.CLIENT)], "s3.global", id="client"),
         pytest.param([never_reached("s3", Role.SERVER, region="west")], "s3.global", id="other region"),
         pytest.param(
@@ -77,6 +96,13 @@ def test_dead_voter_has_the_name_of_the_one_listed_agent_that_matches_it(silent:
 
     assert f"({name} is not responding)" in quorum(fleet, "s1").message
     assert not safe(fleet, GOSSIP)
+
+
+def test_host_tells_apart_the_namesakes_of_two_regions() -> None:
+    east, west = member(3, name="s3.east", region="east"), member(6, name="s3.west", region="west")
+
+    assert guess_member(replace(agent("s3"), address=ON_HOST_OF_S3), [west, east]) == east
+    assert guess_member(agent("s3"), [west, east]) is None
 
 
 @pytest.mark.parametrize("role", Role)
