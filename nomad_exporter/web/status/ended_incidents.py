@@ -80,7 +80,9 @@ def _incident_of_cause(
     _, *causes = effect.problem.with_causes()
     for cause in causes:
         for candidate, incident in placed.get(cause.symptom_group_key, ()):
-            if _overlap(effect, candidate) and effect.ended.since(incident.ended) <= RECOVERY_SECONDS:
+            # The problem of a dead server ends with its first answer, but the server needs longer to recover.
+            with_recovery = candidate._replace(ended=candidate.ended + TOGETHER)
+            if _overlap(effect, with_recovery) and effect.ended.since(incident.ended) <= RECOVERY_SECONDS:
                 return incident
     return None
 

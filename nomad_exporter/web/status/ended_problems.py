@@ -84,7 +84,8 @@ def _row(incident: EndedIncident, now: Instant, *, has_several_regions: bool, ha
         described = causes if has_all_rows else causes[:MAX_NAMES]
         details = " ".join(f"{each.problem.name} {_duration([each])}: {_describe(each.problem)}" for each in described)
     if not incident.may_have_notified:
-        details += " Nobody was notified, because it ended too soon for an alert."
+        # The rules for Nomad's telemetry can still have reported a part of it, such as a lack of memory.
+        details += " It ended too soon for an alert, so nobody was notified by the exporter."
     return EndedRow(
         began=moment(incident.began, now),
         ended=moment(incident.ended, now),

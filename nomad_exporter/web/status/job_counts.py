@@ -61,6 +61,8 @@ def _count_jobs(known: JudgedJobs | JobsGap, numbers: Mapping[JobStatus, int], n
     if isinstance(known, JobsGap):
         return _GAPS.get(known.reason, known.reason.replace("_", " "))
     total = sum(numbers.values())
+    if namespace and not total:
+        return f"No jobs found in {name_namespaces([namespace])}"
     if not total:
         return "No jobs found. With ACLs, check what the jobs token may list"
     parts = list_numbers({status.text: numbers.get(status, 0) for status in JobStatus})

@@ -35,7 +35,8 @@ def test_ended_problem_has_its_duration_and_its_cause_and_the_newest_is_first():
     site = site_after(ended(DOWN, minutes_ago=90, minutes=12), ended(replace(LOST, is_confirmed=False), minutes=2))
 
     assert rows(site) == [
-        "Client c1 is lost · lasted for 2m · It is lost. Nobody was notified, because it ended too soon for an alert.",
+        "Client c1 is lost · lasted for 2m · It is lost. "
+        "It ended too soon for an alert, so nobody was notified by the exporter.",
         "Job shop/web is down · lasted for 12m · Cause: client c1 is lost.",
     ]
     assert "Cause: client c1 is lost." in handle(site, get("/"), NOW).body.decode()
@@ -105,6 +106,12 @@ def test_effect_that_stays_long_after_its_cause_has_its_own_row():
     site = site_after(ended(LOST), ended(DOWN, minutes_ago=20, minutes=50))
 
     assert rows(site)[0] == "Job shop/web is down · lasted for 50m · Cause: client c1 is lost."
+
+
+def test_effect_that_begins_while_its_cause_recovers_is_listed_with_that_cause():
+    site = site_after(ended(LOST), ended(DOWN, minutes_ago=59.5, minutes=0.25))
+
+    assert rows(site)[0].endswith("As a result: Job shop/web is down · lasted for 15s")
 
 
 def test_duration_of_an_effect_leaves_out_its_pauses():
