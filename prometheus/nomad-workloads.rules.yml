@@ -2,7 +2,7 @@
 #
 # They need the scrape jobs that nomad-exporter init writes, which add the labels agent, nomad_cluster and nomad_region.
 # Prometheus stores Nomad's label job as exported_job. Alerts have nomad_job and nomad_namespace, and a periodic or
-# dispatched run counts for its parent.
+# dispatched run counts for its parent. Given --poll.jobs-meta, init and the Helm chart also join the labels meta_KEY.
 #
 # Nomad serves a series for a minute after its last update. So a task's counter exists only for a minute after an event,
 # which increase() misses, and a former leader or an earlier status of a node has old series for a minute.
@@ -103,15 +103,7 @@ groups:
           ) >= 4
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info
         for: 2m
-        labels: &labels_of_job
-          severity: warning
-          alert_source: nomad-exporter
-          # The job's newest value, or no label. A join in the expression would drop the alerts of other jobs.
-          # init and the Helm chart repeat this label for each further key of --poll.jobs-meta.
-          meta_team: >-
-            {{ with printf `topk(1, max_over_time(timestamp(nomad_job_meta{nomad_cluster=%q, nomad_region=%q,
-            nomad_namespace=%q, nomad_job=%q, meta_team!=""})[70m:15s]))` $labels.nomad_cluster $labels.nomad_region
-            $labels.nomad_namespace $labels.nomad_job | query }}{{ . | first | label "meta_team" }}{{ end }}
+        labels: {severity: warning, alert_source: nomad-exporter}
         annotations:
           summary: >-
             Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
@@ -141,7 +133,7 @@ groups:
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info
         for: 0s
-        labels: *labels_of_job
+        labels: {severity: warning, alert_source: nomad-exporter}
         annotations:
           summary: >-
             Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
@@ -164,7 +156,7 @@ groups:
           and on (nomad_cluster, nomad_region) last_over_time(nomad_nomad_blocked_evals_total_blocked[3m]) > 0
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info
         for: 2m
-        labels: *labels_of_job
+        labels: {severity: warning, alert_source: nomad-exporter}
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
@@ -192,7 +184,7 @@ groups:
           # The leader's count can stay wrong after an outage, so a client must confirm it.
           and on (nomad_cluster, nomad_region) last_over_time(nomad_client_allocations_pending[3m]) > 0
         for: 2m
-        labels: *labels_of_job
+        labels: {severity: warning, alert_source: nomad-exporter}
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
@@ -222,7 +214,7 @@ groups:
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_excused:info
         for: 10m
-        labels: *labels_of_job
+        labels: {severity: warning, alert_source: nomad-exporter}
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in

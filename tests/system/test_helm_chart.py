@@ -672,10 +672,7 @@ def test_alerts_from_telemetry_get_the_keys_of_meta_in_the_configuration() -> No
 
     found = render({**FLEET, "config": config, "prometheusRule": {"enabled": True}})["PrometheusRule"]
 
-    assert (
-        'label "meta_cost_center"'
-        in alerts(found["spec"])["NomadTaskOutOfMemory", "warning"]["labels"]["meta_cost_center"]
-    )
+    assert "group_left (meta_cost_center)" in alerts(found["spec"])["NomadTaskOutOfMemory", "warning"]["expr"]
 
 
 def test_example_of_the_readme_gives_every_alert_a_namespace() -> None:

@@ -21,7 +21,9 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
 {{- end }}
 {{- $ofAll := dict "runbooks" $values.runbooks "labels" $values.alertLabels -}}
 {{- $metaKeys := include "nomad-exporter.flagValues" (list . "poll.jobs-meta") | fromJsonArray -}}
-{{- $metaKeys = $metaKeys | default ((.Values.config).poll).jobs_meta | default list -}}
+{{- with $metaKeys | default ((.Values.config).poll).jobs_meta }}
+  {{- include "nomad-exporter.joinMeta" (list (first $workloads.groups) (toStrings .)) }}
+{{- end }}
 {{- include "nomad-exporter.checkAlerts" (list $rules $changes) -}}
 {{- range $group := $rules.groups }}
   {{- $kept := list }}
@@ -37,13 +39,6 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
         {{- $_ := set $rule.annotations "runbook_url" (replace $pod $base $rule.annotations.runbook_url) }}
       {{- end }}
       {{- $exporter := replace $path "" $rule.annotations.runbook_url }}
-      {{- /* An alert that looks up the team of a job also looks up the other keys of its meta. */}}
-      {{- with $lookup := $rule.labels.meta_team }}
-        {{- range $key := kindIs "slice" $metaKeys | ternary $metaKeys (list $metaKeys) }}
-          {{- $label := print "meta_" (regexReplaceAll `[^a-zA-Z0-9_]` (toString $key) "_") }}
-          {{- $_ := set $rule.labels $label (replace "meta_team" $label $lookup) }}
-        {{- end }}
-      {{- end }}
       {{- /* From the general to the special: the last change counts. */}}
       {{- $ofAlert := get $changes $rule.alert | default dict }}
       {{- $ofSeverity := get $ofAlert $rule.labels.severity | default dict }}
@@ -79,6 +74,31 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
   {{- $_ := set $group "rules" $kept }}
 {{- end }}
 {{- toYaml $rules }}
+{{- end }}
+
+{{/*
+Give the alerts from telemetry the meta of their job, as nomad_exporter/cli/init/meta_join.py does.
+Call with a list of the group of these alerts and the keys.
+*/}}
+{{- define "nomad-exporter.joinMeta" -}}
+{{- $group := index . 0 }}
+{{- $job := "nomad_cluster, nomad_region, nomad_namespace, nomad_job" }}
+{{- $names := list }}
+{{- range $key := index . 1 }}
+  {{- $names = append $names (print "meta_" (regexReplaceAll `[^a-zA-Z0-9_]` $key "_")) }}
+{{- end }}
+{{- $labels := join ", " $names }}
+{{- range $rule := $group.rules }}
+  {{- if contains "nomad:job_excused:info" $rule.expr }}
+    {{- $alerts := trimSuffix "\n" $rule.expr | indent 2 }}
+    {{- $withMeta := printf "(\n%s\n) * on (%s) group_left (%s) nomad:job_meta:info\n" $alerts $job $labels }}
+    {{- $others := printf "# The jobs whose meta is not known.\nor on (%s) (\n%s\n)\n" $job $alerts }}
+    {{- $_ := set $rule "expr" (print $withMeta $others) }}
+  {{- end }}
+{{- end }}
+{{- $newest := "timestamp(nomad_job_meta) or max_over_time(timestamp(nomad_job_meta)[70m:1m])" }}
+{{- $expr := printf "group by (%s, %s) (\n  topk by (%s) (1,\n    %s\n  )\n)\n" $job $labels $job $newest }}
+{{- $_ := set $group "rules" (prepend $group.rules (dict "record" "nomad:job_meta:info" "expr" $expr)) }}
 {{- end }}
 
 {{/* Refuse unknown severities and keys of known alerts; call with a list of the rules and the changes. */}}

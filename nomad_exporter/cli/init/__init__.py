@@ -10,7 +10,7 @@
 2. ``survey.py`` asks each cluster for its regions, and whether it has ACLs. No other module uses the network.
 3. ``files.py`` builds the text of every file. ``scrape_jobs.py`` decides how the agents are scraped, and
    ``prometheus.py`` and ``grafana.py`` build the configurations of these programs with ``yaml_text.py``.
-   ``rules.py`` applies the user's changes to the rule files.
+   ``rules.py`` applies the user's changes to the rule files, and ``meta_join.py`` adds the keys of ``meta``.
    ``job.py`` plans the exporter's own Nomad job with ``tokens.py``, and ``job_text.py`` turns it into HCL.
 4. ``writing.py`` writes the files.
 5. ``warnings.py`` says what was assumed or left to the user, and ``next_steps.py`` gives the next commands.

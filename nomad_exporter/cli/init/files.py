@@ -13,8 +13,9 @@ from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.grafana import format_dashboard_provider, format_data_source, link_dashboard
 from nomad_exporter.cli.init.job import ExporterJob, NoJob
 from nomad_exporter.cli.init.job_text import format_job
+from nomad_exporter.cli.init.meta_join import join_meta
 from nomad_exporter.cli.init.prometheus import format_prometheus_config
-from nomad_exporter.cli.init.rules import RuleChanges, add_meta_labels, change_rules, list_alerts, list_severities
+from nomad_exporter.cli.init.rules import RuleChanges, change_rules, list_alerts, list_severities
 from nomad_exporter.cli.init.scrape_jobs import plan_scrape_jobs
 from nomad_exporter.cli.init.side_effects import list_side_effects
 from nomad_exporter.cli.init.survey import Cluster
@@ -71,7 +72,7 @@ def build_release_files(
     """Return the text of each file that is the same for all clusters, by its path relative to ``directory``."""
     files = _read_setup_files()
     for path in _select(files, RULE_FILES):
-        rules = add_meta_labels(_link_runbooks(files[path], endpoint), meta_keys)
+        rules = join_meta(_link_runbooks(files[path], endpoint), meta_keys)
         files[path] = change_rules(rules, changes)
     for path in _select(files, _DASHBOARD_FILES):
         files[path] = link_dashboard(files[path], endpoint, changes.runbooks)

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from nomad_exporter.cli.init.yaml_text import format_yaml, parse_yaml
-from nomad_exporter.nomad.job_meta import meta_label
 
 Rule = Mapping[str, Any]
 """A rule as in the file: an alert has the key ``alert``, a recording rule the key ``record``."""
@@ -23,10 +21,6 @@ CHANGED_MARK = "# This file was written with --alerts-file. To update it, pass t
 _ABOUT_CHANGED_FILE = """\
 init does that for you if init.yml names the file.
 The rule files in the folder prometheus of the exporter's source have comments that explain these rules."""
-
-_TEAM = "meta_team"
-_TEAM_LOOKUP = re.compile(rf"^( +){_TEAM}: >-\n(?:\1 .*\n)+", re.MULTILINE)
-"""Matches a label with the lines of its template. A rule cannot copy labels whose names it does not know."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,12 +60,6 @@ def list_severities(rule_files: Iterable[str]) -> Mapping[str, Sequence[str]]:
     for rule in list_alerts(rule_files):
         severities[rule["alert"]].append(rule["labels"]["severity"])
     return dict(severities)
-
-
-def add_meta_labels(text: str, keys: Iterable[str]) -> str:
-    """Return the text of a rule file in which each alert that looks up a job's team also looks up these meta keys."""
-    labels = dict.fromkeys([_TEAM, *map(meta_label, keys)])
-    return _TEAM_LOOKUP.sub(lambda lookup: "".join(lookup[0].replace(_TEAM, label) for label in labels), text)
 
 
 def change_rules(text: str, changes: RuleChanges) -> str:

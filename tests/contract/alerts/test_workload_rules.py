@@ -6,7 +6,7 @@ from itertools import accumulate
 
 import pytest
 
-from nomad_exporter.cli.init.rules import add_meta_labels
+from nomad_exporter.cli.init.meta_join import join_meta
 from tests.support.rule_tests import (
     START,
     RuleTest,
@@ -539,7 +539,11 @@ TEAMS = {
     "pair of exporters": (with_team("shop") | with_team("shop", "e2"), "shop"),
     "exporter is away": (ended(with_team("shop"), START), "shop"),
     "exporter has moved": (ended(with_team("shop"), START) | begun(with_team("shop", "e2"), 14), "shop"),
-    "partner lacks the key": (with_team("") | with_team("shop", "e2") | with_team("", "e3"), "shop"),
+    "job has only the other key": (with_team(""), None),
+    "exporter leaves after a change of hands": (
+        ended(with_team("shop"), 2) | ended(begun(with_team("lab"), 2), START),
+        "lab",
+    ),
     "job has changed hands": (ended(with_team("lab"), 2) | begun(with_team("shop"), 2), "shop"),
     "job has changed hands the other way": (ended(with_team("shop"), 2) | begun(with_team("lab"), 2), "lab"),
     "only another job has meta": (with_team("shop", job="api"), None),
@@ -547,25 +551,32 @@ TEAMS = {
 }
 
 
+@pytest.fixture
+def with_meta(tmp_path):
+    """Return the rules as init writes them for two keys of meta."""
+    rules = tmp_path / WORKLOAD_RULES.name
+    rules.write_text(join_meta(WORKLOAD_RULES.read_text(), ["cost-center", "team"]))
+    return rules
+
+
 @pytest.mark.ci
 @pytest.mark.parametrize("name", TEAMS)
-def test_alert_has_the_newest_team_of_its_job_and_needs_none(name, tmp_path):
+def test_alert_has_the_newest_team_of_its_job_and_needs_none(name, with_meta, tmp_path):
     series, team = TEAMS[name]
 
-    alerts = firing_alerts(CALM | TASK_FAULTS | series, ["NomadTaskRestarting"], 13, tmp_path, WORKLOAD_RULES)
+    alerts = firing_alerts(CALM | TASK_FAULTS | series, ["NomadTaskRestarting"], 13, tmp_path, with_meta)
 
     assert [labels.get("meta_team") for labels, _ in alerts] == [team]
+    assert int(re.search(r"at least (\d+) times", alerts[0][1]["description"])[1]) >= 4
 
 
-def test_every_alert_about_a_job_gets_each_key_of_meta(tmp_path):
-    rules = tmp_path / WORKLOAD_RULES.name
-    rules.write_text(add_meta_labels(WORKLOAD_RULES.read_text(), ["cost-center", "team"]))
+def test_every_alert_about_a_job_gets_each_key_of_meta(with_meta, tmp_path):
     faults = on_a_client(TOO_BIG | CRASHED) | submitted("slow", starting=steps(1)) | TASK_FAULTS
     jobs = set(re.findall(r'exported_job="([^"]*)"', "".join(faults)))
     series = merged([faults, *(with_team("shop", job=job) for job in jobs)])
     names = {alert["alert"] for alert in load_alerts([WORKLOAD_RULES]) if "nomad_job)" in alert["expr"]}
 
-    alerts = firing_alerts(series, names, 21, tmp_path, rules)
+    alerts = firing_alerts(series, names, 21, tmp_path, with_meta)
 
     found = {(labels["alertname"], labels.get("meta_team"), labels.get("meta_cost_center")) for labels, _ in alerts}
     assert found == {(name, "shop", "7") for name in names}
