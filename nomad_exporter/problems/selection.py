@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 
 from nomad_exporter.cluster.jobs.report.selection import JobSelection
 from nomad_exporter.problems.kinds import Kind
@@ -10,6 +10,8 @@ from nomad_exporter.problems.problem import Problem, ProblemKey, with_causes_fro
 from nomad_exporter.problems.traits import Area
 
 IsSelected = Callable[[Problem], bool]
+
+_CausesOfRegions = Mapping[ProblemKey, Sequence[Problem]]
 
 
 def only(problems: Sequence[Problem], is_selected: IsSelected) -> list[Problem]:
@@ -28,22 +30,27 @@ def concerns_jobs(problem: Problem, jobs: JobSelection) -> bool:
 
 def with_causes(problems: Sequence[Problem], is_selected: IsSelected) -> list[Problem]:
     """Return the selected ``problems`` together with their causes, in the same order."""
-    of_regions = _causes_of_regions(problems)
-    keys = {each.key for problem in filter(is_selected, problems) for each in _with_all_causes(problem, of_regions)}
-    return [problem for problem in problems if problem.key in keys]
+    return _in_order(filter(is_selected, problems), problems, _causes_of_regions(problems))
 
 
 def with_causes_and_effects(problems: Sequence[Problem], is_selected: IsSelected) -> list[Problem]:
     """Return the selected ``problems`` together with their causes and their effects, in the same order."""
     of_regions = _causes_of_regions(problems)
-    return with_causes(problems, lambda problem: any(map(is_selected, _with_all_causes(problem, of_regions))))
+    related = [problem for problem in problems if any(map(is_selected, _with_all_causes(problem, of_regions)))]
+    return _in_order(related, problems, of_regions)
 
 
-def _causes_of_regions(problems: Sequence[Problem]) -> Mapping[ProblemKey, Sequence[Problem]]:
+def _in_order(chosen: Iterable[Problem], problems: Sequence[Problem], of_regions: _CausesOfRegions) -> list[Problem]:
+    """Return the ``chosen`` problems and all their causes, in the order of the ``problems``."""
+    keys = {each.key for problem in chosen for each in _with_all_causes(problem, of_regions)}
+    return [problem for problem in problems if problem.key in keys]
+
+
+def _causes_of_regions(problems: Sequence[Problem]) -> _CausesOfRegions:
     return {problem.key: causes_of_region(problem, problems) for problem in problems if not problem.name}
 
 
-def _with_all_causes(problem: Problem, of_regions: Mapping[ProblemKey, Sequence[Problem]]) -> Iterator[Problem]:
+def _with_all_causes(problem: Problem, of_regions: _CausesOfRegions) -> Iterator[Problem]:
     for each in problem.with_causes():
         yield each
         yield from of_regions.get(each.key, ())

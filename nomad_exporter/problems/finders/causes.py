@@ -104,7 +104,13 @@ def _explains_outage(fault: Problem, outage: Problem) -> bool:
     if fault.about.member and outage.kind is not Kind.NO_LEADER:
         return True
     # The exporter may only have a wrong address. An old problem would also confirm the outage without any wait.
-    return not (fault.since and outage.since and fault.since.time < outage.since.time - NOTICE_SECONDS)
+    return not _is_much_older(fault, outage)
+
+
+def _is_much_older(problem: Problem, outage: Problem) -> bool:
+    if problem.since is None or outage.since is None:
+        return False
+    return problem.since.time < outage.since.time - NOTICE_SECONDS
 
 
 def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
@@ -201,8 +207,7 @@ def _blocked_leader(problem: Problem, index: _ProblemIndex) -> Problem | None:
         return None
     if index.find([Kind.CLIENT_SILENT, Kind.AGENT_SILENT], problem.region, problem.name):
         return None  # A closed port of the leader does not make a machine silent.
-    began = outage.since
-    is_older = began and began.is_exact and problem.since and problem.since.time < began.time - NOTICE_SECONDS
+    is_older = outage.since and outage.since.is_exact and _is_much_older(problem, outage)
     return None if is_older else outage
 
 

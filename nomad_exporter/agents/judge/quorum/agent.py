@@ -81,7 +81,7 @@ def server_quorums(
         if not is_asked_about:
             continue
         unidentified = unidentified_by_cluster[cluster]
-        guessed = guess_unseen_servers(filter(_may_be_dead_server, unidentified), group)
+        guessed = guess_unseen_servers(list(filter(_may_be_dead_server, unidentified)), group)
         # Discovery knows the IDs of its servers, so they come last and replace any guess.
         state = build_quorum_state(group, thresholds, bool(unidentified), [*guessed, *unseen_by_cluster[cluster]])
         for view in group:

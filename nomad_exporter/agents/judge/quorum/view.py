@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -227,8 +227,10 @@ def build_unseen_server(snapshot: Snapshot) -> UnseenServer | None:
     )
 
 
-def guess_unseen_servers(silent: Iterable[Snapshot], views: Sequence[View]) -> list[UnseenServer]:
+def guess_unseen_servers(silent: Sequence[Snapshot], views: Sequence[View]) -> list[UnseenServer]:
     """Return those of some ``silent`` listed agents without a view that match one member in the gossip of ``views``."""
+    if not silent:
+        return []  # That is the usual case, and every probe of the quorum gets here.
     with_view = {view.agent_self.name for view in views}
     members = [member for view in views for member in view.members if member.name not in with_view]
     not_given_up = {member.name for member in members if not member.is_given_up}
