@@ -91,7 +91,8 @@ def _find_route(request: Request, routes: Mapping[str, Route]) -> Route:
 def _route_of_unknown_path(request: Request, routes: Mapping[str, Route]) -> Route:
     """Return a route that refuses a browser with a page.
 
-    Raises HTTPError for other clients, and without pages. That error is a redirect if only a final slash is too much.
+    Raises HTTPError with 404 for other clients, and if the exporter serves no pages.
+    Raises HTTPError with a redirect if the path is that of a page with a slash added, such as ``/jobs/``.
     """
     meant = routes.get(request.path.removesuffix("/"))
     if meant and meant.is_for_people and meant.path != "/":

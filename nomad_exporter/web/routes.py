@@ -30,7 +30,7 @@ PAGES = "pages"
 _BRIDGE_SUMMARY = "the health bridge: the agent's cached answer to /v1/agent/health"
 
 _PAGES = {
-    "/": "the status page: HTML for browsers, text for curl; with ?agent, ?job or ?namespace, the page of one",
+    "/": "the status page: HTML for browsers, text for curl; ?agent, ?job or ?namespace narrows it",
     "/jobs": "all jobs, or those of ?namespace, for people",
     "/machines": "all servers and clients, for people",
     "/search": "the jobs and machines that match ?q, for people",

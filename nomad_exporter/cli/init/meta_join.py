@@ -1,7 +1,8 @@
 """The join that gives the alerts from telemetry the ``meta`` of their job. ``_rules.tpl`` of the Helm chart has a copy.
 
-The shipped rules cannot have the join, because PromQL copies only the labels that it names. A template in a label is no
-way out: Prometheus then does not restore the alert's ``for`` after a restart.
+The shipped rules cannot have the join, because PromQL copies only the labels that it names.
+Do not look the value up with a template in a label instead, because Prometheus 2.53 then does not restore the alert's
+``for`` after a restart.
 """
 
 from __future__ import annotations

@@ -100,10 +100,11 @@ def _broken_server(problem: Problem, index: _ProblemIndex) -> Problem | None:
 def _explains_outage(fault: Problem, outage: Problem) -> bool:
     """Return whether the fault of a server that the cluster misses can be the cause of an outage."""
     if fault.reason in _REASONS_WITHOUT_LEADER:
-        return False  # That is an effect. At any other time, such a server is cut off.
+        return False  # A server that only lacks a leader is an effect of the outage.
     if fault.about.member and outage.kind is not Kind.NO_LEADER:
         return True
-    # The exporter may only have a wrong address. An old problem would also confirm the outage without any wait.
+    # If the cluster has long worked while this server was silent, the exporter may just have a wrong address for it.
+    # As a cause, the server's confirmed problem would make the outage page at once.
     return not _is_much_older(fault, outage)
 
 

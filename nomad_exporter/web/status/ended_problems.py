@@ -22,10 +22,10 @@ MAX_UNCONFIRMED = 6
 """How many of the newest other incidents get a row. A day of reboots must not push out the fault of last night."""
 
 PRECISE_SECONDS = 3600
-"""A shorter duration has its seconds, so that an outage of 95 seconds is not one of a minute."""
+"""Durations below this limit are shown with their seconds. Otherwise, 95 seconds would be shown as "1m"."""
 
 _title = partial(title, cuts_names=False)
-"""Unlike a present problem, an ended problem has no line with its whole name."""
+"""Titles in this table keep long names whole, because the rest of a row does not repeat the name."""
 
 
 class EndedEffect(NamedTuple):

@@ -50,7 +50,7 @@ def shown_problems(record: Record, jobs: Sequence[RegionJobs]) -> Sequence[Probl
 def _as_pausing(problem: Problem, read: RegionJobs | None) -> Problem:
     status = _status_when_read(problem.about.job_key, read)
     is_running = status is JobStatus.RUNNING and read is not None and read.outdated is None
-    # Red needs a measurement. An outage of the servers does not break a job that has run until then.
+    # If the last read showed no fault, the job stays amber, even if an outage of the servers has made that read old.
     is_mild = status is not None and status.tone in (Tone.OK, Tone.UNKNOWN)
     of_one, of_several = _OF_RUNNING_JOB if is_running else _titles(problem)
     remedy = problem.remedy

@@ -228,7 +228,7 @@ def build_unseen_server(snapshot: Snapshot) -> UnseenServer | None:
 
 
 def guess_unseen_servers(silent: Sequence[Snapshot], views: Sequence[View]) -> list[UnseenServer]:
-    """Return those of some ``silent`` listed agents without a view that match one member in the gossip of ``views``."""
+    """Guess from the gossip of the ``views`` which server each ``silent`` agent is. Leave out ambiguous agents."""
     if not silent:
         return []  # That is the usual case, and every probe of the quorum gets here.
     with_view = {view.agent_self.name for view in views}

@@ -85,8 +85,8 @@ _ONLY_LATE = (
 )
 
 _ONLY_LATE_ADVICE: Mapping[JobState, str] = {
-    JobState.DEPLOYMENT_FAILED: f"{_ONLY_LATE} If this problem lasts after that is repaired, {Retry.REDEPLOY}",
-    JobState.ROLLED_BACK: f"{_ONLY_LATE} After that is repaired, submit the same version again.",
+    JobState.DEPLOYMENT_FAILED: f"{_ONLY_LATE} Repair that cause first. If the problem remains, {Retry.REDEPLOY}",
+    JobState.ROLLED_BACK: f"{_ONLY_LATE} Repair that cause first, and then submit the same version again.",
 }
 
 _PROMOTION_ADVICE = "The canaries run, and can take the place of the missing allocations. Check and promote them."
