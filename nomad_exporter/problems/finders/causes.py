@@ -134,7 +134,8 @@ def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
     if kind is Kind.CLUSTER_UNKNOWN:
         return doubtful
     non_voters = [name for name in cluster.agents if name not in quorum.names.values()]
-    return lost_voters or list(quorum.absent) or doubtful or non_voters
+    unhealthy_voters = [quorum.names[voter] for voter in quorum.unhealthy]
+    return lost_voters or unhealthy_voters or list(quorum.absent) or doubtful or non_voters
 
 
 def _unnamed_servers(problem: Problem, index: _ProblemIndex) -> Problem | None:

@@ -81,6 +81,14 @@ def test_exporter_that_starts_in_an_outage_names_the_listed_servers_to_start(gos
     assert "Start the agent if it is down" in outage.cause.remedy.advice
 
 
+def test_voter_that_fails_now_is_blamed_and_not_a_server_that_has_left_raft():
+    fleet = cluster(4)
+    fleet["s2"] = leaderless(fleet["s2"])
+    fleet["s5"] = dead(cluster(5)["s5"])
+
+    assert ["no_tolerance", "agent_not_ready s2"] in chains(problems_of(fleet))
+
+
 def test_faults_at_the_same_time_are_not_cause_and_effect():
     elsewhere = gap(GapReason.OUTDATED, RegionKey("default", "west"))
     nodes = {REGION: judged(down("c2"), node("c1"))}
