@@ -91,7 +91,8 @@ Call with a list of the group of these alerts and the keys.
 {{- range $rule := $group.rules }}
   {{- if contains "nomad:job_excused:info" $rule.expr }}
     {{- $alerts := trimSuffix "\n" $rule.expr | indent 2 }}
-    {{- $withMeta := printf "(\n%s\n) * on (%s) group_left (%s) nomad:job_meta:info\n" $alerts $job $labels }}
+    {{- $meta := printf "topk by (%s) (1, nomad:job_meta:info)" $job }}
+    {{- $withMeta := printf "(\n%s\n) * on (%s) group_left (%s)\n  %s\n" $alerts $job $labels $meta }}
     {{- $others := printf "# The jobs whose meta is not known.\nor on (%s) (\n%s\n)\n" $job $alerts }}
     {{- $_ := set $rule "expr" (print $withMeta $others) }}
   {{- end }}

@@ -27,9 +27,12 @@ _RECORD = """\
 
 """
 
+# After a restart of Prometheus, a job's record with the old labels can stay beside the new one for five minutes.
+# Without topk, the join would fail during that time.
 _JOINED = """\
 (
-{alerts}) * on ({job}) group_left ({labels}) nomad:job_meta:info
+{alerts}) * on ({job}) group_left ({labels})
+  topk by ({job}) (1, nomad:job_meta:info)
 # The jobs whose meta is not known.
 or on ({job}) (
 {alerts})

@@ -570,6 +570,17 @@ def test_alert_has_the_newest_team_of_its_job_and_needs_none(name, with_meta, tm
     assert int(re.search(r"at least (\d+) times", alerts[0][1]["description"])[1]) >= 4
 
 
+@pytest.mark.ci
+def test_record_from_before_a_restart_of_prometheus_stops_no_alert(with_meta, tmp_path):
+    labels = 'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="web"'
+    without_stale_marker = {f'nomad:job_meta:info{{{labels},meta_team="shop"}}': [(None, 11), (1, 1)]}
+    series = CALM | TASK_FAULTS | with_team("shop") | without_stale_marker
+
+    alerts = firing_alerts(series, ["NomadTaskRestarting"], 13, tmp_path, with_meta)
+
+    assert [labels["meta_team"] for labels, _ in alerts] == ["shop"]
+
+
 def test_every_alert_about_a_job_gets_each_key_of_meta(with_meta, tmp_path):
     faults = on_a_client(TOO_BIG | CRASHED) | submitted("slow", starting=steps(1)) | TASK_FAULTS
     jobs = set(re.findall(r'exported_job="([^"]*)"', "".join(faults)))
